@@ -33,6 +33,10 @@ TICKETS_PER_COMMAND_MAX = 100
 STREAMS_MAX = 30_000
 """How many may be open at one node: each takes memory, even if its worker is idle."""
 
+POLLS_MAX = 30_000
+"""How many may wait at one node, on all of its streams: every replica holds their tickets, and gets them anew in each
+term."""
+
 Submit = Callable[[str, bytes, Callable[[Result], None] | None], object]
 """Submits a command of this node's own: method, request, and whom to tell the result."""
 
@@ -61,7 +65,7 @@ class PollStream:
         return len(self.open) + len(self._arrived)
 
     def ask(self, request: PollTaskRequest) -> None:
-        """Note a poll: the worker wants one more task."""
+        """Note a poll: the worker wants one more task. Raises Rejection as `Polls.offer` does."""
         self._numbers += 1
         ticket = Ticket(
             tenant=self.tenant,
@@ -72,8 +76,8 @@ class PollStream:
         )
         if request.HasField("task_worker_version"):
             ticket.worker_version = request.task_worker_version
-        self.open[self._numbers] = ticket
         self._polls.offer(ticket)
+        self.open[self._numbers] = ticket
 
     def take(self) -> Delivery | None:
         """The next task to be written to the stream; None if none has come."""
@@ -126,7 +130,7 @@ class Polls:
         self._term, self._submit = term, submit
         self._ids = 0
         self._streams: dict[int, PollStream] = {}
-        self._room = Room(STREAMS_MAX)
+        self._stream_room, self._poll_room = Room(STREAMS_MAX), Room(POLLS_MAX)
         self._new: dict[Name, Ticket] = {}
         """Tickets to be submitted."""
         self._void: deque[Name] = deque()
@@ -176,9 +180,9 @@ class Polls:
         Raises:
             Rejection: RESOURCE_EXHAUSTED: the tenant has as many as it may have here.
         """
-        if not self._room.has(tenant):
+        if not self._stream_room.has(tenant):
             raise Rejection(Code.RESOURCE_EXHAUSTED, "too many workers are connected to this node; try another one")
-        self._room.take(tenant)
+        self._stream_room.take(tenant)
         self._ids += 1
         stream = self._streams[self._ids] = PollStream(self, self._ids, tenant, ready)
         if self._stopping:
@@ -231,9 +235,20 @@ class Polls:
         stream = self._streams.get(delivery.stream)
         if stream is None or not stream.arrive(delivery):
             self.give_back([delivery])
+        else:
+            self._poll_room.give_back(stream.tenant)
 
     def offer(self, ticket: Ticket) -> None:
-        """Submit a ticket soon."""
+        """Submit a ticket soon.
+
+        Raises:
+            Rejection: RESOURCE_EXHAUSTED: as many polls of the tenant wait here as may.
+        """
+        if not self._poll_room.has(ticket.tenant):
+            raise Rejection(
+                Code.RESOURCE_EXHAUSTED, "too many polls are waiting at this node; ask for fewer tasks at once"
+            )
+        self._poll_room.take(ticket.tenant)
         self._new[ticket.stream, ticket.number] = ticket
         self._collect_soon()
 
@@ -250,7 +265,8 @@ class Polls:
     def closed(self, stream: PollStream) -> None:
         """Withdraw the tickets of a stream that has ended."""
         if self._streams.pop(stream.id, None) is not None:
-            self._room.give_back(stream.tenant)
+            self._stream_room.give_back(stream.tenant)
+        self._poll_room.give_back(stream.tenant, len(stream.open))
         for number in stream.open:
             name = stream.id, number
             if self._new.pop(name, None) is None:

@@ -319,3 +319,26 @@ def test_no_tenant_keeps_the_workers_of_others_out(clock: HandClock, monkeypatch
     world.stream()
     with pytest.raises(Rejection):
         world.stream()
+
+
+def test_a_few_streams_cannot_fill_the_state_with_their_polls(clock: HandClock, monkeypatch: Any) -> None:
+    monkeypatch.setattr(polling, "POLLS_MAX", 20)
+    world = World(clock)
+    world.stream(18)
+    with pytest.raises(Rejection, match="too many polls are waiting at this node"):
+        world.stream()
+    world.polls.open("other", lambda: None).ask(PollTaskRequest())
+    world.settle()
+    assert [ticket.tenant for ticket in world.offers()[0].tickets] == [*["default"] * 18, "other"]
+
+
+def test_polls_that_are_answered_or_given_up_make_room_for_as_many(clock: HandClock, monkeypatch: Any) -> None:
+    monkeypatch.setattr(polling, "POLLS_MAX", 20)
+    world = World(clock)
+    stays, leaves = world.stream(13), world.stream(5)
+    for _ in range(2):
+        world.polls.deliver(delivery(stays.id))
+        leaves.close()
+    world.stream(6)
+    with pytest.raises(Rejection):
+        world.stream()
