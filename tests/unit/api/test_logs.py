@@ -14,18 +14,24 @@ from konik.api import logs
 from konik.cluster.config import Config
 
 
-@pytest.fixture(params=["text", "json", "journal"])
-def written(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[StringIO]:
-    """What the log writes."""
-    stream = StringIO()
-    monkeypatch.setattr(sys, "stderr", stream)
+@pytest.fixture(autouse=True)
+def as_before() -> Iterator[None]:
+    """Logging is set up for the whole process, in which other tests follow."""
     root = logging.getLogger()
     before = root.handlers[:], root.level
-    logs.configure(Config.model_construct(log_format=request.param, log_level="info", node="node-1"))
-    yield stream
+    yield
     structlog.reset_defaults()
     structlog.contextvars.clear_contextvars()
     root.handlers[:], root.level = before
+
+
+@pytest.fixture(params=["text", "json", "journal"])
+def written(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> StringIO:
+    """What the log writes."""
+    stream = StringIO()
+    monkeypatch.setattr(sys, "stderr", stream)
+    logs.configure(Config.model_construct(log_format=request.param, log_level="info", node="node-1"))
+    return stream
 
 
 def failing(secret: str) -> Exception:
@@ -65,7 +71,6 @@ def test_the_journal_gets_a_priority_with_each_line_and_no_time(
         logs.configure(Config.model_construct(log_format="auto", log_level="info", node="node-1"))
         structlog.get_logger().warning("the disk is full", error="no room")
         structlog.get_logger().error("a defect", exc_info=failing("secret"))
-        structlog.reset_defaults()
         stream.seek(0)
         first, *trace = stream.read().splitlines()
     assert first.startswith("<4>") and "the disk is full" in first and "2026" not in first
