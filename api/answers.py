@@ -49,7 +49,7 @@ async def _caught(method: str, work: Awaitable[Result]) -> Result:
     try:
         return await work
     except Rejection as rejection:
-        return refused(rejection.code, rejection.message)
+        return refused(rejection.code, rejection.message, retry_ms=rejection.retry_ms)
     except Exception as error:
         log.error("unexpected error in a call", method=method, exc_info=error)
         return refused(Code.INTERNAL, INTERNAL)

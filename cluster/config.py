@@ -31,6 +31,7 @@ from pydantic_settings import (
 )
 
 from konik.cluster.address import Address
+from konik.cluster.callers.sharing import USUAL_SHARES
 from konik.cluster.memory import LEAST_BYTES, USUAL_BYTES
 
 
@@ -203,6 +204,16 @@ class Config(BaseSettings):
         USUAL_BYTES,
         ge=LEAST_BYTES,
         description="how much memory the node may use; below 2 GiB it holds less at once, and refuses callers earlier",
+    )
+    tenant_query_share: float = Field(
+        USUAL_SHARES.query_seconds,
+        gt=0,
+        description="the part of the node's time that queries of one tenant may take while others use the node, too",
+    )
+    tenant_short_streams_per_s: float = Field(
+        USUAL_SHARES.short_streams,
+        gt=0,
+        description="and how many streams of its workers may then end within 10 s of their beginning",
     )
     log_level: Literal["debug", "info", "warning", "error"] = Field("info", description="what is worth a line")
     log_format: Literal["auto", "text", "json", "journal"] = Field(

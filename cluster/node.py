@@ -19,6 +19,7 @@ from konik.cluster import release
 from konik.cluster.address import Address
 from konik.cluster.audit.archive import Archive
 from konik.cluster.audit.trail import Trail
+from konik.cluster.callers.sharing import Shares
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.config import Config, ConfigurationError
 from konik.cluster.driver import Driver, core_from_disk
@@ -186,6 +187,7 @@ class Node:
             release=version.THIS,
             admits=config.admit_nodes,
             memory=self._memory,
+            shares=Shares(config.tenant_query_share, config.tenant_short_streams_per_s),
         )
         self.transport.on_applicant = self.services.members.applied
         self.fresh_checkpoints = FreshCheckpoints(self.store, self.services.pump, self._start_checkpoint)

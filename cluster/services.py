@@ -13,11 +13,13 @@ import structlog
 from konik.api.pb.internal_pb2 import ConfigureCluster
 from konik.cluster.address import Address
 from konik.cluster.callers.awaiting import Awaiting
+from konik.cluster.callers.budget import Budget
 from konik.cluster.callers.following import Following, Noted
 from konik.cluster.callers.polls import Polls
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.callers.quotas import Quotas
 from konik.cluster.callers.reads import Reads
+from konik.cluster.callers.sharing import USUAL_SHARES, Shares, Sharing
 from konik.cluster.clock import Clock, LeaderClock, Scheduler
 from konik.cluster.driver import Driver
 from konik.cluster.entries import command
@@ -96,6 +98,7 @@ class Services:
         release: version.Release = version.THIS,
         admits: bool = False,
         memory: Memory = USUAL,
+        shares: Shares = USUAL_SHARES,
     ) -> None:
         """`state` is that after entry `applied` (index, term). `make_driver` makes a driver that calls these services.
 
@@ -110,7 +113,8 @@ class Services:
         Raises UnknownVersion if the state needs a later release than `release`.
         """
         self._node, self._nonce = process
-        self._state, self._clock = state, clock
+        self._state, self._clock, self.scheduler = state, clock, scheduler
+        self._after_accepted = on_accepted
         self._peer, self._after_entry, self._fatal = peer, after_entry, fatal
         self._client_address, self._on_membership = client_address, on_membership
         self._listed_since: int | None = None
@@ -138,25 +142,28 @@ class Services:
             on_fatal=fatal,
         )
         self.driver = make_driver(self)
-        self._make_callers(scheduler)
+        self._make_callers(scheduler, shares)
         self._make_upkeep(scheduler, ahead, met, when_checkpointed, admits)
         self._peer_messages = self._hearers()
         self._effects: dict[type[Effect], Callable[[Any], None]] = {
             Delivery: self.polls.deliver,
             ProcessLost: self._on_process_lost,
             Happened: self.awaiting.happened,
-            Accepted: on_accepted,
+            Accepted: self._on_accepted,
         }
         assert self._effects.keys() == set(get_args(Effect)), "every type of effect needs a row"
 
-    def _make_callers(self, scheduler: Scheduler) -> None:
+    def _make_callers(self, scheduler: Scheduler, shares: Shares) -> None:
         """Make what serves callers: commands, reads, workers' streams, and those who wait for something."""
         process, state, clock, driver = self.process, self._state, self._clock, self.driver
         in_force, trouble = lambda: self.machine.version, lambda: driver.trouble
+        self.sharing = sharing = Sharing(clock)
+        self.query_time = Budget(shares.query_seconds, sharing, clock)
         self.proposer = proposer = Proposer(
-            process, clock, scheduler, driver.propose, driver.send, in_force, trouble, self.memory
+            process, clock, scheduler, driver.propose, driver.send, in_force, trouble, self.memory, sharing=sharing
         )
-        self.polls = Polls(process, clock, scheduler, lambda: self.machine.term, proposer.submit_own)
+        short_streams = Budget(shares.short_streams, sharing, clock)
+        self.polls = Polls(process, clock, scheduler, lambda: self.machine.term, proposer.submit_own, short_streams)
         proposer.before_flush = self.polls.collect
         self.reads = Reads(process, self.pump, driver.read, driver.send)
         self.awaiting, self.following = Awaiting(), Following(self._listen)
@@ -250,7 +257,13 @@ class Services:
                 self.machine.authorise(method, tenant, principal, request)
         except Rejection as rejection:
             return refused(rejection.code, rejection.message)
+        self.sharing.note(self.payer(method, tenant))
         return None
+
+    def payer(self, method: str, tenant: str) -> str:
+        """Whose share of this node a call uses. One that needs no permission uses the node's own, whose name is empty:
+        a stranger can name any tenant in it."""
+        return "" if self.release.methods[method].permission is None else tenant
 
     def over_quota(self, tenant: str, principal: str) -> Result | None:
         """A refusal if that principal has given this node too many commands in that tenant; this one counts."""
@@ -259,8 +272,11 @@ class Services:
 
     def query(self, method: str, tenant: str, principal: str, request: bytes, *, last_first: bool = False) -> Result:
         """Answers from the state as it is now."""
+        began = self._clock.monotonic()
         with self._intact():
-            return self.machine.query(method, tenant, principal, request, last_first=last_first)
+            result = self.machine.query(method, tenant, principal, request, last_first=last_first)
+        self.query_time.spend(self.payer(method, tenant), self._clock.monotonic() - began)
+        return result
 
     def follow(
         self,
@@ -346,6 +362,10 @@ class Services:
         self.proposer.step(step)
         for effect in step.effects:
             self._effects[type(effect)](effect)
+
+    def _on_accepted(self, accepted: Accepted) -> None:
+        self.sharing.note(accepted.command.tenant)  # whichever node it has called, it has waited for this one, too
+        self._after_accepted(accepted)
 
     def _on_process_lost(self, lost: ProcessLost) -> None:
         if lost.process == self.process and not self._has_ended():

@@ -24,12 +24,14 @@ class Code(IntEnum):
 class Rejection(Exception):
     """The request is refused and has changed nothing; `code` and `message` go to the caller."""
 
-    def __init__(self, code: Code, message: str, awaits: bytes = b"") -> None:
-        """A query that is refused only for now `awaits` a change at a place in the state."""
+    def __init__(self, code: Code, message: str, awaits: bytes = b"", retry_ms: int = 0) -> None:
+        """A query that is refused only for now `awaits` a change at a place in the state. With `retry_ms` the
+        caller is told to come again after so many milliseconds."""
         super().__init__(code, message)
         self.code = code
         self.message = message
         self.awaits = awaits
+        self.retry_ms = retry_ms
 
 
 def invalid(message: str) -> Rejection:

@@ -11,9 +11,11 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial
 from itertools import islice
+from math import ceil
 
 from konik.api.pb.internal_pb2 import OfferTickets, ReturnAttempts, Ticket, TicketRef, WithdrawTickets
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
+from konik.cluster.callers.budget import Budget
 from konik.cluster.callers.room import Room
 from konik.cluster.clock import Clock, Scheduler
 from konik.statemachine.entry import Process, Result
@@ -37,6 +39,9 @@ POLLS_MAX = 30_000
 """How many may wait at one node, on all of its streams: every replica holds their tickets, and gets them anew in each
 term."""
 
+SHORT_SECONDS = 10.0
+"""A stream that ends sooner is charged to its tenant. Workers that come and stay never are, however many they are."""
+
 Submit = Callable[[str, bytes, Callable[[Result], None] | None], object]
 """Submits a command of this node's own: method, request, and whom to tell the result."""
 
@@ -47,11 +52,12 @@ Name = tuple[int, int]
 class PollStream:
     """One stream of one worker."""
 
-    def __init__(self, polls: "Polls", id: int, tenant: str, ready: Callable[[], None]) -> None:
+    def __init__(self, polls: "Polls", id: int, tenant: str, ready: Callable[[], None], opened_at: float) -> None:
         """`ready` is called when `take` has a task, or the stream is to be ended."""
         self._polls, self.id, self.tenant, self._ready = polls, id, tenant, ready
-        self._numbers = 0
-        """The number of the last ticket."""
+        self.opened_at = opened_at
+        self.asked = 0
+        """How many polls were taken, which is the number of the last ticket."""
         self.open: dict[int, Ticket] = {}
         """The tickets that have no task yet, by number."""
         self._arrived: deque[Delivery] = deque()
@@ -66,18 +72,18 @@ class PollStream:
 
     def ask(self, request: PollTaskRequest) -> None:
         """Note a poll: the worker wants one more task. Raises Rejection as `Polls.offer` does."""
-        self._numbers += 1
         ticket = Ticket(
             tenant=self.tenant,
             task_def=request.task_def_id.name,
             worker_id=request.client_id,
             stream=self.id,
-            number=self._numbers,
+            number=self.asked + 1,
         )
         if request.HasField("task_worker_version"):
             ticket.worker_version = request.task_worker_version
         self._polls.offer(ticket)
-        self.open[self._numbers] = ticket
+        self.asked += 1
+        self.open[self.asked] = ticket
 
     def take(self) -> Delivery | None:
         """The next task to be written to the stream; None if none has come."""
@@ -95,6 +101,7 @@ class PollStream:
         """Note that the stream has ended. Its tickets are withdrawn, and tasks that were not written go to others."""
         self._polls.closed(self)
         self.open.clear()
+        self._ready = lambda: None  # or the stream and its holder keep each other until the garbage collector comes
         if self._arrived:
             self._polls.give_back(self._arrived)
             self._arrived.clear()
@@ -123,11 +130,12 @@ class Polls:
         scheduler: Scheduler,
         term: Callable[[], int],
         submit: Submit,
+        short_streams: Budget,
     ) -> None:
         """`term` is the term that the state is in. All tickets end with it."""
         self._node, self._nonce = process
         self._clock, self._scheduler = clock, scheduler
-        self._term, self._submit = term, submit
+        self._term, self._submit, self._short_streams = term, submit, short_streams
         self._ids = 0
         self._streams: dict[int, PollStream] = {}
         self._stream_room, self._poll_room = Room(STREAMS_MAX), Room(POLLS_MAX)
@@ -184,7 +192,7 @@ class Polls:
             raise Rejection(Code.RESOURCE_EXHAUSTED, "too many workers are connected to this node; try another one")
         self._stream_room.take(tenant)
         self._ids += 1
-        stream = self._streams[self._ids] = PollStream(self, self._ids, tenant, ready)
+        stream = self._streams[self._ids] = PollStream(self, self._ids, tenant, ready, self._clock.monotonic())
         if self._stopping:
             stream.end()
         return stream
@@ -242,8 +250,14 @@ class Polls:
         """Submit a ticket soon.
 
         Raises:
-            Rejection: RESOURCE_EXHAUSTED: as many polls of the tenant wait here as may.
+            Rejection: RESOURCE_EXHAUSTED: as many polls of the tenant wait here as may; or this is the first one of a
+                stream, and too many have ended soon after they began. Refused any earlier, a client of gRPC for Python
+                would be told only that it could not write.
         """
+        if ticket.number == 1 and self._short_streams.held_until(ticket.tenant) is not None:
+            retry_ms = ceil(self._short_streams.appoint(ticket.tenant) * 1000)
+            message = f"workers of the tenant come and go too often; keep streams open, and retry after {retry_ms}ms"
+            raise Rejection(Code.RESOURCE_EXHAUSTED, message, retry_ms=retry_ms)
         if not self._poll_room.has(ticket.tenant):
             raise Rejection(
                 Code.RESOURCE_EXHAUSTED, "too many polls are waiting at this node; ask for fewer tasks at once"
@@ -266,6 +280,8 @@ class Polls:
         """Withdraw the tickets of a stream that has ended."""
         if self._streams.pop(stream.id, None) is not None:
             self._stream_room.give_back(stream.tenant)
+            if stream.asked and self._clock.monotonic() - stream.opened_at < SHORT_SECONDS:
+                self._short_streams.spend(stream.tenant, 1 + len(stream.open) // TICKETS_PER_COMMAND_MAX)
         self._poll_room.give_back(stream.tenant, len(stream.open))
         for number in stream.open:
             name = stream.id, number

@@ -26,7 +26,7 @@ from konik.statemachine.rejection import Code
 ENTRY_COMMANDS_MAX = 100
 """How many commands one entry has, so that it is applied within some 50 ms: whoever comes next waits for that."""
 SHARED_ENTRY_COMMANDS_MAX = 10
-"""How many it has while several tenants have commands. A tenant that floods the cluster then holds up another one for
+"""How many it has while several tenants use the node. A tenant that floods the cluster then holds up another one for
 some milliseconds only. The price is that each command costs more, since an entry does, too."""
 FRAME_COMMANDS_MAX = 1_000
 """How many commands a frame to the leader has."""
@@ -125,6 +125,8 @@ class Proposer:
         version: Callable[[], int],
         trouble: Callable[[], str | None] = lambda: None,
         memory: Memory = USUAL,
+        *,
+        sharing: Sharing,
     ) -> None:
         """`propose` is `Driver.propose`. `trouble` says why this node cannot write its log, if it cannot. `version` is
         the version of the state machine's behaviour that is in force."""
@@ -145,8 +147,7 @@ class Proposer:
         """At the leader, commands that wait for an entry, each with its sender's floor. Empty at a follower."""
         self._inbox_bytes = 0
         """The size of the requests in `_inbox`."""
-        self._sharing = Sharing(clock)
-        """Whose commands the last entries had."""
+        self._sharing = sharing
         self._in_flight: deque[tuple[int, float]] = deque()
         """The index of each entry that was proposed here and is not applied yet, and when that was."""
         self._leader: str | None = None

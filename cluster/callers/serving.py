@@ -9,9 +9,7 @@ from typing import NamedTuple, TypeVar
 from konik.cluster.callers.polls import Polls
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER, QUEUE_FULL, Done
 from konik.cluster.callers.room import Room
-from konik.cluster.callers.sharing import Sharing
 from konik.cluster.callers.turns import Turns
-from konik.cluster.clock import SystemClock
 from konik.cluster.node import Node
 from konik.cluster.peers.frames import REQUEST_BYTES_MAX
 from konik.statemachine.entry import ClientId, Result, refused
@@ -57,11 +55,10 @@ class Serving:
     """One node, as the gRPC server sees it."""
 
     def __init__(self, node: Node) -> None:
-        self._services = node.services
+        self._services = services = node.services
         self._held_bytes = 0
         self._waiting = Room(WAITING_MAX)
-        self._sharing = Sharing(SystemClock())
-        self._turns = Turns(self._sharing)
+        self._turns = Turns(services.sharing, services.query_time, services.scheduler)
 
     @property
     def polls(self) -> Polls:
@@ -92,7 +89,6 @@ class Serving:
 
         None for the request of a stream that is being opened.
         """
-        self._sharing.note(tenant)
         return self._services.authorise(method, tenant, principal, request)
 
     async def command(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
@@ -146,11 +142,12 @@ class Serving:
 
     async def query(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Answer a query from a state that has everything that was acknowledged before, unless the call is `stale`."""
-        with self._waiting.place(call.tenant) as there_is_room:
+        payer = self._services.payer(call.method, call.tenant)
+        with self._waiting.place(payer) as there_is_room:
             if not there_is_room:
                 return QUEUE_FULL
             try:
-                async with asyncio.timeout(_patience(deadline_s)) as in_line, self._turns.turn(call.tenant):
+                async with asyncio.timeout(_patience(deadline_s)) as in_line, self._turns.turn(payer):
                     in_line.reschedule(None)
                     result = await self._read(call, request, deadline_s, is_current=call.stale)
             except TimeoutError:
@@ -180,7 +177,7 @@ class Serving:
         following, is_current = self._services.following, call.stale
         while True:
             changed = asyncio.get_running_loop().create_future()
-            async with self._turns.turn(call.tenant):
+            async with self._turns.turn(self._services.payer(call.method, call.tenant)):
                 late = await self._ready(None, is_current=is_current)
                 if late is None:
                     began = monotonic()

@@ -11,7 +11,7 @@ from structlog.testing import capture_logs
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import ForgetNode, LoseNode, OfferTickets
 from konik.api.pb.run_requests_pb2 import RunWfRequest
-from konik.api.pb.security_pb2 import ACL_WORKFLOW, ALL_ACTIONS, Principal
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, ALL_ACTIONS, Principal, Tenant
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster import entries
 from konik.cluster.address import Address
@@ -25,7 +25,7 @@ from konik.cluster.store.errors import CorruptState, StoreError
 from konik.statemachine.entry import Batch, Command, CommandId, Process, Result
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
-from konik.statemachine.tables import principal_key
+from konik.statemachine.tables import principal_key, tenant_key
 from konik.statemachine.version import KNOWN
 from tests.unit.cluster.hand_clock import HandClock
 
@@ -330,3 +330,26 @@ def test_a_node_that_is_to_stop_stands_back(world: World) -> None:
     world.lead()
     assert world.services.prepare_to_stop()
     assert world.driver.core.handicap and world.services.stopping
+
+
+def test_a_stranger_cannot_make_a_node_hold_its_only_tenant_back(world: World) -> None:
+    world.lead()
+    world.view.put(tenant_key("other"), Tenant().SerializeToString())
+    world.services.authorise("GetWfRun", "default", "anonymous")
+    assert world.services.authorise("GetWfRun", "unheard-of", "anonymous") is not None
+    assert world.services.authorise("Whoami", "other", "anonymous") is None
+    assert not world.services.sharing.is_shared
+    world.services.authorise("GetWfRun", "other", "anonymous")
+    assert world.services.sharing.is_shared
+
+
+@pytest.mark.parametrize(("method", "is_charged"), [("SearchWfRun", True), ("Whoami", False)])
+def test_a_tenant_pays_for_the_time_of_queries_that_need_a_permission(
+    world: World, monkeypatch: Any, method: str, is_charged: bool
+) -> None:
+    world.services.query_time.spend("default", 1_000)
+    for tenant in ("default", "other"):
+        world.services.sharing.note(tenant)
+    monkeypatch.setattr(world.services.machine, "query", lambda *call, **order: world.clock.advance(0.01))
+    world.services.query(method, "default", "anonymous", b"")
+    assert (world.services.query_time.held_until("default") is not None) == is_charged

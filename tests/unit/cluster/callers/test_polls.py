@@ -10,7 +10,9 @@ from konik.api.pb.internal_pb2 import OfferTickets, ReturnAttempts, WithdrawTick
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, PollTaskResponse
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.cluster.callers import polls as polling
+from konik.cluster.callers.budget import SAVINGS_SECONDS_MAX, Budget
 from konik.cluster.callers.polls import GATHER_SECONDS, TICKETS_PER_COMMAND_MAX, WITHDRAWAL_SECONDS, Polls, PollStream
+from konik.cluster.callers.sharing import Sharing
 from konik.statemachine.entry import Process, Result, ok
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.tasks.delivery import Delivery
@@ -25,7 +27,14 @@ class World:
         self.submitted: list[Any] = []
         self.answers: list[Callable[[], None]] = []
         self.term = 1
-        self.polls = Polls(Process("a", NONCE), clock, clock, lambda: self.term, self.submit)
+        self.sharing = Sharing(clock)
+        self.polls = Polls(
+            Process("a", NONCE), clock, clock, lambda: self.term, self.submit, Budget(1, self.sharing, clock)
+        )
+
+    def share(self) -> None:
+        self.sharing.note("default")
+        self.sharing.note("other")
 
     def submit(self, method: str, request: bytes, done: Callable[[Result], None] | None) -> None:
         kinds = {
@@ -342,3 +351,48 @@ def test_polls_that_are_answered_or_given_up_make_room_for_as_many(clock: HandCl
     world.stream(6)
     with pytest.raises(Rejection):
         world.stream()
+
+
+def test_workers_that_come_and_go_beside_another_tenant_are_told_when_to_come_again(world: World) -> None:
+    world.share()
+    for _ in range(int(SAVINGS_SECONDS_MAX) + 1):
+        world.stream().close()
+    with pytest.raises(Rejection, match="come and go too often") as refusal:
+        world.stream()
+    world.polls.open("other", lambda: None).ask(PollTaskRequest())
+    world.clock.advance(refusal.value.retry_ms / 1000)
+    world.share()
+    world.stream()
+
+
+def test_a_worker_that_has_stayed_goes_on_polling_and_refusals_add_no_debt(world: World) -> None:
+    world.share()
+    stays = world.stream()
+    for _ in range(int(SAVINGS_SECONDS_MAX) + 1):
+        world.stream().close()
+    stays.ask(PollTaskRequest())
+    refused = world.stream(asks=0)
+    with pytest.raises(Rejection):
+        refused.ask(PollTaskRequest())
+    refused.close()
+    world.clock.advance(1)
+    world.share()
+    world.stream()
+
+
+def test_a_short_stream_with_many_polls_counts_for_several(world: World) -> None:
+    world.share()
+    world.stream(asks=1000).close()
+    with pytest.raises(Rejection, match="come and go too often"):
+        world.stream()
+
+
+def test_a_fleet_of_workers_is_replaced_by_another_without_a_refusal(world: World) -> None:
+    world.share()
+    fleet = [world.stream() for _ in range(100)]
+    world.clock.advance(polling.SHORT_SECONDS)
+    world.share()
+    for old in fleet:
+        old.close()
+        world.stream()
+    assert world.polls.streams == len(fleet)

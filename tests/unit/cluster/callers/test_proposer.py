@@ -21,7 +21,7 @@ from konik.cluster.callers.proposer import (
     SHARED_ENTRY_COMMANDS_MAX,
     Proposer,
 )
-from konik.cluster.callers.sharing import SHARED_SECONDS
+from konik.cluster.callers.sharing import SHARED_SECONDS, Sharing
 from konik.cluster.clock import LeaderClock
 from konik.cluster.memory import USUAL, Memory
 from konik.cluster.peers import frames
@@ -49,7 +49,9 @@ class World:
     def make_proposer(self, memory: Memory = USUAL) -> Proposer:
         """A new process of the node."""
         process, clock = Process(self.node, NONCE), self.clock
-        return Proposer(process, clock, clock, self.propose, self.send, lambda: self.version, memory=memory)
+        return Proposer(
+            process, clock, clock, self.propose, self.send, lambda: self.version, memory=memory, sharing=Sharing(clock)
+        )
 
     def propose(self, data: bytes) -> int | None:
         if not self.takes_entries:
@@ -529,7 +531,14 @@ def test_time_in_the_log_never_runs_back_when_the_wall_clock_does(world: World) 
 def test_a_leader_that_cannot_write_says_why(clock: HandClock) -> None:
     world = World(clock)
     world.proposer = Proposer(
-        Process("a", NONCE), clock, clock, lambda _: None, world.send, lambda: 1, lambda: "the disk is full"
+        Process("a", NONCE),
+        clock,
+        clock,
+        lambda _: None,
+        world.send,
+        lambda: 1,
+        lambda: "the disk is full",
+        sharing=Sharing(clock),
     )
     world.lead()
     world.submit()

@@ -9,9 +9,11 @@ import pytest
 
 from konik.cluster.callers import serving
 from konik.cluster.callers.awaiting import Awaiting
+from konik.cluster.callers.budget import Budget
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.callers.reads import Reads
 from konik.cluster.callers.serving import HELD_CALL_BYTES, Call, Serving
+from konik.cluster.callers.sharing import Sharing
 from konik.cluster.callers.turns import AT_WORK_MAX
 from konik.cluster.memory import USUAL, Memory
 from konik.cluster.peers.frames import REQUEST_BYTES_MAX
@@ -27,8 +29,16 @@ CALL = Call("M", "default", "anonymous")
 
 class World:
     def __init__(self, clock: HandClock) -> None:
+        self.sharing, self.scheduler = Sharing(clock), clock
+        self.query_time, self.payer = Budget(1, self.sharing, clock), lambda method, tenant: tenant
         self.proposer = Proposer(
-            Process("a", NONCE), clock, clock, lambda data: None, lambda peer, frame: False, lambda: 1
+            Process("a", NONCE),
+            clock,
+            clock,
+            lambda data: None,
+            lambda peer, frame: False,
+            lambda: 1,
+            sharing=self.sharing,
         )
         self.asked: list[object] = []
         self.pump: Any = SimpleNamespace(when_applied=lambda index, then: then(), is_sound=True)

@@ -4,17 +4,21 @@ import asyncio
 
 import pytest
 
+from konik.cluster.callers.budget import Budget
 from konik.cluster.callers.sharing import SHARED_SECONDS, Sharing
-from konik.cluster.callers.turns import AT_WORK_MAX, SHARED_AT_WORK_MAX, Turns
+from konik.cluster.callers.turns import AT_WORK_MAX, SHARED_AT_WORK_MAX, TURN_SECONDS, Turns
 from tests.unit.cluster.hand_clock import HandClock
 
 pytestmark = pytest.mark.asyncio
+
+SHARE = 0.1
 
 
 class World:
     def __init__(self, clock: HandClock) -> None:
         self.sharing = Sharing(clock)
-        self.turns = Turns(self.sharing)
+        self.budget = Budget(SHARE, self.sharing, clock)
+        self.turns = Turns(self.sharing, self.budget, clock)
         self.at_work: list[str] = []
         self.end = asyncio.Event()
 
@@ -73,3 +77,17 @@ async def test_who_goes_while_it_waits_takes_no_turn_with_it(world: World, is_ca
     assert impatient.cancelled() and len(world.at_work) == AT_WORK_MAX + 1
     world.end.set()
     await last
+
+
+async def test_who_has_used_up_its_time_goes_on_at_the_pace_of_its_share(world: World, clock: HandClock) -> None:
+    world.budget.spend("a", 1_000)
+    for tenant in ("a", "b"):
+        world.sharing.note(tenant)
+    world.end.set()
+    queries = [*world.come("a", 100), *world.come("b", 10)]
+    for served in range(1, 5):
+        await settled()
+        assert (world.at_work.count("a"), world.at_work.count("b")) == (served, 10)
+        clock.advance(1.01 * TURN_SECONDS / SHARE)
+    clock.advance(SHARED_SECONDS)
+    await asyncio.wait_for(asyncio.gather(*queries), 5)
