@@ -189,6 +189,7 @@ class Node:
             memory=self._memory,
             shares=Shares(config.tenant_query_share, config.tenant_short_streams_per_s),
         )
+        self.services.pump.brake = self.checkpointer.brake
         self.transport.on_applicant = self.services.members.applied
         self.fresh_checkpoints = FreshCheckpoints(self.store, self.services.pump, self._start_checkpoint)
         self.trimming = Trimming(

@@ -62,6 +62,9 @@ class Pump:
         self.applied, self.applied_term = applied
         """Index and term of the last entry that is applied completely. They only go forward."""
         self.slice_seconds = SLICE_SECONDS
+        self.brake: Callable[[], float] = lambda: 0.0
+        """For how many times as long as a slice has taken nothing is applied after it."""
+        self._rests_until = 0.0
         self.statistics = PumpStatistics()
         self._clock, self._scheduler = clock, scheduler
         self._on_step, self._on_term, self._on_entry = on_step, on_term, on_entry
@@ -157,18 +160,29 @@ class Pump:
             return
         if self.halted or self.doubted is not None:
             return
+        began = self._clock.monotonic()
+        if began < self._rests_until:
+            self._scheduled = True
+            self._scheduler.call_at(self._rests_until, self._rested)
+            return
         try:
-            self._slice()
+            self._slice(began)
+            if brake := self.brake():
+                now = self._clock.monotonic()
+                self._rests_until = now + brake * min(now - began, SLICE_SECONDS)
         except Exception as error:
             self._stopped = True
             self._on_fatal(error)
+
+    def _rested(self) -> None:
+        self._rests_until = 0.0  # a timer may be early by a fraction of a millisecond
+        self._again()
 
     def _again(self) -> None:
         self._scheduled = False
         self._run()
 
-    def _slice(self) -> None:
-        began = self._clock.monotonic()
+    def _slice(self, began: float) -> None:
         until = began + self.slice_seconds
         while self._queue and not self.halted:
             is_whole = self._apply(until)

@@ -27,6 +27,9 @@ have it again before the loop's thread has woken up."""
 DRAIN_SLICE_KEYS = 1_000
 """How many keys of an overlay that is no longer needed are freed at once."""
 
+BRAKE_MAX = 10.0
+"""For how many times as long as it has worked the pump rests at most. It never stands still: callers get answers."""
+
 
 @dataclass(frozen=True, slots=True)
 class CheckpointSettings:
@@ -97,6 +100,7 @@ class Checkpointer:
         self._saved_until = clock.monotonic()
         """All changes until then are durable in the state."""
         self._begin()
+        self._is_writing = False
         self.trouble: str | None = None
         """Why the checkpoint under way cannot be written at the moment."""
         self.statistics = CheckpointStatistics()
@@ -110,6 +114,18 @@ class Checkpointer:
         """How old the last checkpoint is; 0 if nothing has changed since."""
         unsaved = self._store.frozen is not None or len(self._store.live) > 0
         return self._clock.monotonic() - self._saved_until if unsaved else 0.0
+
+    def brake(self) -> float:
+        """For how many times as long as it has worked the pump is to rest, so that checkpoints keep up with it.
+
+        It rises once half of what the next checkpoint may hold has come while this one is written. Otherwise a slow one
+        would be followed by a larger one, which is slower still, and LMDB holds every page in memory that one changes.
+        """
+        if not self._is_writing:
+            return 0.0
+        live, settings = self._store.live, self._settings
+        filled = max(len(live) / settings.keys_max, live.bytes / settings.bytes_max)
+        return BRAKE_MAX * min(1.0, max(0.0, 2 * filled - 1))
 
     def due_after(self, commands: int) -> bool:
         """Whether a checkpoint is due, now that an entry with so many commands was applied. No while one is under way.
@@ -170,12 +186,16 @@ class Checkpointer:
         image = self._store.image
         self._thread.submit(
             Job(
-                prepare=lambda: image.make_room(run.room),
+                prepare=lambda: self._prepare(run, image),
                 run=lambda: self._carry_out(run, image),
                 done=lambda _: self._written(run),
                 failed=partial(self._failed, run),
             )
         )
+
+    def _prepare(self, run: CheckpointRun, image: Image) -> None:
+        self._is_writing = True
+        image.make_room(run.room)
 
     def _carry_out(self, run: CheckpointRun, image: Image) -> None:
         """On the writing thread."""
@@ -183,6 +203,7 @@ class Checkpointer:
         image.write(run.checkpoint, run.frozen.pairs, self._pause)
 
     def _written(self, run: CheckpointRun) -> None:
+        self._is_writing = False
         seconds = self._clock.monotonic() - run.began
         self.statistics = CheckpointStatistics(self.statistics.checkpoints + 1, seconds, len(run.frozen))
         self._saved_until = run.began
@@ -198,6 +219,7 @@ class Checkpointer:
 
     def _failed(self, run: CheckpointRun, error: BaseException) -> None:
         """Try again: at once, with a larger map, if that was full; later if the disk is full."""
+        self._is_writing = False
         if self._replaced(run):
             return  # the job waited until a copy was installed, which has closed the image that it was meant for
         if isinstance(error, lmdb.MapFullError):

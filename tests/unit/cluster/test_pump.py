@@ -213,3 +213,16 @@ def test_an_entry_behind_which_the_state_proves_wrong_is_the_last(world: World) 
     world.pump.when_applied(1, lambda: read.append(1))
     world.pump.feed([entry(1, 1), entry(2, 2)])
     assert world.machine.applied == [1] and read == []
+
+
+@pytest.mark.parametrize("cost", [SLICE_SECONDS / 5, SLICE_SECONDS, 60.0])
+def test_a_pump_that_is_braked_rests_between_entries_but_never_for_long(
+    world: World, clock: HandClock, cost: float
+) -> None:
+    world.machine.cost, world.pump.brake = cost, lambda: 3.0
+    world.pump.feed([entry(1, 1)])
+    world.pump.feed([entry(2, 2)])
+    clock.advance(2.9 * min(cost, SLICE_SECONDS))
+    assert world.machine.applied == [1]
+    clock.advance(0.2 * min(cost, SLICE_SECONDS))
+    assert world.machine.applied == [1, 2]

@@ -220,3 +220,32 @@ def test_a_checkpoint_never_goes_back(bench) -> None:
     store = bench.store(base=(5, 2))
     with pytest.raises(AssertionError, match="after 5"):
         bench.checkpointer(store).start(4, 2, {}, lambda checkpoint: None)
+
+
+@pytest.mark.parametrize("limit", [{"keys_max": 4}, {"bytes_max": 40}])
+def test_the_more_changes_come_while_one_is_written_the_harder_they_are_braked(bench, limit) -> None:
+    store, brakes = bench.store(), []
+    checkpointer = bench.checkpointer(store, CheckpointSettings(**limit))
+
+    def meanwhile() -> None:
+        for number in range(5):
+            store.put(b"t%d" % number, bytes(8))
+            brakes.append(checkpointer.brake() / module.BRAKE_MAX)
+
+    checkpointer.start(1, 1, {}, lambda checkpoint: None, first=meanwhile)
+    bench.run()
+    assert brakes == [0, 0, 0.5, 1, 1]
+    assert checkpointer.brake() == 0
+
+
+def test_nothing_is_braked_for_a_checkpoint_that_waits_for_room_on_the_disk(bench) -> None:
+    store = bench.store()
+    checkpointer = bench.checkpointer(store, CheckpointSettings(keys_max=1))
+
+    def full() -> None:
+        raise OSError(errno.ENOSPC, "no room")
+
+    checkpointer.start(1, 1, {}, lambda checkpoint: None, first=full)
+    store.put(b"t1", b"")
+    bench.run()
+    assert checkpointer.trouble and checkpointer.brake() == 0
