@@ -194,7 +194,7 @@ class Services:
         self.repair = Repair(self.pump, driver, clock, scheduler, when_checkpointed, self.polls.lost)
         send, repair, leads = driver.send, self.repair.begin, lambda: self.is_leader
         self.defects = Defects(node, state, self.pump, clock, scheduler, send, self._voters, leads, repair)
-        self.marks = Marks(node, state.mark, scheduler, send, self._peers, self._voters, repair, _not_compared)
+        self.marks = Marks(node, state.mark, clock, scheduler, send, self._peers, self._voters, repair, _not_compared)
         self.clock_offsets = ClockOffsets(clock, scheduler, driver.send, self._peers, self._on_clock_verdict)
 
     def _hearers(self) -> dict[str, Callable[..., None]]:

@@ -12,10 +12,14 @@ from typing import Protocol
 
 import structlog
 
-from konik.cluster.clock import Scheduler
+from konik.cluster.clock import Clock, Scheduler
 from konik.cluster.peers import frames
 from konik.cluster.upkeep.statements import Statements
 from konik.statemachine import limits
+
+REST_SECONDS = 0.004
+"""Between two slices of the work. All nodes do it at the same moment, so that a command would wait for it at each step.
+A turn of a busy loop takes longer anyway."""
 
 _OVER = object()
 
@@ -47,6 +51,7 @@ class Marks:
         self,
         node: str,
         mark: Callable[[], Fold],
+        clock: Clock,
         scheduler: Scheduler,
         send: Callable[[str, tuple[object, ...]], bool],
         peers: Callable[[], Sequence[str]],
@@ -57,7 +62,7 @@ class Marks:
         """`on_wrong(reason)` is called if this node's state is wrong. `on_other_versions(peer, versions)` is called
         once for each peer that is not compared."""
         self._node, self._mark, self._scheduler, self._send = node, mark, scheduler, send
-        self._peers, self._voters = peers, voters
+        self._clock, self._peers, self._voters = clock, peers, voters
         self._on_wrong, self._on_other_versions = on_wrong, on_other_versions
         self._said = Statements[int]()
         self._fingerprint = fingerprint()
@@ -90,7 +95,7 @@ class Marks:
         if fold.sum is None:
             if over:
                 return  # the state was replaced before the hash was worked out
-            self._scheduler.call_soon(lambda: self._work(index, fold))
+            self._scheduler.call_at(self._clock.monotonic() + REST_SECONDS, lambda: self._work(index, fold))
             return
         self.last = index, fold.sum
         for peer in self._peers():

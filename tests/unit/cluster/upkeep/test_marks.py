@@ -36,6 +36,7 @@ class World:
             "a",
             lambda: self.fold(),
             clock,
+            clock,
             lambda peer, frame: self.frames.append((peer, frame)) is None,
             lambda: ("b", "c", "d"),
             lambda: ("a", "b", "c"),
@@ -46,7 +47,7 @@ class World:
     def mark(self) -> None:
         """This replica works out its hash, which is 1."""
         self.marks.applied(MARK_EVERY_ENTRIES)
-        self.clock.advance()
+        self.clock.advance(1.0)
 
     def hear(self, peer: str, sum: int, versions: str | None = None) -> None:
         self.marks.received(peer, MARK_EVERY_ENTRIES, sum.to_bytes(16, "big"), versions or fingerprint())
@@ -63,9 +64,17 @@ def test_each_tells_its_hash_to_all(world: World) -> None:
     assert world.marks.last == (MARK_EVERY_ENTRIES, 1)
 
 
+def test_the_loop_is_left_to_callers_for_a_while_between_slices(world: World, clock: HandClock) -> None:
+    world.marks.applied(MARK_EVERY_ENTRIES)
+    clock.advance()
+    assert not world.frames
+    clock.advance(1.0)
+    assert world.frames
+
+
 def test_only_every_so_manieth_entry_is_a_mark(world: World, clock: HandClock) -> None:
     world.marks.applied(MARK_EVERY_ENTRIES + 1)
-    clock.advance()
+    clock.advance(1.0)
     assert world.marks.last == (0, 0)
 
 
