@@ -57,6 +57,9 @@ from konik.statemachine.view import View
 SILENT_SECONDS_MAX = 1.0
 """A peer that the leader has not heard for longer counts as unreachable, even if its connection is up."""
 
+QUERY_SECONDS = 0.004
+"""After so long a search ends its page early if it can: while it waits for the disk, all other callers do."""
+
 log = structlog.get_logger()
 
 
@@ -273,8 +276,14 @@ class Services:
     def query(self, method: str, tenant: str, principal: str, request: bytes, *, last_first: bool = False) -> Result:
         """Answers from the state as it is now."""
         began = self._clock.monotonic()
+
+        def is_overdue() -> bool:
+            return self._clock.monotonic() - began > QUERY_SECONDS
+
         with self._intact():
-            result = self.machine.query(method, tenant, principal, request, last_first=last_first)
+            result = self.machine.query(
+                method, tenant, principal, request, last_first=last_first, is_overdue=is_overdue
+            )
         self.query_time.spend(self.payer(method, tenant), self._clock.monotonic() - began)
         return result
 

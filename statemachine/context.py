@@ -4,7 +4,7 @@ A command changes objects in memory; they are written once, with their index ent
 If it fails nothing of it has reached the state.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 from google.protobuf.message import Message
@@ -88,6 +88,7 @@ class Reader:
         release: Release = THIS,
         *,
         last_first: bool = False,
+        is_overdue: Callable[[], bool] = lambda: False,
     ) -> None:
         self.txn = Transaction(view)
         self.plans = plans
@@ -97,6 +98,8 @@ class Reader:
         self.release = release
         self.last_first = last_first
         """Whether a search begins with what it would otherwise end with, such as the newest."""
+        self.is_overdue = is_overdue
+        """Whether a query has kept others waiting for long enough. Never so for a command."""
         self.loaded_bytes = 0
         """The size of all objects that were loaded for a query: so much work it was."""
 

@@ -190,6 +190,12 @@ METRIC_WINDOWS_LISTED_MAX = 100
 PAGE_BYTES_MAX = 3_500_000
 """What one page may read, and so what it may hold: published clients receive at most 4 MiB."""
 
+PAGE_ENTRIES_MIN = 500
+"""Entries of an index that a page reads however long that takes. They are neighbours on the disk."""
+
+PAGE_LOOKUPS_MIN = 10
+"""The same where each of them has to be looked up elsewhere, and may wait for the disk."""
+
 PAGE_MISSES_MAX = 200
 """Objects that do not match, after which a page ends early, with a bookmark: some 5 ms, and nobody else is served
 meanwhile."""

@@ -176,16 +176,26 @@ class Machine:
         through: View | None = None,
         *,
         last_first: bool = False,
+        is_overdue: Callable[[], bool] = lambda: False,
     ) -> Result:
         """Answers from the state as it is now, if the principal may ask that now.
 
         The answer is read `through` another view of the state, if one is given. A search has its results in reverse if
-        `last_first`: most of them have the oldest first otherwise.
+        `last_first`: most of them have the oldest first otherwise. It may end its page early once it `is_overdue`.
         """
         try:
             self.authorise(method, tenant, principal, request)
             view = through or self._view
-            reader = Reader(view, self._plans, tenant, principal, self.time_ms, self._release, last_first=last_first)
+            reader = Reader(
+                view,
+                self._plans,
+                tenant,
+                principal,
+                self.time_ms,
+                self._release,
+                last_first=last_first,
+                is_overdue=is_overdue,
+            )
             registered = self._method(method)
             answer = registered.run(reader, self._read(registered, request, self._view))
             return ok(self._stored(answer) if isinstance(answer, StoredAnswer) else answer.SerializeToString())

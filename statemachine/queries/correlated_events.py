@@ -6,6 +6,7 @@ from konik.api.pb.queries_pb2 import CorrelatedEventIdList, SearchCorrelatedEven
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, READ
 from konik.statemachine import indexes
 from konik.statemachine.context import Reader
+from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.queries.getting import get
 from konik.statemachine.queries.masking import visible
 from konik.statemachine.queries.paging import created, fill
@@ -23,4 +24,4 @@ def search_correlated_event(reader: Reader, request: SearchCorrelatedEventReques
     """Nothing for an ExternalEventDef that does not exist, unlike the search for ExternalEvents."""
     made = request.has_external_events if request.HasField("has_external_events") else None
     prefix = indexes.correlated_events(reader.tenant, request.external_event_def_id.name, made)
-    return fill(reader, request, CorrelatedEventIdList(), created(prefix, request))
+    return fill(reader, request, CorrelatedEventIdList(), created(prefix, request), at_least=PAGE_ENTRIES_MIN)

@@ -11,6 +11,7 @@ from konik.api.pb.queries_pb2 import (
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, READ
 from konik.statemachine import indexes, keys
 from konik.statemachine.context import Reader
+from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.queries.getting import get
 from konik.statemachine.queries.masking import visible
 from konik.statemachine.queries.paging import created, everything, fill, is_empty
@@ -45,4 +46,4 @@ def search_external_event(reader: Reader, request: SearchExternalEventRequest) -
         raise invalid(f'ExternalEventDef "{name}" does not exist.')
     claimed = request.is_claimed if request.HasField("is_claimed") else None
     prefix = indexes.external_events(reader.tenant, name, claimed)
-    return fill(reader, request, ExternalEventIdList(), created(prefix, request))
+    return fill(reader, request, ExternalEventIdList(), created(prefix, request), at_least=PAGE_ENTRIES_MIN)

@@ -55,8 +55,8 @@ def rarest_first(reader: Reader, entries: Sequence[Entries], bookmark: bytes) ->
 
 
 def joined(reader: Reader, one: Entries, others: Sequence[Entries], runs: Range | None) -> Scan:
-    """Goes through the entries of one variable. The value is empty where a WfRun has no entry among the others, or none
-    of its own in `runs`."""
+    """Goes through the entries of one variable. The value is the WfRunId; it is empty where a WfRun has no entry among
+    the others, or none of its own in `runs`."""
 
     def scan(start: bytes, stop: bytes) -> Iterator[Pair]:
         pairs, missed = _in_order(reader, start, stop), 0
@@ -69,7 +69,7 @@ def joined(reader: Reader, one: Entries, others: Sequence[Entries], runs: Range 
                 and _is_among(reader, runs, place, wf_run)
                 and all(reader.txn.get(other.key(place, wf_run)) is not None for other in others)
             )
-            yield key, value if matches else b""
+            yield key, id.wf_run_id.SerializeToString() if matches else b""
             missed = 0 if matches else missed + 1
             if missed == _TRIED:
                 onward = _next_place(reader, place, others, runs)

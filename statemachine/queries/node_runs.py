@@ -7,6 +7,7 @@ from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunIdList, NodeRun
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine import indexes, keys
 from konik.statemachine.context import Reader
+from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.queries.getting import get, require_natural
 from konik.statemachine.queries.masking import visible
 from konik.statemachine.queries.paging import UNCOUNTED, created, everything, fill, in_key
@@ -38,4 +39,4 @@ def search_node_run(reader: Reader, request: SearchNodeRunRequest) -> NodeRunIdL
     if not in_key(status):
         return NodeRunIdList()
     prefix = indexes.node_runs(reader.tenant, request.external_event_def.name, status)
-    return fill(reader, request, NodeRunIdList(), created(prefix, request))
+    return fill(reader, request, NodeRunIdList(), created(prefix, request), at_least=PAGE_ENTRIES_MIN)

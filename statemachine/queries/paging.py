@@ -114,13 +114,14 @@ def fill(
     *,
     scan: Scan | None = None,
     pick: Pick | None = None,
+    at_least: int = UNCOUNTED,
     limit_default: int = PAGE_RESULTS_DEFAULT,
 ) -> Page:
     """Adds to `page` what the range holds from the request's bookmark on, and a bookmark if there may be more.
 
     The last of the range comes first if the caller wants that. `scan` gives the pairs in that order, by default all
     that are stored; `pick` makes the serialised result of a value, or None if it does not match, and by default the
-    value is the result.
+    value is the result. After `at_least` pairs the page ends as soon as the reader is overdue.
 
     Raises INVALID_ARGUMENT for a negative limit and for a bookmark that this search did not give, UNAVAILABLE while
     the index is being filled.
@@ -129,19 +130,22 @@ def fill(
     limit = limit_of(request, limit_default)
     scan = scan or (reader.scan_back if reader.last_first else reader.scan)
     start, stop = _left(request.bookmark, wanted, last_first=reader.last_first)
-    size = misses = 0
+    size = found = misses = 0
+    add = page.results.add
     loaded_before = reader.loaded_bytes
     for key, value in scan(start, stop) if start < stop else ():
         size += len(value)
         read = size + reader.loaded_bytes - loaded_before
-        if len(page.results) == limit or misses == PAGE_MISSES_MAX or read > PAGE_BYTES_MAX:
+        is_late = found + misses >= at_least and reader.is_overdue()
+        if found == limit or misses == PAGE_MISSES_MAX or read > PAGE_BYTES_MAX or is_late:
             page.bookmark = key
             break
         result = pick(value) if pick else value
         if result is None:
             misses += 1
         else:
-            page.results.add().ParseFromString(result)
+            found += 1
+            add().ParseFromString(result)
     return page
 
 

@@ -6,6 +6,7 @@ from konik.api.pb.security_pb2 import ACL_TASK, ACL_WORKFLOW, READ
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import indexes, keys
 from konik.statemachine.context import Reader
+from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.queries.getting import get
 from konik.statemachine.queries.masking import visible
 from konik.statemachine.queries.paging import created, everything, fill, in_key
@@ -31,4 +32,4 @@ def search_task_run(reader: Reader, request: SearchTaskRunRequest) -> TaskRunIdL
     if not in_key(status):
         return TaskRunIdList()
     prefix = indexes.task_runs(reader.tenant, request.task_def_name, status)
-    return fill(reader, request, TaskRunIdList(), created(prefix, request))
+    return fill(reader, request, TaskRunIdList(), created(prefix, request), at_least=PAGE_ENTRIES_MIN)

@@ -14,6 +14,7 @@ from konik.api.pb.user_task_pb2 import UserTaskDef, UserTaskRun
 from konik.api.pb.user_task_requests_pb2 import GetLatestUserTaskDefRequest
 from konik.statemachine import indexes, keys
 from konik.statemachine.context import Reader
+from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.plan.definitions import StoredDefinitions
 from konik.statemachine.queries.getting import get, require_natural
 from konik.statemachine.queries.paging import beginning_with, created, everything, fill, in_key
@@ -68,4 +69,4 @@ def search_user_task_run(reader: Reader, request: SearchUserTaskRunRequest) -> U
     if not in_key(status):
         return UserTaskRunIdList()
     prefix = indexes.user_task_runs(reader.tenant, status, name, user, group)
-    return fill(reader, request, UserTaskRunIdList(), created(prefix, request))
+    return fill(reader, request, UserTaskRunIdList(), created(prefix, request), at_least=PAGE_ENTRIES_MIN)

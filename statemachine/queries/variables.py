@@ -9,6 +9,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef
 from konik.statemachine import indexes, keys
 from konik.statemachine.context import Reader
+from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries.getting import get, require_natural
 from konik.statemachine.queries.masking import visible
@@ -53,7 +54,7 @@ def search_variable(reader: Reader, request: SearchVariableRequest) -> VariableI
     plan = require_version(reader, request.wf_spec_name, major, revision)
     text = _text(_as_indexed(plan, request.var_name, request.value))
     prefix = indexes.variables(reader.tenant, request.wf_spec_name, request.var_name, text, major, revision)
-    return fill(reader, request, VariableIdList(), everything(prefix))
+    return fill(reader, request, VariableIdList(), everything(prefix), at_least=PAGE_ENTRIES_MIN)
 
 
 def _text(value: VariableValue) -> str:

@@ -10,6 +10,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import indexes, keys
 from konik.statemachine.context import Reader
+from konik.statemachine.limits import PAGE_ENTRIES_MIN, PAGE_LOOKUPS_MIN
 from konik.statemachine.queries.getting import get
 from konik.statemachine.queries.joining import Entries, joined, rarest_first
 from konik.statemachine.queries.masking import visible
@@ -47,8 +48,11 @@ def find(reader: Reader, request: SearchWfRunRequest, page: Page, show: Show | N
     if not in_key(request.status):
         return page
 
-    def add(wanted: Range, pick: Pick | None, scan: Scan | None = None) -> Page:
-        return fill(reader, request, page, wanted, scan=scan, pick=pick if show is None else _shown(pick, show))
+    def add(wanted: Range, pick: Pick | None, scan: Scan | None = None, looks_up: bool = bool(filters)) -> Page:
+        """With `looks_up` each candidate has to be looked for outside of the range."""
+        shown = pick if show is None else _shown(pick, show)
+        at_least = PAGE_LOOKUPS_MIN if looks_up else PAGE_ENTRIES_MIN
+        return fill(reader, request, page, wanted, scan=scan, pick=shown, at_least=at_least)
 
     if request.HasField("parent_wf_run_id"):
         if request.show_full_tree:
@@ -62,7 +66,8 @@ def find(reader: Reader, request: SearchWfRunRequest, page: Page, show: Show | N
     entries = [each.entries(reader, request.wf_spec_name) for each in filters]
     told = [each for each in entries if each is not None]
     if told and len(told) == len(filters):
-        return add(*_told(reader, request, told))
+        wanted, pick, join = _told(reader, request, told)
+        return add(wanted, pick, join, looks_up=join is not None)
     for each in filters:
         prefix = each.in_index(reader, request.wf_spec_name, request.bookmark)
         if prefix is not None:
@@ -128,12 +133,14 @@ def _told(reader: Reader, request: SearchWfRunRequest, entries: Sequence[Entries
     """Where to look if indexes tell all that is asked for."""
     one, *others = rarest_first(reader, entries, request.bookmark) if len(entries) > 1 else entries
     runs = created(_index(reader, request), request) if any(map(request.HasField, _OF_A_WF_RUN)) else None
+    if others or runs:
+        return everything(one.group), lambda id: id or None, joined(reader, one, others, runs)
 
     def pick(raw: bytes) -> bytes | None:
-        id = _with_variable(raw) if raw else None
+        id = _with_variable(raw)
         return None if id is None else id.SerializeToString()
 
-    return everything(one.group), pick, joined(reader, one, others, runs) if others or runs else None
+    return everything(one.group), pick, None
 
 
 def _with_variable(raw: bytes) -> WfRunId | None:

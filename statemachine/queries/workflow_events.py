@@ -15,6 +15,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, ACL_WORKFLOW_EVENT, READ
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent
 from konik.statemachine import indexes, keys
 from konik.statemachine.context import Reader
+from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.queries.getting import get, require_natural
 from konik.statemachine.queries.masking import visible
 from konik.statemachine.queries.paging import created, everything, fill, is_empty
@@ -46,7 +47,7 @@ def search_workflow_event(reader: Reader, request: SearchWorkflowEventRequest) -
     thrown = indexes.workflow_events(reader.tenant, name)
     if reader.txn.get(workflow_event_def_key(reader.tenant, name)) is None and is_empty(reader, thrown):
         raise invalid(f'WorkflowEventDef "{name}" does not exist.' if name else "workflow_event_def_id is required")
-    return fill(reader, request, WorkflowEventIdList(), created(thrown, request))
+    return fill(reader, request, WorkflowEventIdList(), created(thrown, request), at_least=PAGE_ENTRIES_MIN)
 
 
 @query("AwaitWorkflowEvent", AwaitWorkflowEventRequest, (ACL_WORKFLOW, READ), "wf_run_id")

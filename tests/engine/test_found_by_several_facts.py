@@ -1,6 +1,7 @@
 """A search for several facts finds just the WfRuns that have all of them, in either order, on pages of any size."""
 
 from dataclasses import dataclass
+from functools import partial
 from random import Random
 
 import pytest
@@ -10,6 +11,7 @@ from littlehorse.workflow import WorkflowThread
 from konik.api.pb.enums_pb2 import COMPLETED, RUNNING
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, VariableMatch, WfRunIdList
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.statemachine.limits import PAGE_ENTRIES_MIN, PAGE_LOOKUPS_MIN
 from tests.engine.workshop import Cluster, value
 
 RUNS = 150
@@ -58,8 +60,12 @@ def cluster() -> Cluster:
     return Cluster()
 
 
+@pytest.mark.parametrize("is_overdue", (False, True))
 @pytest.mark.parametrize("last_first", (False, True))
-def test_what_is_found_has_all_that_was_asked_for(cluster: Cluster, known: list[Known], last_first: bool) -> None:
+def test_what_is_found_has_all_that_was_asked_for(
+    cluster: Cluster, known: list[Known], last_first: bool, is_overdue: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(cluster.machine, "query", partial(cluster.machine.query, is_overdue=lambda: is_overdue))
     random, runs = Random(2), {each.run.id.id: each.run for each in known}
     for _ in range(SEARCHES):
         one = random.choice(known)
@@ -99,6 +105,24 @@ def test_a_page_is_not_spent_on_what_lies_outside_of_a_span_of_time(last_first: 
     page = cluster.get("SearchWfRun", request, WfRunIdList, last_first=last_first)
     assert [id.id for id in page.results] == ["new-150"]
     assert not page.bookmark
+
+
+def test_a_page_that_is_overdue_ends_soon_if_it_looks_up_each_run_and_otherwise_only_if_it_is_long() -> None:
+    cluster, runs = Cluster(), PAGE_ENTRIES_MIN + 1
+    cluster.put_event_def("go")
+    cluster.put_workflow(old)
+    for number in range(runs):
+        cluster.start(f"run-{number}", customer="a", number=1)
+
+    def first_page(is_overdue: bool, **wanted: str | int) -> int:
+        filters = [VariableMatch(var_name=name, value=value(of)) for name, of in wanted.items()]
+        request = SearchWfRunRequest(wf_spec_name="wf", limit=runs, variable_filters=filters).SerializeToString()
+        answer = cluster.machine.query("SearchWfRun", "default", "anonymous", request, is_overdue=lambda: is_overdue)
+        return len(WfRunIdList.FromString(answer.body).results)
+
+    assert first_page(False, customer="a", number=1) == runs
+    assert first_page(True, customer="a", number=1) == PAGE_LOOKUPS_MIN
+    assert first_page(True, customer="a") == first_page(True) == PAGE_ENTRIES_MIN
 
 
 def fits(run: WfRun, request: SearchWfRunRequest) -> bool:

@@ -20,7 +20,7 @@ from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.roles import Role
-from konik.cluster.services import SILENT_SECONDS_MAX, Services, SessionEnded
+from konik.cluster.services import QUERY_SECONDS, SILENT_SECONDS_MAX, Services, SessionEnded
 from konik.cluster.store.errors import CorruptState, StoreError
 from konik.statemachine.entry import Batch, Command, CommandId, Process, Result
 from konik.statemachine.registry import METHODS
@@ -353,3 +353,16 @@ def test_a_tenant_pays_for_the_time_of_queries_that_need_a_permission(
     monkeypatch.setattr(world.services.machine, "query", lambda *call, **order: world.clock.advance(0.01))
     world.services.query(method, "default", "anonymous", b"")
     assert (world.services.query_time.held_until("default") is not None) == is_charged
+
+
+def test_a_query_is_overdue_after_some_milliseconds(world: World, monkeypatch: Any) -> None:
+    told = []
+
+    def slow(*call: object, last_first: bool, is_overdue: Any) -> None:
+        for _ in range(2):
+            world.clock.advance(0.6 * QUERY_SECONDS)
+            told.append(is_overdue())
+
+    monkeypatch.setattr(world.services.machine, "query", slow)
+    world.services.query("SearchWfRun", "default", "anonymous", b"")
+    assert told == [False, True]
