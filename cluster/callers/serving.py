@@ -57,6 +57,11 @@ class Serving:
     def __init__(self, node: Node) -> None:
         self._services = services = node.services
         self._held_bytes = 0
+        self._queries = 0
+        """The number of the last query that has come."""
+        self._current_for = 0
+        """For queries up to this number the state has all that was acknowledged when they came. So those that have
+        waited in line need not ask the leader, who has answered somebody ahead of them meanwhile."""
         self._waiting = Room(WAITING_MAX)
         self._turns = Turns(services.sharing, services.query_time, services.scheduler)
 
@@ -142,6 +147,7 @@ class Serving:
 
     async def query(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Answer a query from a state that has everything that was acknowledged before, unless the call is `stale`."""
+        self._queries = number = self._queries + 1
         payer = self._services.payer(call.method, call.tenant)
         with self._waiting.place(payer) as there_is_room:
             if not there_is_room:
@@ -149,7 +155,8 @@ class Serving:
             try:
                 async with asyncio.timeout(_patience(deadline_s)) as in_line, self._turns.turn(payer):
                     in_line.reschedule(None)
-                    result = await self._read(call, request, deadline_s, is_current=call.stale)
+                    is_current = call.stale or number <= self._current_for
+                    result = await self._read(call, request, deadline_s, is_current=is_current)
             except TimeoutError:
                 return refused(Code.UNAVAILABLE, NO_TURN)
             return await self._later(call, request, result, deadline_s) if result.awaits else result
@@ -234,7 +241,11 @@ class Serving:
             return await self._catch_up() if there_is_room else QUEUE_FULL
 
     async def _catch_up(self, deadline_s: float | None = None) -> Result | None:
-        return None if await self.is_current(_patience(deadline_s)) else refused(Code.UNAVAILABLE, NO_LEADER)
+        come = self._queries
+        if not await self.is_current(_patience(deadline_s)):
+            return refused(Code.UNAVAILABLE, NO_LEADER)
+        self._current_for = max(self._current_for, come)
+        return None
 
     async def is_current(self, seconds: float) -> bool:
         """Wait until this node has everything that any node has acknowledged until now. False if that takes longer.

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from konik.cluster.callers import serving
+from konik.cluster.callers import serving, turns
 from konik.cluster.callers.awaiting import Awaiting
 from konik.cluster.callers.budget import Budget
 from konik.cluster.callers.proposer import Proposer
@@ -249,3 +249,21 @@ async def test_no_more_of_it_waits_than_there_is_room_for(world: World) -> None:
 async def test_reading_is_not_subject_to_a_quota(world: World) -> None:
     world.over_quota = lambda *caller: refused(Code.RESOURCE_EXHAUSTED, "too much", retry_ms=500)
     assert await world.serving.query(CALL._replace(stale=True), b"", None) == ok(b"found")
+
+
+async def test_the_leaders_answer_counts_for_all_in_line_who_came_before_the_question_and_for_nobody_else(
+    world: World, monkeypatch: Any
+) -> None:
+    monkeypatch.setattr(turns, "AT_WORK_MAX", 1)
+    world.reads.route("a")
+    early = [asyncio.ensure_future(world.serving.query(CALL, b"", None)) for _ in range(4)]
+    await some_turns()
+    world.reads.confirmed(world.asked[0], 1)
+    await begun(early[1])
+    late = asyncio.ensure_future(world.serving.query(CALL, b"", None))
+    await begun(late)
+    world.reads.confirmed(world.asked[1], 1)
+    await asyncio.wait_for(asyncio.gather(*early), 5)
+    await begun(late)
+    world.reads.confirmed(world.asked[2], 1)
+    assert await late == ok(b"found")
