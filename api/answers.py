@@ -67,8 +67,20 @@ async def abort(context: RpcContext, result: Result, trailers: tuple[tuple[str, 
     """Ends the call with the status and message of a refusal."""
     if result.retry_ms:
         trailers = (*trailers, (DETAILS, _retry_details(result)))
-    await context.abort(STATUS_CODES[int(result.code)], result.message, trailers)
+    try:
+        await context.abort(STATUS_CODES[int(result.code)], result.message, trailers)
+    except grpc.aio.AbortError as error:
+        _forget_traceback(error)
+        raise
     raise AssertionError("abort returns")
+
+
+def _forget_traceback(error: Exception) -> None:
+    """Once the call is over. gRPC keeps the error with the call, and its traceback keeps the call and the request: a
+    cycle for each refusal, which the garbage collector would have to find while everybody waits."""
+    call = asyncio.current_task()
+    assert call is not None
+    call.add_done_callback(lambda _: error.with_traceback(None))
 
 
 def _retry_details(result: Result) -> bytes:

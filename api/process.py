@@ -28,7 +28,7 @@ GRACE_SECONDS = 0.2
 EXIT_CODE = 70
 """EX_SOFTWARE of sysexits.h: the replica found that it must not go on."""
 
-GC_THRESHOLDS = (5_000, 50, 1_000)
+GC_THRESHOLDS = (1_000, 10, 5_000)
 """Small portions, few of them thorough. grpcio leaves a cycle of five objects per call, and where callers are spread
 evenly nodes collect in the same second: with 100,000 they stood still together for 0.2 to 0.4 s, an election's time."""
 

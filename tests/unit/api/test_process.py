@@ -7,7 +7,7 @@ import pytest
 
 from konik.api.process import collect_in_portions
 
-PORTION_MAX = 10_000
+PORTION_MAX = 2_000
 """Objects. Collecting one takes a few microseconds when the caches are cold."""
 
 

@@ -1,6 +1,7 @@
 """Calls with one answer: what reaches the node, what reaches the caller, and what never does."""
 
 import asyncio
+import gc
 
 import grpc
 import pytest
@@ -16,6 +17,7 @@ from konik.cluster.callers.proposer import QUEUE_FULL
 from konik.statemachine.entry import ClientId, ok, refused
 from konik.statemachine.registry import Kind
 from konik.statemachine.rejection import Code
+from tests.unit.api.conftest import PATHS
 
 pytestmark = pytest.mark.asyncio
 
@@ -267,3 +269,16 @@ async def test_a_cluster_that_never_begins_lets_its_callers_go(serving, client, 
 async def test_the_node_says_how_it_is(client):
     body, _ = await client.call("/konik.v1.Cluster/Status")
     assert NodeStatus.FromString(body).node == "n1"
+
+
+async def test_refused_calls_are_freed_without_the_garbage_collector(serving, port):
+    serving.answer = lambda: refused(Code.NOT_FOUND, "no such run")
+    gc.collect()
+    gc.disable()
+    try:
+        async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
+            for _ in range(20):
+                assert await channel.unary_unary(PATHS["GetWfRun"])(b"").code() is grpc.StatusCode.NOT_FOUND
+        assert sum(type(each) is grpc.aio.AbortError for each in gc.get_objects()) < 5
+    finally:
+        gc.enable()
