@@ -218,6 +218,7 @@ def search(
     wf_runs: Annotated[int, typer.Option(min=1, help="WfRuns with ten searchable variables each.")] = 10_000,
     rate: Annotated[float, typer.Option(min=1, help="WfRuns that others start per second meanwhile.")] = 50.0,
     seconds: Annotated[float, typer.Option(min=1, help="How long to search.")] = 10.0,
+    limit: Annotated[int, typer.Option(min=1, max=1000, help="Results of a page.")] = 100,
     restart: Annotated[
         bool, typer.Option("--restart", help="Kill the leader in the end, and see how long it takes to come back.")
     ] = False,
@@ -228,7 +229,7 @@ def search(
     Also what searchable variables cost, and what memory the nodes hold. A killed node must be started again by a
     supervisor, as `konik dev` does.
     """
-    settings = search_bench.Settings(wf_runs, rate, seconds, restart)
+    settings = search_bench.Settings(wf_runs, rate, seconds, restart, limit)
     _run(lambda cluster, bars: search_bench.measure(cluster, settings, bars), servers, nodes, data_dir, json)
 
 

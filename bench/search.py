@@ -66,6 +66,8 @@ class Settings:
     rate: float
     seconds: float
     restart: bool
+    limit: int = 100
+    """How many results a page is asked for."""
 
 
 def with_variables(wf: ThreadBuilder) -> None:
@@ -107,6 +109,12 @@ class Searches:
             "WfRuns by two variables": lambda: SearchWfRunRequest(
                 wf_spec_name=WORKFLOW, variable_filters=self._matches(2)
             ),
+            "WfRuns by a variable, a status and a time": lambda: SearchWfRunRequest(
+                wf_spec_name=WORKFLOW,
+                variable_filters=self._matches(1),
+                status=COMPLETED,
+                earliest_start=self._moment(),
+            ),
             "variables by value": self._variable,
         }
 
@@ -131,6 +139,8 @@ class Pages:
 
     at_node: list[float] = field(default_factory=list)
     waited: list[float] = field(default_factory=list)
+    short: int = 0
+    """How many the node has ended early, with a bookmark."""
 
 
 async def _present(client: Client, workflow: str) -> int:
@@ -172,12 +182,13 @@ async def _fill(cluster: Cluster, wire: RawClient, workflow: str, wf_runs: int, 
     return Filling(max(0, wf_runs - present), after.at - before.at, cpu_s * 1000)
 
 
-async def _search(wire: RawClient, nodes: list[str], searches: Searches, seconds: float) -> dict[str, Pages]:
+async def _search(wire: RawClient, nodes: list[str], searches: Searches, settings: Settings) -> dict[str, Pages]:
     """The pages by the kind of search."""
     pages = {kind: Pages() for kind in searches.kinds}
-    until = time.monotonic() + seconds
-    for node, (kind, make) in zip(itertools.cycle(nodes), itertools.cycle(searches.kinds.items()), strict=False):
+    until = time.monotonic() + settings.seconds
+    for node, (kind, make) in itertools.cycle(itertools.product(nodes, searches.kinds.items())):
         request: Any = make()
+        request.limit = settings.limit
         rpc, answer = (
             ("SearchWfRun", WfRunIdList)
             if isinstance(request, SearchWfRunRequest)
@@ -191,6 +202,7 @@ async def _search(wire: RawClient, nodes: list[str], searches: Searches, seconds
             page: Any = answer.FromString(raw)
             if not page.HasField("bookmark"):
                 break
+            pages[kind].short += len(page.results) < request.limit
             request.bookmark = page.bookmark
         if time.monotonic() > until:
             return pages
@@ -236,7 +248,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         progress.update(bar, now="searches")
         searches = Searches(settings.wf_runs, await _first_start(cluster.client), time.time())
         answers["RunWf beside searches"], pages = await asyncio.gather(
-            callers.watch(settings.seconds), _search(wire, nodes, searches, settings.seconds)
+            callers.watch(settings.seconds), _search(wire, nodes, searches, settings)
         )
         figures = node_figures(before, await cluster.figures())
         weighing.cancel()  # before a process goes that it looks at
@@ -250,6 +262,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
                 if each.started
             },
             pages_at_node_ms={kind: percentiles_ms(taken.at_node) for kind, taken in pages.items()},
+            short_pages_percent={kind: 100 * taken.short / len(taken.waited) for kind, taken in pages.items()},
             answers_ms=answers | {kind: percentiles_ms(taken.waited) for kind, taken in pages.items()},
             memory_max_mib=memory,
             restart_s=await _restart(cluster) if settings.restart else None,

@@ -37,7 +37,7 @@ def test_a_round_is_over_when_its_runs_have_completed(cluster: Cluster, name: Na
 def test_every_search_finds_something(cluster: Cluster) -> None:
     """Except in the last moments, there is always a WfRun that was started later."""
     cluster.call("PutWfSpec", Workflow(search.WORKFLOW, search.with_variables).compile())
-    for number in range(20):
+    for number in [*range(20)] * 2:  # among many runs each value comes again
         cluster.call("RunWf", search.start(number))
         cluster.now_ms += 1000
     searches = search.Searches(20, 1000, 1019)

@@ -25,9 +25,9 @@ pytestmark = pytest.mark.thorough
 
 RUNS = int(os.environ.get("KONIK_RUNS", "1000000"))
 APART_MS = 60
-PAGE_MS_MAX = 50.0
-"""Of a hundred pages, while others begin. Where each candidate was read it took twice as long."""
-MEMORY_MIB_MAX = 1_000
+PAGE_MS_MAX = 10.0
+"""Of 99 pages in a hundred, while others begin."""
+MEMORY_MIB_MAX = 400
 RESTART_S_MAX = 15.0
 
 

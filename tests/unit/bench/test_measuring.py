@@ -116,7 +116,7 @@ async def test_searches_are_timed_at_the_node_and_for_the_caller_while_others_go
 ) -> None:
     report = await search.measure(cluster, search.Settings(wf_runs=10, rate=100.0, seconds=0.3, restart=False), bars)
     assert report.pages_at_node_ms and report.answers_ms
-    assert len(report.pages_at_node_ms) == 5 and set(report.pages_at_node_ms) < set(report.answers_ms)
+    assert len(report.pages_at_node_ms) == 6 and set(report.pages_at_node_ms) < set(report.answers_ms)
     assert {figure for pages in report.pages_at_node_ms.values() for figure in pages.values()} == {2.5}
     assert miniature.engine.searches > 5
     assert report.server_cpu_ms_per_workflow and min(report.server_cpu_ms_per_workflow.values()) > 0
