@@ -165,7 +165,7 @@ def neighbours(
         int | None, typer.Option(min=1, help="Its quota, in calls that write per second; none by default.")
     ] = None,
     rate: Annotated[float, typer.Option(min=1, help="Calls per second of the other tenant.")] = 100.0,
-    seconds: Annotated[float, typer.Option(min=1, help="How long to watch it each time.")] = 5.0,
+    seconds: Annotated[float, typer.Option(min=1, help="How long to watch it each time.")] = 10.0,
     rounds: Annotated[int, typer.Option(min=1, help="How often; the medians are reported.")] = 3,
     json: Json = None,
 ) -> None:

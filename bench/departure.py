@@ -9,9 +9,10 @@ import itertools
 import secrets
 import sys
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from typing import Any
 
 import grpc.aio
 from rich.progress import Progress
@@ -56,15 +57,22 @@ class Callers:
 
     async def watch(self, seconds: float) -> dict[str, float]:
         """Calls for so long. Returns the percentiles of those calls alone, in milliseconds."""
+        until = time.monotonic() + seconds
+        return await self._watch(lambda due: due >= until)
+
+    async def watch_until(self, over: asyncio.Future[Any]) -> dict[str, float]:
+        """The same, for as long as something else takes."""
+        return await self._watch(lambda _: over.done())
+
+    async def _watch(self, is_over: Callable[[float], bool]) -> dict[str, float]:
         self._answered = answered = list[float]()
-        prefix, until, due = secrets.token_hex(4), time.monotonic() + seconds, time.monotonic()
-        nodes = itertools.cycle(self._nodes)
-        for number in itertools.count():
-            if due >= until:
-                break
+        prefix, due = secrets.token_hex(4), time.monotonic()
+        for number, node in enumerate(itertools.cycle(self._nodes)):
             await asyncio.sleep(due - time.monotonic())
-            self._calls.spawn(self._call(next(nodes), f"{prefix}-{number}"))
+            self._calls.spawn(self._call(node, f"{prefix}-{number}"))
             due += self._interval
+            if is_over(due):
+                break
         await self._calls.settle()
         return percentiles_ms(answered)
 

@@ -47,9 +47,9 @@ async def _search(wire: RawClient, node: str, workflow: str) -> None:
 async def _poll(wire: RawClient, node: str, _: str) -> None:
     """A worker that comes, asks for a task, and leaves soon."""
     stream = wire.stream(node, SERVICE + "PollTask")
+    await stream.write(WORKER.SerializeToString())  # or a busy flood gives up streams that no node has seen
     try:
         async with asyncio.timeout(STAY_S):
-            await stream.write(WORKER.SerializeToString())
             await stream.read()
     except TimeoutError:
         stream.cancel()

@@ -1,11 +1,13 @@
 """What a tenant notices of another one that floods the cluster.
 
 The one measured makes calls at its own pace (an open loop): by itself, then beside each kind of flood, and so on for
-several rounds. A slow moment of the machine then falls on few rounds, and the medians stand.
+several rounds. A slow moment of the machine then falls on few rounds, and the medians stand. The onset of a flood, in
+which its thousands connect and make their first calls all at once, has figures of its own.
 """
 
 import asyncio
 import sys
+from collections import defaultdict
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -23,11 +25,14 @@ from konik.bench.report import Report, node_figures
 from konik.sdk.builder import Workflow
 from konik.sdk.client import Client
 from konik.sdk.environment import from_environment
+from konik.sdk.errors import KonikError
 
 TENANT = "bench-flood"
 ALONE = "alone"
 CALLED_MAX_S = 60.0
 """How long it may take until every caller of a flood has had an answer."""
+SETTLE_S = 5.0
+"""How long the onset lasts after that: workers that were let in at first leave, return, and are refused."""
 
 
 @dataclass(frozen=True)
@@ -44,20 +49,31 @@ class Settings:
 
 
 @asynccontextmanager
-async def flooded(kind: Kind, callers: int, nodes: list[str]) -> AsyncIterator[None]:
-    """While another tenant floods these nodes."""
+async def flooded(kind: Kind, callers: int, nodes: list[str]) -> AsyncIterator[asyncio.Task[None]]:
+    """While another tenant floods these nodes. The task ends with the onset."""
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", "konik.bench.flood", kind, str(callers), TENANT, WORKFLOW, *nodes),
         stdout=asyncio.subprocess.PIPE,
     )
     assert process.stdout is not None
+    onset = asyncio.create_task(_onset(process.stdout))
     try:
-        async with asyncio.timeout(CALLED_MAX_S):
-            await process.stdout.readline()
-        yield
+        yield onset
+        await onset
+        if process.returncode is not None:
+            raise KonikError(f"the flood of {kind} has ended too soon, with exit code {process.returncode}")
     finally:
-        process.kill()
+        onset.cancel()
+        if process.returncode is None:
+            process.kill()
         await process.wait()
+
+
+async def _onset(output: asyncio.StreamReader) -> None:
+    """Waits until every caller has had an answer, and the flood has found its pace."""
+    async with asyncio.timeout(CALLED_MAX_S):
+        await output.readline()
+    await asyncio.sleep(SETTLE_S)
 
 
 async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
@@ -75,14 +91,15 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     callers = Callers(wire, nodes, settings.rate)
     bar = progress.add_task("neighbours", total=settings.rounds * (1 + len(Kind)), now="")
     before = await cluster.figures()
-    found: dict[str, list[dict[str, float]]] = {ALONE: [], **{f"beside {kind}": [] for kind in Kind}}
+    found = defaultdict[str, list[dict[str, float]]](list)
     try:
         for _ in range(settings.rounds):
             found[ALONE].append(await callers.watch(settings.seconds))
             progress.advance(bar)
             for kind in Kind:
                 progress.update(bar, now=kind)
-                async with flooded(kind, settings.callers, nodes):
+                async with flooded(kind, settings.callers, nodes) as onset:
+                    found[f"onset of {kind}"].append(await callers.watch_until(onset))
                     found[f"beside {kind}"].append(await callers.watch(settings.seconds))
                 await cluster.whole()
                 progress.advance(bar)

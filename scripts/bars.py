@@ -55,6 +55,15 @@ def case(name: str, title: str, rounds: int) -> Measurement:
     return Measurement(title, ("case", name, "--nodes", "3"), ("--rounds", str(rounds)), ("--rounds", "1"))
 
 
+def beside(flood: str) -> Bar:
+    return Bar(
+        f"answers beside a flood of {flood}, p99, in times of those without it",
+        lambda r: r["answers_ms"][f"beside {flood}"]["p99"] / r["answers_ms"]["alone"]["p99"],
+        2.0,
+        "times",
+    )
+
+
 NO_ERRORS = (
     Bar("lost", lambda r: r["lost"], 0),
     Bar("duplicated", lambda r: r["duplicated"], 0),
@@ -147,17 +156,17 @@ MEASUREMENTS = (
         (),
         ("--callers", "300", "--seconds", "3", "--rounds", "1"),
         (
-            Bar(
-                "answers beside a flood of calls, p99, in times of those without it",
-                lambda r: r["answers_ms"]["beside calls"]["p99"] / r["answers_ms"]["alone"]["p99"],
-                2.0,
-                "times",
-            ),
+            *map(beside, ("calls", "searches", "streams")),
             Bar("refused", lambda r: len(r["refused_commands"]), 0),
             Bar("elections", lambda r: r["elections"], 0),
         ),
     ),
-    Measurement("The same without a quota", ("neighbours", "--nodes", "3"), (), ("--callers", "300", "--rounds", "1")),
+    Measurement(
+        "The same without a quota",
+        ("neighbours", "--nodes", "3"),
+        ("--rounds", "1"),
+        ("--callers", "300", "--seconds", "3", "--rounds", "1"),
+    ),
     Measurement(
         "Graceful stop: SIGTERM of the leader under load",
         ("failover", "--nodes", "3", "--graceful"),
