@@ -77,6 +77,11 @@ NEXT_TASK = (
     Bar("p50", lambda r: r["next_task_ms"]["p50"], 4.0, "ms"),
     Bar("p99", lambda r: r["next_task_ms"]["p99"], 15.0, "ms"),
 )
+FAIL_OVER = (
+    Bar("gap, median", lambda r: median(r["gaps_s"]), 0.25, "s"),
+    Bar("gap, worst", lambda r: max(r["gaps_s"]), 1.0, "s"),
+    *NO_ERRORS,
+)
 
 MEASUREMENTS = (
     Measurement(
@@ -133,11 +138,14 @@ MEASUREMENTS = (
         ("failover", "--nodes", "3"),
         ("--kills", "20"),
         ("--kills", "3"),
-        (
-            Bar("gap, median", lambda r: median(r["gaps_s"]), 0.25, "s"),
-            Bar("gap, worst", lambda r: max(r["gaps_s"]), 1.0, "s"),
-            *NO_ERRORS,
-        ),
+        FAIL_OVER,
+    ),
+    Measurement(
+        "Fail-over with certificates",
+        ("--tls", "failover", "--nodes", "3"),
+        ("--kills", "20"),
+        ("--kills", "1"),
+        FAIL_OVER,
     ),
     Measurement(
         "Departure: 5,000 idle task workers leave at once",
