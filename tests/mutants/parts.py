@@ -613,6 +613,14 @@ _WIRE = (
         "if delivery.node != self._node:",
         "unit/cluster/callers/test_polls.py::test_tasks_of_other_nodes_and_earlier_processes_are_not_ours",
     ),
+    Mutant(
+        "an answer to a read is for queries that came before the question",
+        "konik.cluster.callers.serving",
+        "max(self._current_for, come)",
+        "self._queries",
+        "unit/cluster/callers/test_serving.py::"
+        "test_the_leaders_answer_counts_for_all_in_line_who_came_before_the_question_and_for_nobody_else",
+    ),
 )
 
 _BACKUP = (
