@@ -4,6 +4,7 @@ Nothing of the client is replaced. What its worker says about broken connections
 """
 
 import asyncio
+import itertools
 import logging
 import threading
 from collections.abc import Awaitable, Callable
@@ -27,6 +28,10 @@ STOP_SECONDS_MAX = 10.0
 
 TERMINAL = (LHStatus.COMPLETED, LHStatus.ERROR, LHStatus.EXCEPTION)
 
+_KEEPALIVE_MS = itertools.count(45_001)
+"""Nearly the default, and another one for each client, which so gets its own connections. Channels with equal options
+share theirs: a new worker would be told that a node is down which has refused an earlier one, and rest for a minute."""
+
 
 def value(of: object) -> VariableValue:
     """`of` as clients send it."""
@@ -38,7 +43,8 @@ def configuration(address: str, **settings: object) -> LHConfig:
     """A client's configuration for the server at that address."""
     host, _, port = address.rpartition(":")
     config = LHConfig()
-    config.load({"LHC_API_HOST": host, "LHC_API_PORT": port, **settings})
+    own = {"LHC_API_HOST": host, "LHC_API_PORT": port, "LHC_GRPC_KEEPALIVE_TIME_MS": next(_KEEPALIVE_MS)}
+    config.load({**own, **settings})
     return config
 
 
@@ -82,8 +88,7 @@ class PublishedClient:
         return self
 
     def _connect(self) -> None:
-        """Waits for the connection. gRPC shares what it knows of an address within the process: that one has refused
-        an earlier client it believes for a second, and does not notice that the node is back."""
+        """Waits until the node can be reached."""
         with self.config.establish_channel() as channel:
             check = HealthStub(channel).Check
 
