@@ -213,7 +213,7 @@ class Config(BaseSettings):
     tenant_short_streams_per_s: float = Field(
         USUAL_SHARES.short_streams,
         gt=0,
-        description="and how many streams of its workers may then end within 10 s of their beginning",
+        description="and how many streams of its workers may then end within 10 s, without a task",
     )
     log_level: Literal["debug", "info", "warning", "error"] = Field("info", description="what is worth a line")
     log_format: Literal["auto", "text", "json", "journal"] = Field(

@@ -40,7 +40,8 @@ POLLS_MAX = 30_000
 term."""
 
 SHORT_SECONDS = 10.0
-"""A stream that ends sooner is charged to its tenant. Workers that come and stay never are, however many they are."""
+"""A stream that ends sooner without a task is charged to its tenant. Workers that stay never are, however many they
+are. Nor is one that comes for a single task: each task takes a command, and those are a matter of quotas."""
 
 Submit = Callable[[str, bytes, Callable[[Result], None] | None], object]
 """Submits a command of this node's own: method, request, and whom to tell the result."""
@@ -62,6 +63,8 @@ class PollStream:
         """The tickets that have no task yet, by number."""
         self._arrived: deque[Delivery] = deque()
         """The tasks that have come and were not taken yet."""
+        self.has_worked = False
+        """Whether a task was taken to be written to it."""
         self.ended = False
         """Whether the stream is to be ended by whoever holds it, because the node stops."""
 
@@ -87,7 +90,10 @@ class PollStream:
 
     def take(self) -> Delivery | None:
         """The next task to be written to the stream; None if none has come."""
-        return self._arrived.popleft() if self._arrived else None
+        if not self._arrived:
+            return None
+        self.has_worked = True
+        return self._arrived.popleft()
 
     def written(self, delivery: Delivery) -> None:
         """Note that the task was written to the stream."""
@@ -281,7 +287,8 @@ class Polls:
         if self._streams.pop(stream.id, None) is not None:
             self._stream_room.give_back(stream.tenant)
             if stream.asked and self._clock.monotonic() - stream.opened_at < SHORT_SECONDS:
-                self._short_streams.spend(stream.tenant, 1 + len(stream.open) // TICKETS_PER_COMMAND_MAX)
+                for_its_polls = len(stream.open) // TICKETS_PER_COMMAND_MAX
+                self._short_streams.spend(stream.tenant, for_its_polls + (0 if stream.has_worked else 1))
         self._poll_room.give_back(stream.tenant, len(stream.open))
         for number in stream.open:
             name = stream.id, number

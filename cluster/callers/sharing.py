@@ -16,7 +16,7 @@ class Shares:
     query_seconds: float = 0.05
     """Time for its queries."""
     short_streams: float = 10.0
-    """Streams of workers that leave soon after they came."""
+    """Streams of workers that leave soon after they came, without a task."""
 
 
 USUAL_SHARES = Shares()

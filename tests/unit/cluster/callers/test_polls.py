@@ -380,6 +380,25 @@ def test_a_worker_that_has_stayed_goes_on_polling_and_refusals_add_no_debt(world
     world.stream()
 
 
+@pytest.mark.parametrize("asks", [1, 2])
+def test_a_worker_may_open_a_stream_for_each_task_that_it_does(world: World, asks: int) -> None:
+    world.share()
+    for _ in range(100):
+        stream = world.stream(asks)
+        world.polls.deliver(delivery(stream.id))
+        assert stream.take() is not None
+        stream.close()
+
+
+def test_a_worker_that_leaves_before_it_has_its_task_has_come_for_nothing(world: World) -> None:
+    world.share()
+    with pytest.raises(Rejection, match="come and go too often"):
+        for _ in range(100):
+            stream = world.stream()
+            world.polls.deliver(delivery(stream.id))
+            stream.close()
+
+
 def test_a_short_stream_with_many_polls_counts_for_several(world: World) -> None:
     world.share()
     world.stream(asks=1000).close()
