@@ -45,7 +45,8 @@ class Archive:
     def __init__(self, path: Path, bytes_max: int) -> None:
         """Open the directory `path`, or make it. Raises lmdb.Error if LMDB cannot read it."""
         os.makedirs(path, mode=0o700, exist_ok=True)
-        self._environment = lmdb.open(str(path), map_size=MAP_BYTES, mode=0o600)
+        # One thread of one process uses it. With a lock file a reader could stop the whole node: see `store.image`.
+        self._environment = lmdb.open(str(path), map_size=MAP_BYTES, mode=0o600, lock=False)
         self._bytes_max = bytes_max
         with self._environment.begin() as transaction, transaction.cursor() as cursor:
             self.last = _KEY.unpack(cursor.key())[1] if cursor.last() else 0

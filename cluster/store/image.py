@@ -3,6 +3,9 @@
 The loop's thread reads, through one long-lived transaction that is renewed after each commit. The state's thread
 writes, and reads whatever may take long. LMDB binds a write transaction to its thread, so each begins and ends within
 one call.
+
+The state's thread has a long-lived transaction for reading, too. To begin or end one writes to LMDB's mapped lock file,
+with the interpreter held: while the disk stalls, that would stop the whole node.
 """
 
 import os
@@ -76,13 +79,24 @@ class Image:
         self.path, self.map_bytes = path, map_bytes
         try:
             self._environment = lmdb.open(str(path), map_size=_whole_pages(map_bytes), readahead=False, meminit=False)
-            self._read = self._environment.begin()
+            self._begin_reading()
         except lmdb.Error as error:
             raise StoreError(f"{path} cannot be opened: {error}") from error
         self._generation = 0
         """How often the read transaction was replaced. A scan that notices a change must not go on."""
         self._bare: set[tuple[bytes, bytes]] = set()
         """Ranges that hold nothing in the commit that reads see. Emptied whenever that may have changed."""
+
+    def _begin_reading(self) -> None:
+        self._read = self._environment.begin()
+        self._slow_read = self._environment.begin()
+        """The same for the state's thread."""
+
+    def _end_reading(self) -> None:
+        self._generation += 1
+        self._bare.clear()
+        self._read.abort()
+        self._slow_read.abort()
 
     def get(self, key: bytes) -> bytes | None:
         """The value under `key`, or None. Raises CorruptState if the record is damaged."""
@@ -151,7 +165,7 @@ class Image:
         """
         last = None
         try:
-            with self._environment.begin() as transaction, transaction.cursor() as cursor:
+            with self._slow_read.cursor() as cursor:
                 if cursor.set_range(start):
                     for key, record in islice(cursor, records):
                         if key >= HEAD:
@@ -190,11 +204,12 @@ class Image:
             transaction.put(HEAD, seal(HEAD, _pack(checkpoint)))
 
     def renew(self) -> None:
-        """Let reads see the last commit. LMDB can then use the pages again that only the old one needed."""
-        self._generation += 1
-        self._bare.clear()
-        self._read.abort()
-        self._read = self._environment.begin()
+        """Let reads see the last commit. LMDB can then use the pages again that only the old one needed.
+
+        No other thread may use the image meanwhile.
+        """
+        self._end_reading()
+        self._begin_reading()
 
     def make_room(self, bytes_needed: int) -> None:
         """Grow the map, if need be, so that `bytes_needed` more fit into it. It takes addresses, not memory or disk.
@@ -204,13 +219,11 @@ class Image:
         usage = self.usage()
         if usage.used_bytes + bytes_needed <= usage.map_bytes:
             return
-        self._generation += 1
-        self._bare.clear()
-        self._read.abort()
+        self._end_reading()
         try:
             self._environment.set_mapsize(_whole_pages(max(2 * usage.map_bytes, usage.used_bytes + 2 * bytes_needed)))
         finally:
-            self._read = self._environment.begin()
+            self._begin_reading()
 
     def usage(self) -> Usage:
         """How large the map is, and how much of it was used."""
@@ -223,13 +236,14 @@ class Image:
         Every record is verified first, since the copy may replace a sound state. `pause` is called after every
         `SLICE_KEYS` keys. Raises lmdb.Error and CorruptState.
         """
+        assert self._slow_read.id() == self._environment.info()["last_txnid"], "`renew` must follow each commit"
         try:
-            with self._environment.begin() as transaction:
-                for number, (key, record) in enumerate(transaction.cursor(), 1):
+            with self._slow_read.cursor() as cursor:
+                for number, (key, record) in enumerate(cursor, 1):
                     unseal(key, record)
                     if number % SLICE_KEYS == 0:
                         pause()
-                head = transaction.get(HEAD)
+            head = self._slow_read.get(HEAD)
         except DAMAGE as error:
             raise CorruptState(f"the state is damaged and must be rebuilt: {error}") from error
         assert head is not None, "an image without a checkpoint cannot be copied"
@@ -237,8 +251,7 @@ class Image:
         return _unpack(unseal(HEAD, head))
 
     def close(self) -> None:
-        self._generation += 1
-        self._read.abort()
+        self._end_reading()
         self._environment.close()
 
 

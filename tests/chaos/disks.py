@@ -1,4 +1,4 @@
-"""A disk for each node: an ext4 file system in a file, which can be filled, and slowed down.
+"""A disk for each node: an ext4 file system in a file, which can be filled, frozen, and slowed down.
 
 It is slow for a process in a group of its own (`blkio`, the first kind of control groups), which the kernel allows few
 writes per second: every sync waits. Where there are no such groups that fault is left out.
@@ -8,7 +8,8 @@ import os
 import re
 import shutil
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from tests.processes.small_disks import SmallDisk
@@ -33,6 +34,15 @@ class Disk(SmallDisk):
             image.truncate(SIZE_BYTES)
         subprocess.run(["mkfs.ext4", "-q", "-m", "0", str(self.image)], check=True)
         return ["mount", "-o", "loop", str(self.image), str(self.place)]
+
+    @contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Whoever writes to it meanwhile waits, also by way of memory that is mapped."""
+        subprocess.run(["fsfreeze", "--freeze", str(self.place)], check=True)
+        try:
+            yield
+        finally:
+            subprocess.run(["fsfreeze", "--unfreeze", str(self.place)], check=True)
 
     def empty(self) -> None:
         """All that the node has kept is gone."""
