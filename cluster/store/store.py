@@ -17,7 +17,8 @@ from konik.statemachine.gaps import Gaps
 from konik.statemachine.view import KEY_BYTES_MAX
 
 TOMBSTONES_WALKED_MAX = 4
-"""A scan that finds this many deleted keys before the first pair remembers their range as empty."""
+"""A scan that finds this many deleted keys before the first pair remembers their range as empty. A range that is
+remembered grows with each one, or the last few of a queue would be walked until the next checkpoint."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,15 +110,14 @@ class Store:
         checkpoint. Writes during a scan are safe, but it may or may not see them.
         """
         _check_range(start, stop)
-        if start[0] in self._gaps.tables:
-            start = self._gaps.leap(start)
-            if start >= stop:
-                return
-        pairs = self._layered(start, stop)
+        leapt = self._gaps.leap(start) if start[0] in self._gaps.tables else start
+        if leapt >= stop:
+            return
+        pairs = self._layered(leapt, stop)
         tombstones, first = 0, next(pairs, None)
         while first is not None and first[1] is None:
             tombstones, first = tombstones + 1, next(pairs, None)
-        if tombstones >= TOMBSTONES_WALKED_MAX:
+        if tombstones >= (TOMBSTONES_WALKED_MAX if leapt == start else 1):
             self._gaps.add(start, stop if first is None else first[0])
         if first is None or first[1] is None:
             return
@@ -148,7 +148,7 @@ class Store:
             return None
         if (self.frozen is None or not self.frozen.touches(start[0])) and not self.image.has_in(leapt, stop):
             return self.live.first(leapt, stop)
-        return next(self.scan(leapt, stop), None)
+        return next(self.scan(start, stop), None)
 
     def _layered(self, start: bytes, stop: bytes) -> Iterator[Change]:
         pairs: Iterator[Change] = self.image.scan(start, stop)

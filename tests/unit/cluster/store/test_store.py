@@ -114,6 +114,19 @@ def test_the_front_of_a_queue_is_found_without_walking_its_tombstones_again(benc
     assert list(store.scan(b"q", b"r")) == [(b"q150", b"back")]
 
 
+@pytest.mark.parametrize("length", range(8, 12))
+def test_a_queue_that_has_left_the_disk_is_not_looked_for_there(bench, length: int) -> None:
+    store = bench.store()
+    for number in range(length):
+        store.put(b"q%03d" % number, b"")
+    bench.checkpoint(store, 1)
+    while (front := store.first(b"q", b"r")) is not None:
+        store.delete(front[0])
+    store.put(b"q999", b"new")
+    store.image.scan = lambda start, stop: pytest.fail("the disk is scanned")
+    assert store.first(b"q", b"r") == (b"q999", b"new")
+
+
 def damage(path, what: bytes) -> None:
     """Flip a bit of every occurrence of `what` in the file."""
     raw = bytearray((path / "data.mdb").read_bytes())
