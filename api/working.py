@@ -34,6 +34,12 @@ POLL, REPORT = "PollTask", "ReportTask"
 RESPONSE_BYTES_MAX: Final = 1 << 20
 """A message that has reached this size takes no further task."""
 
+ANSWERED_AT_ONCE_MAX: Final = 16
+GATHER_SECONDS_PER_REPORT: Final = 0.00025
+GATHER_SECONDS_MAX: Final = 0.025
+"""A stream with more reports under way pauses after each message, so that the next one carries more. The pause is
+shorter than it takes to apply these reports: the cluster does not run out of work meanwhile."""
+
 
 class Working:
     """Serves the Work streams of one node."""
@@ -184,6 +190,8 @@ class _Work(WorkerStream):
             await self.write(message, deliveries)
             if self._wanted and self._worker is not None:
                 self._ask(self._worker)
+            if self.owed > ANSWERED_AT_ONCE_MAX:
+                await asyncio.sleep(min(self.owed * GATHER_SECONDS_PER_REPORT, GATHER_SECONDS_MAX))
 
     def _gathered(self) -> tuple[bytes, list[Delivery]]:
         """The next message, with as much as one may hold, and the tasks that it hands over."""

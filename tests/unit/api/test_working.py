@@ -5,6 +5,7 @@ import asyncio
 import grpc
 import pytest
 
+from konik.api import working
 from konik.api.pb.enums_pb2 import TaskStatus
 from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId, WfRunId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, ReportTaskRun
@@ -103,6 +104,18 @@ async def test_what_becomes_of_reports_is_said_by_their_numbers(serving, client)
     assert [(each.number, each.code, each.message) for each in answer.refused] == [
         (2, grpc.StatusCode.NOT_FOUND.value[0], "no such attempt")
     ]
+    call.cancel()
+
+
+@pytest.mark.parametrize(("reports", "together"), [(5, [2]), (50, [2, 3])])
+async def test_answers_are_gathered_only_while_many_are_owed(serving, client, monkeypatch, reports, together):
+    monkeypatch.setattr(working, "GATHER_SECONDS_PER_REPORT", 1.0)
+    monkeypatch.setattr(working, "GATHER_SECONDS_MAX", 1.0)
+    call, _ = await opened(serving, client, *map(str, range(reports)), polls=0)
+    for _, _, done in serving.submitted[:3]:
+        done(ok())
+        await client.call("Whoami")  # time enough for a message to leave
+    assert [list((await heard(call)).accepted) for _ in range(2)] == [[1], together]
     call.cancel()
 
 
