@@ -1,5 +1,6 @@
 """What the log carries and what comes out when it is applied. Plain data; `cluster` turns it into bytes and back."""
 
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from konik.statemachine import limits
@@ -97,7 +98,8 @@ Effect = Delivery | ProcessLost | Happened | Accepted
 `cluster/services.py` has the table of what it does for each type."""
 
 
-class Step(NamedTuple):
+@dataclass(slots=True)
+class Step:
     """What one step of applying an entry has produced. `id` is None for a timer."""
 
     id: CommandId | None

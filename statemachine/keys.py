@@ -180,3 +180,8 @@ def wf_run_text(wf_run_id: WfRunId) -> str:
 def wf_run(tenant: str, wf_run_id: WfRunId) -> bytes:
     """The beginning of the keys of everything that belongs to one WfRun."""
     return WF_RUN + text(tenant) + text(wf_run_text(wf_run_id))
+
+
+def end_of_wf_run(key: bytes, start: int = 0) -> int:
+    """Where that beginning ends, if it stands at `start`."""
+    return key.index(0, key.index(0, start) + 1) + 1

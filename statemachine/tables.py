@@ -224,8 +224,10 @@ def checkpoint_key(tenant: str, id: CheckpointId) -> bytes:
     return keys.wf_run(tenant, id.task_run.wf_run_id) + part
 
 
-def heartbeat_key(tenant: str, task_run_id: TaskRunId) -> bytes:
-    return keys.wf_run(tenant, task_run_id.wf_run_id) + keys.PART_HEARTBEAT + keys.text(task_run_id.task_guid)
+def heartbeat_key(task_run: bytes) -> bytes:
+    """Of the TaskRun that has this key."""
+    part = keys.end_of_wf_run(task_run)
+    return task_run[:part] + keys.PART_HEARTBEAT + task_run[part + 1 :]
 
 
 @lru_cache(maxsize=4096)

@@ -86,7 +86,7 @@ def take(view: View, place: bytes) -> None:
 
 def _mark(place: bytes) -> bytes:
     """Where the WfRun keeps the place of its timer."""
-    part = keys.end_of_text(place, keys.end_of_text(place, _OWNER + 1))
+    part = keys.end_of_wf_run(place, _OWNER)
     return place[_OWNER:part] + keys.PART_TIMER + place[1:_OWNER] + place[part:]
 
 

@@ -101,8 +101,8 @@ def _record(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatu
 
 
 def _take_over(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatus:
-    context, task_run, attempt = task.context, task.task_run, task.attempt
-    task_def = context.definition(TASK_DEFS, task_def_key(context.tenant, task_run.task_def_id.name))
+    context, attempt = task.context, task.attempt
+    task_def = context.definition(TASK_DEFS, task_def_key(context.tenant, task.task_def))
     declared = None
     if task_def is not None and task_def.return_type.HasField("return_type"):
         declared = task_def.return_type.return_type

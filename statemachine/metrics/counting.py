@@ -12,7 +12,6 @@ from google.protobuf.timestamp_pb2 import Timestamp
 from konik.api.pb.enums_pb2 import QUOTA_USAGE_METRIC, TASK_METRIC, WORKFLOW_METRIC
 from konik.api.pb.internal_pb2 import CountQuotaUse, Timer
 from konik.api.pb.metrics_pb2 import CountAndTiming, MetricWindow
-from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import keys, timers
 from konik.statemachine.context import Context, Counted
@@ -30,9 +29,9 @@ def wf_run_changed(context: Context, wf_run: WfRun, change: str, since: Timestam
     context.counted.append((of, change, context.now_ms - milliseconds(since)))
 
 
-def task_run_changed(context: Context, task_run: TaskRun, change: str, took_ms: int) -> None:
+def task_run_changed(context: Context, task_def: str, change: str, took_ms: int) -> None:
     """`change` is a field of TaskMetrics."""
-    context.counted.append(((context.tenant, TASK_METRIC, task_run.task_def_id.name), change, took_ms))
+    context.counted.append(((context.tenant, TASK_METRIC, task_def), change, took_ms))
 
 
 _INT32_MAX, _INT64_MAX = 2**31 - 1, 2**63 - 1

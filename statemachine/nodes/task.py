@@ -32,10 +32,11 @@ def _arrive(at: At) -> None:
     assert at.plan.fresh_task is not None
     task_run = TaskRun()
     task_run.CopyFrom(at.plan.fresh_task)
-    task_run.id.task_guid = _guid(at)
+    id = task_run.id
+    id.task_guid = _guid(at)
     task_run.source.task_node.node_run_id.CopyFrom(at.node_run.id)
     creation.create(at.run, task_run, at.plan.node.task, Scope(at.run, at.thread))
-    at.node_run.task.task_run_id.CopyFrom(task_run.id)
+    at.node_run.task.task_run_id.CopyFrom(id)
     at.run.save_node_run(at.node_run)
 
 

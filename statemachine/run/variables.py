@@ -1,7 +1,7 @@
 """Variables of threads: creating, reading and writing them. A thread sees its own and its ancestors'."""
 
 from collections.abc import Iterable, Mapping
-from typing import NamedTuple
+from dataclasses import dataclass
 
 from konik.api.pb.expressions_pb2 import VariableMutation
 from konik.api.pb.ids_pb2 import StructDefId, VariableId
@@ -70,7 +70,8 @@ class Scope:
         return [place.variable.id for place in self._found.values() if place.run is not self._run]
 
 
-class Place(NamedTuple):
+@dataclass(slots=True)
+class Place:
     """Where a variable is, what it is, and what may be in it. `run` is its WfRun: this one or one above it.
 
     A private one is seen by no other WfRun.

@@ -49,7 +49,7 @@ class Run:
         self.prefix = prefix
         self.wf_run = wf_run
         self.plan = plan
-        self.threads: dict[int, ThreadRun] = {thread.number: thread for thread in wf_run.thread_runs}
+        self.threads: dict[int, ThreadRun] = {thread.number: thread for thread in wf_run.thread_runs[:]}
         self.migration = self._find_migration()
         self.is_mixed = self._has_several_versions()
         """Whether its threads run several versions of the WfSpec, or may do so in a moment."""
@@ -69,10 +69,10 @@ class Run:
         return plan
 
     def _has_several_versions(self) -> bool:
+        if self.migration is not None or len(self.threads) <= 1:
+            return self.migration is not None
         now = self.wf_run.wf_spec_id
-        if self.migration is not None:
-            return True
-        return len(self.threads) > 1 and any(thread.wf_spec_id != now for thread in self.threads.values())
+        return any(thread.wf_spec_id != now for thread in self.threads.values())
 
     def follow(self, plan: WorkflowMigrationPlan | None) -> None:
         """Threads move to another version by that plan from now on; None: the migration is over."""

@@ -34,7 +34,7 @@ _ATTEMPTS_MAX = 2**31 - 1
 def schedule(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
     """The latest attempt, which had to wait so long before, is offered to the workers, `first` before all others."""
     task.set_status(TASK_SCHEDULED)
-    counting.task_run_changed(task.context, task.task_run, "taskattempt_pending_to_scheduled", pending_ms)
+    counting.task_run_changed(task.context, task.task_def, "taskattempt_pending_to_scheduled", pending_ms)
     set_timestamp(task.attempt.schedule_time, task.context.now_ms)
     queue.offer(task, first=first)
 
@@ -53,7 +53,7 @@ def end(task: Task, status: TaskStatus, ended_ms: int) -> None:
 
 
 def _count(task: Task, change: str, since: Timestamp) -> None:
-    counting.task_run_changed(task.context, task.task_run, change, task.context.now_ms - milliseconds(since))
+    counting.task_run_changed(task.context, task.task_def, change, task.context.now_ms - milliseconds(since))
 
 
 def lost(task: Task, message: str) -> None:

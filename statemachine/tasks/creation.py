@@ -46,19 +46,20 @@ def _task_def(run: Run, node: TaskNode, scope: Scope) -> TaskDef:
 
 
 def _fill_inputs(task_run: TaskRun, node: TaskNode, task_def: TaskDef, scope: Scope) -> None:
-    given = node.variables
-    if len(given) != len(task_def.input_vars):
+    given, taken = node.variables[:], task_def.input_vars[:]  # lists cost less to go through
+    if len(given) != len(taken):
         raise NodeFailure(
             "VAR_SUB_ERROR",
-            f"TaskDef {task_def.id.name} takes {len(task_def.input_vars)} inputs, the node gives {len(given)}",
+            f"TaskDef {task_def.id.name} takes {len(taken)} inputs, the node gives {len(given)}",
         )
-    for assignment, declared in zip(given, task_def.input_vars, strict=True):
+    for assignment, declared in zip(given, taken, strict=True):
+        type_def = declared.type_def
         try:
-            value = conform(evaluate(assignment, scope), declared.type_def, scope)
+            value = conform(evaluate(assignment, scope), type_def, scope)
         except EvaluationError as error:
             message = f"Failed calculating TaskRun Input Vars: Variable {declared.name} invalid: {error}"
             raise NodeFailure("VAR_SUB_ERROR", message) from error
         filled = task_run.input_variables.add()
         filled.var_name = declared.name
         filled.value.CopyFrom(value)
-        filled.masked = declared.type_def.masked
+        filled.masked = type_def.masked

@@ -14,6 +14,7 @@ it. An attempt that waits has a mark among what belongs to its WfRun, so that it
 """
 
 from functools import lru_cache
+from struct import Struct
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.ids_pb2 import TaskRunId
@@ -27,6 +28,9 @@ from konik.statemachine.tasks import task_runs
 from konik.statemachine.tasks.delivery import Delivery
 from konik.statemachine.tasks.task_runs import Task
 from konik.statemachine.timestamps import milliseconds, set_timestamp
+
+_TICKET_NAME = Struct(">QQ")
+"""Its stream and its number there, as parts of a key."""
 
 
 def offer(task: Task, *, first: bool) -> None:
@@ -142,13 +146,13 @@ def undelivered(context: Context, process: Process) -> list[Delivery]:
     for key, attempt in _assigned(context, process):
         task = running(context, attempt)
         if task is not None:
-            stream, number = int.from_bytes(key[-16:-8], "big"), int.from_bytes(key[-8:], "big")
+            stream, number = _TICKET_NAME.unpack(key[-_TICKET_NAME.size :])
             found.append(Delivery(process.node, process.nonce, stream, number, task.number, task.task_run))
     return found
 
 
 def _offer(task: Task, attempt: AttemptRef) -> None:
-    context, task_def = task.context, task.task_run.task_def_id.name
+    context, task_def = task.context, task.task_def
     prefix = _queue(keys.TICKET, context.tenant, task_def)
     found = context.txn.first(prefix, keys.after(prefix))
     if found is None:
@@ -168,7 +172,7 @@ def _assign(task: Task, given: AttemptRef, process: Process, ticket: Ticket) -> 
     task.set_status(TASK_RUNNING)
     set_timestamp(attempt.start_time, context.now_ms)
     waited_ms = context.now_ms - milliseconds(attempt.schedule_time)
-    counting.task_run_changed(context, task.task_run, "taskattempt_scheduled_to_running", waited_ms)
+    counting.task_run_changed(context, task.task_def, "taskattempt_scheduled_to_running", waited_ms)
     attempt.task_worker_id = ticket.worker_id
     if ticket.HasField("worker_version"):
         attempt.task_worker_version = ticket.worker_version
@@ -216,4 +220,4 @@ def _queue(table: bytes, tenant: str, task_def: str) -> bytes:
 
 
 def _named(table: bytes, process: Process, ticket: Ticket | TicketRef) -> bytes:
-    return keys.of_process(table, *process) + keys.long(ticket.stream) + keys.long(ticket.number)
+    return keys.of_process(table, *process) + _TICKET_NAME.pack(ticket.stream, ticket.number)

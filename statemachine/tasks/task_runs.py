@@ -53,15 +53,17 @@ RETRIED = frozenset((TASK_FAILED, TASK_TIMEOUT))
 class Task:
     """The TaskRun, and what is asked of it again and again. It has at least one attempt; the latest one counts."""
 
-    __slots__ = ("attempt", "context", "key", "number", "task_run")
+    __slots__ = ("attempt", "context", "key", "number", "task_def", "task_run")
 
     def __init__(self, context: Context, key: bytes, task_run: TaskRun) -> None:
         """`key` is where the TaskRun is stored."""
         self.context = context
         self.key = key
         self.task_run = task_run
-        self.number = history.latest_number(task_run)
-        self.attempt = task_run.attempts[-1]
+        attempts = task_run.attempts
+        self.number = 0 if len(attempts) == 1 else history.latest_number(task_run)
+        self.attempt = attempts[-1]
+        self.task_def = task_run.task_def_id.name
 
     @property
     def attempt_key(self) -> bytes:
@@ -102,7 +104,8 @@ class Task:
         timer = Timer()
         timer.task_timeout.CopyFrom(given)
         timer.subject_created_ms = milliseconds(self.task_run.scheduled_at)
-        timers.start(self.context, self._timeout_due_ms, self.attempt_key, timer)
+        due_ms = self._last_recorded_ms + self.task_run.timeout_seconds * 1000  # it has no heartbeat yet
+        timers.start(self.context, due_ms, self.attempt_key, timer)
 
     def keep(self, checkpoint: Checkpoint) -> None:
         """Stores a checkpoint of the attempt that runs, whose timeout begins anew with it."""
@@ -145,11 +148,14 @@ class Task:
 
     @property
     def _last_heard_of_ms(self) -> int:
-        """When a worker took the latest attempt, kept the latest checkpoint of it, or said that it is still at it."""
-        begun_ms = milliseconds(self.attempt.start_time)
+        """As `_last_recorded_ms`, or when the worker said that it is still at the attempt, if that was later."""
         heartbeat = self.context.load(HEARTBEATS, self._heartbeat_key)
-        if heartbeat is not None:
-            begun_ms = max(begun_ms, milliseconds(heartbeat))
+        return self._last_recorded_ms if heartbeat is None else max(self._last_recorded_ms, milliseconds(heartbeat))
+
+    @property
+    def _last_recorded_ms(self) -> int:
+        """When a worker took the latest attempt, or kept the latest checkpoint of it."""
+        begun_ms = milliseconds(self.attempt.start_time)
         kept = self.task_run.total_checkpoints
         if not kept:
             return begun_ms
@@ -161,7 +167,7 @@ class Task:
 
     @property
     def _heartbeat_key(self) -> bytes:
-        return heartbeat_key(self.context.tenant, self.task_run.id)
+        return heartbeat_key(self.key)
 
 
 def find(context: Context, id: TaskRunId) -> Task | None:

@@ -81,7 +81,8 @@ def check_assigned(view: MemoryView) -> None:
     for key, run in runs.items():
         owner = {TASK_RUNNING: key + keys.number(len(run.attempts) - 1), TASK_PENDING: key}.get(run.status)
         assert owner is None or owner in due, f"nothing will end the {run.status} of a task"
-    at_work = {tables.heartbeat_key(TENANT, run.id) for run in runs.values() if run.status == TASK_RUNNING}
+    running = (tables.task_run_key(TENANT, run.id) for run in runs.values() if run.status == TASK_RUNNING)
+    at_work = set(map(tables.heartbeat_key, running))
     assert at_work.issuperset(key for key, _ in objects(view, tables.HEARTBEATS)), "a heartbeat outlives its attempt"
 
 
