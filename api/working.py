@@ -35,10 +35,10 @@ RESPONSE_BYTES_MAX: Final = 1 << 20
 """A message that has reached this size takes no further task."""
 
 ANSWERED_AT_ONCE_MAX: Final = 16
+"""A stream with more reports under way pauses after each message, so that the next one carries more."""
 GATHER_SECONDS_PER_REPORT: Final = 0.00025
 GATHER_SECONDS_MAX: Final = 0.025
-"""A stream with more reports under way pauses after each message, so that the next one carries more. The pause is
-shorter than it takes to apply these reports: the cluster does not run out of work meanwhile."""
+"""That pause is shorter than it takes to apply the reports, so that the cluster does not run out of work."""
 
 
 class Working:

@@ -183,5 +183,5 @@ def wf_run(tenant: str, wf_run_id: WfRunId) -> bytes:
 
 
 def end_of_wf_run(key: bytes, start: int = 0) -> int:
-    """Where that beginning ends, if it stands at `start`."""
+    """Where table, tenant and WfRun id end, in a key that has them from `start` on."""
     return key.index(0, key.index(0, start) + 1) + 1

@@ -225,7 +225,7 @@ def checkpoint_key(tenant: str, id: CheckpointId) -> bytes:
 
 
 def heartbeat_key(task_run: bytes) -> bytes:
-    """Of the TaskRun that has this key."""
+    """Where the last heartbeat is kept of the TaskRun that is stored under this key."""
     part = keys.end_of_wf_run(task_run)
     return task_run[:part] + keys.PART_HEARTBEAT + task_run[part + 1 :]
 

@@ -64,7 +64,7 @@ class PollStream:
         self._arrived: deque[Delivery] = deque()
         """The tasks that have come and were not taken yet."""
         self.has_worked = False
-        """Whether a task was taken to be written to it."""
+        """Whether the worker was given a task on this stream."""
         self.ended = False
         """Whether the stream is to be ended by whoever holds it, because the node stops."""
 

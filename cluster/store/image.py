@@ -90,7 +90,7 @@ class Image:
     def _begin_reading(self) -> None:
         self._read = self._environment.begin()
         self._slow_read = self._environment.begin()
-        """The same for the state's thread."""
+        """What the state's thread reads through. It sees the same commit as the loop's thread."""
 
     def _end_reading(self) -> None:
         self._generation += 1

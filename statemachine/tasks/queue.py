@@ -30,7 +30,7 @@ from konik.statemachine.tasks.task_runs import Task
 from konik.statemachine.timestamps import milliseconds, set_timestamp
 
 _TICKET_NAME = Struct(">QQ")
-"""Its stream and its number there, as parts of a key."""
+"""A ticket's stream and its number there, as parts of a key."""
 
 
 def offer(task: Task, *, first: bool) -> None:
