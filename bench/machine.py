@@ -1,7 +1,9 @@
 """Describes the machine on which a benchmark ran, and checks that its data is on a real disk."""
 
+import ctypes
 import os
 import platform
+import time
 from collections.abc import Iterable
 from importlib.metadata import version
 from pathlib import Path
@@ -57,9 +59,14 @@ def file_systems(pids: Iterable[int]) -> set[str]:
 
 
 def cpu_s(pid: int) -> float:
-    """The CPU time that a process has used so far, in seconds."""
-    times = psutil.Process(pid).cpu_times()
-    return times.user + times.system
+    """The CPU time that a process has used so far, in seconds. Raises ProcessLookupError if there is none such.
+
+    It is read from the process's own clock: /proc counts in ticks of 10 ms, so that a little work would cost nothing.
+    """
+    clock = ctypes.c_int()
+    if error := ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
+        raise OSError(error, f"the CPU time of process {pid} cannot be read: {os.strerror(error)}")
+    return time.clock_gettime(clock.value)
 
 
 def memory_bytes(pid: int) -> int:

@@ -2,6 +2,8 @@
 
 import json
 import os
+import subprocess
+import time
 from io import StringIO
 from pathlib import Path
 from types import SimpleNamespace
@@ -100,7 +102,12 @@ def test_a_directory_in_memory_is_refused(monkeypatch: Any, tmp_path: Path) -> N
         machine.file_system(tmp_path / "data")
 
 
-def test_cpu_time_only_grows() -> None:
-    before = machine.cpu_s(os.getpid())
-    sum(range(10**6))
-    assert machine.cpu_s(os.getpid()) >= before > 0
+def test_cpu_time_is_counted_more_finely_than_in_ticks_of_the_kernel() -> None:
+    assert time.process_time() <= machine.cpu_s(os.getpid()) <= time.process_time()
+
+
+def test_a_process_that_has_ended_has_no_cpu_time() -> None:
+    with subprocess.Popen(["true"]) as ended:
+        pass
+    with pytest.raises(ProcessLookupError, match=str(ended.pid)):
+        machine.cpu_s(ended.pid)
