@@ -51,6 +51,7 @@ class Report:
     superseded: list[str] = field(default_factory=list)
     measured_s: float | None = None
     memory_max_mib: dict[str, float] | None = None
+    memory_growth_percent: dict[str, float] | None = None
     restart_s: float | None = None
     file_system: str = ""
     sync_p50_ms: dict[str, float] | None = None

@@ -38,6 +38,7 @@ from konik.bench import departure
 from konik.bench.cluster import Cluster
 from konik.bench.load import RawClient, define
 from konik.bench.machine import memory_bytes
+from konik.bench.memory import Samples
 from konik.bench.report import Report, node_figures, percentiles_ms
 from konik.bench.throughput import moment
 from konik.sdk.builder import ThreadBuilder, Workflow
@@ -209,12 +210,12 @@ async def _search(wire: RawClient, nodes: list[str], searches: Searches, setting
     raise AssertionError("there are searches without end")
 
 
-async def _weigh(cluster: Cluster, most: dict[str, float]) -> None:
-    """Keeps up to date how many MiB each node has held at most."""
+async def _weigh(cluster: Cluster, samples: Samples) -> None:
+    """Looks again and again how much memory each node holds, and how many WfRuns there are."""
     nodes = await cluster.figures()
     while True:
-        for node, answer in nodes.items():
-            most[node] = max(most.get(node, 0.0), memory_bytes(answer.pid) / 2**20)
+        started = await _present(cluster.client, WORKFLOW)
+        samples.add(started, {node: memory_bytes(answer.pid) for node, answer in nodes.items()})
         await asyncio.sleep(LOOK_EVERY_S)
 
 
@@ -235,7 +236,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         Workflow(departure.WORKFLOW, departure.ends_at_once),
     )
     nodes = [member.address for member in (await cluster.status()).members]
-    wire, memory = RawClient(), dict[str, float]()
+    wire, memory = RawClient(), Samples(settings.wf_runs)
     weighing = asyncio.create_task(_weigh(cluster, memory))
     unsearchable = min(settings.wf_runs // 2 + 1, UNSEARCHABLE_MAX)
     bar = progress.add_task("search", total=unsearchable + settings.wf_runs, now="WfRuns start")
@@ -251,7 +252,8 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             callers.watch(settings.seconds), _search(wire, nodes, searches, settings)
         )
         figures = node_figures(before, await cluster.figures())
-        weighing.cancel()  # before a process goes that it looks at
+        if not weighing.cancel():  # before a process goes that it looks at
+            weighing.result()  # it has failed, and its samples are not all
         return Report(
             "search",
             vars(settings) | {"variables": VARIABLES},
@@ -264,7 +266,8 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             pages_at_node_ms={kind: percentiles_ms(taken.at_node) for kind, taken in pages.items()},
             short_pages_percent={kind: 100 * taken.short / len(taken.waited) for kind, taken in pages.items()},
             answers_ms=answers | {kind: percentiles_ms(taken.waited) for kind, taken in pages.items()},
-            memory_max_mib=memory,
+            memory_max_mib={node: held / 2**20 for node, held in memory.most().items()},
+            memory_growth_percent={node: 100 * share for node, share in memory.growth().items()},
             restart_s=await _restart(cluster) if settings.restart else None,
             refused_commands=callers.refused,
             file_system=cluster.file_system,

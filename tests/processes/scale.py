@@ -15,7 +15,6 @@ import time
 from collections.abc import Callable, Coroutine
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
-from statistics import mean
 from typing import Any
 
 import grpc
@@ -26,6 +25,7 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.bench.load import TASK, Background, RawClient, define, run_request, success
 from konik.bench.machine import memory_bytes
+from konik.bench.memory import Samples
 from konik.bench.workers import PollingWorker
 from konik.sdk.builder import ThreadBuilder, Workflow
 from konik.sdk.client import Client
@@ -160,28 +160,23 @@ def id_of(number: int) -> str:
     return f"run-{number}"
 
 
-@dataclass(frozen=True)
-class Sample:
-    started: int
-    memory: dict[str, int]  # by node
-
-
-async def keep_sampling(load: Load, cluster: Cluster, samples: list[Sample]) -> None:
+async def keep_sampling(load: Load, cluster: Cluster, samples: Samples) -> None:
     while True:
-        samples.append(Sample(load.started, {node.name: memory_bytes(node.pid) for node in cluster.running}))
+        samples.add(load.started, {node.name: memory_bytes(node.pid) for node in cluster.running})
         await asyncio.sleep(SAMPLE_SECONDS)
 
 
 async def measure(cluster: Cluster, wf_runs: int) -> Report:
     """Runs everything on a cluster that serves and has done nothing yet."""
-    report, load, samples = Report(wf_runs), Load(cluster), list[Sample]()
+    report, load, samples = Report(wf_runs), Load(cluster), Samples(wf_runs)
 
     async def story() -> None:
         began, away = time.monotonic(), cluster.followers()[0]
         await leave_and_come_back(cluster, load, away, report)
         await load.until(wf_runs)
         report.seconds = time.monotonic() - began
-        weigh(samples, report)
+        report.memory_max, report.growth = samples.most(), samples.growth()
+        assert report.growth.keys() == report.memory_max.keys(), "a node was not looked at in some quarter"
         await die_at_the_worst_moment(cluster, load, report)
         report.lost = await missing(load)
 
@@ -207,18 +202,6 @@ async def leave_and_come_back(cluster: Cluster, load: Load, away: Node, report: 
     await becomes(lambda: has_applied(away, behind), "the follower has caught up")
     report.catch_up_seconds = time.monotonic() - began
     load.route()
-
-
-def weigh(samples: list[Sample], report: Report) -> None:
-    """The most that each node held, and how its usual memory has grown; a node that is away holds nothing."""
-
-    def usual(node: str, first: float, last: float) -> float:
-        span = range(int(first * report.wf_runs), int(last * report.wf_runs))
-        return mean(sample.memory[node] for sample in samples if sample.started in span and node in sample.memory)
-
-    for node in sorted(samples[0].memory):
-        report.memory_max[node] = max(sample.memory.get(node, 0) for sample in samples)
-        report.growth[node] = usual(node, 0.75, 1.0) / usual(node, 0.25, 0.5) - 1.0
 
 
 async def die_at_the_worst_moment(cluster: Cluster, load: Load, report: Report) -> None:
