@@ -1,4 +1,4 @@
-"""Full disks, and directories that must be synced."""
+"""Full disks, directories that must be synced, and how much was written."""
 
 import errno
 import os
@@ -29,3 +29,12 @@ def sync_directory(path: str | Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def written_bytes() -> int:
+    """How much the calling thread has written so far, to any file. Always 0 on a system that does not tell."""
+    try:
+        counts = Path("/proc/thread-self/io").read_text().split()
+    except OSError:
+        return 0
+    return int(counts[counts.index("wchar:") + 1])

@@ -29,7 +29,7 @@ class Memory:
     log_for_copies: int = 128 << 20
     """Of these, how many are kept while a copy of the state is on its way to another node."""
     changes: int = 64 << 20
-    """What the state has and the last checkpoint lacks."""
+    """What the state has and the last checkpoint lacks. The pages that a checkpoint changes may take as much again."""
 
     @classmethod
     def within(cls, total: int) -> "Memory":

@@ -218,6 +218,7 @@ class Node:
             commands_max=config.checkpoint_commands,
             seconds_max=config.checkpoint_seconds,
             bytes_max=self._memory.changes,
+            page_bytes_max=self._memory.changes,
         )
         self.checkpointer = Checkpointer(
             self.store,

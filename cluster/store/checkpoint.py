@@ -13,7 +13,7 @@ from functools import partial
 import lmdb
 
 from konik.cluster.clock import Clock, Scheduler
-from konik.cluster.files import lacks_room
+from konik.cluster.files import lacks_room, written_bytes
 from konik.cluster.store.hash import Fold
 from konik.cluster.store.image import PAGE_BYTES, Checkpoint, Image
 from konik.cluster.store.overlay import Overlay
@@ -30,6 +30,9 @@ DRAIN_SLICE_KEYS = 1_000
 BRAKE_MAX = 10.0
 """For how many times as long as it has worked the pump rests at most. It never stands still: callers get answers."""
 
+PAGE_BYTES_PER_KEY_MAX = 2 * PAGE_BYTES
+"""What a key changes that is far from all others of its checkpoint: a leaf of LMDB's tree, and the branch above it."""
+
 
 @dataclass(frozen=True, slots=True)
 class CheckpointSettings:
@@ -41,6 +44,8 @@ class CheckpointSettings:
     commands_max: int = 20_000
     keys_max: int = 100_000
     bytes_max: int = 64 << 20
+    page_bytes_max: int = 64 << 20
+    """The size of the pages that it would change, to judge by the last one. LMDB has them all in memory at once."""
     seconds_max: float = 60.0
     retry_seconds: float = 1.0
     """The pause after the first attempt that found the disk full. Each further one is twice as long."""
@@ -100,6 +105,8 @@ class Checkpointer:
         self._saved_until = clock.monotonic()
         """All changes until then are durable in the state."""
         self._begin()
+        self._keys_max = self._keys_that_fit(PAGE_BYTES_PER_KEY_MAX)
+        """With how many keys the next checkpoint is due."""
         self._is_writing = False
         self.trouble: str | None = None
         """Why the checkpoint under way cannot be written at the moment."""
@@ -108,6 +115,13 @@ class Checkpointer:
     def _begin(self) -> None:
         """Count commands and time anew: all changes until now are in the image, or in the checkpoint that begins."""
         self._image, self._commands, self._last = self._store.image, 0, self._clock.monotonic()
+
+    def _keys_that_fit(self, page_bytes_per_key: int) -> int:
+        """How many keys a checkpoint may have. The larger the state, the fewer of them share a page."""
+        settings = self._settings
+        if self._store.image.usage().used_bytes <= settings.page_bytes_max or not page_bytes_per_key:
+            return settings.keys_max
+        return min(settings.keys_max, settings.page_bytes_max // min(page_bytes_per_key, PAGE_BYTES_PER_KEY_MAX))
 
     @property
     def behind_seconds(self) -> float:
@@ -124,7 +138,7 @@ class Checkpointer:
         if not self._is_writing:
             return 0.0
         live, settings = self._store.live, self._settings
-        filled = max(len(live) / settings.keys_max, live.bytes / settings.bytes_max)
+        filled = max(len(live) / self._keys_max, live.bytes / settings.bytes_max)
         return BRAKE_MAX * min(1.0, max(0.0, 2 * filled - 1))
 
     def due_after(self, commands: int) -> bool:
@@ -135,10 +149,11 @@ class Checkpointer:
         live, settings = self._store.live, self._settings
         if self._image is not self._store.image:
             self._begin()  # a copy was installed, which is as durable as a checkpoint
+            self._keys_max = self._keys_that_fit(PAGE_BYTES_PER_KEY_MAX)
         self._commands += max(commands, 1)
         return self._store.frozen is None and (
             self._commands >= settings.commands_max
-            or len(live) >= settings.keys_max
+            or len(live) >= self._keys_max
             or live.bytes >= settings.bytes_max
             or self._clock.monotonic() - self._last >= settings.seconds_max
         )
@@ -188,7 +203,7 @@ class Checkpointer:
             Job(
                 prepare=lambda: self._prepare(run, image),
                 run=lambda: self._carry_out(run, image),
-                done=lambda _: self._written(run),
+                done=partial(self._written, run),
                 failed=partial(self._failed, run),
             )
         )
@@ -197,13 +212,16 @@ class Checkpointer:
         self._is_writing = True
         image.make_room(run.room)
 
-    def _carry_out(self, run: CheckpointRun, image: Image) -> None:
-        """On the writing thread."""
+    def _carry_out(self, run: CheckpointRun, image: Image) -> int:
+        """On the writing thread. Returns the size of the pages that were changed, which LMDB itself does not tell."""
         run.first()
+        before = written_bytes()
         image.write(run.checkpoint, run.frozen.pairs, self._pause)
+        return written_bytes() - before
 
-    def _written(self, run: CheckpointRun) -> None:
+    def _written(self, run: CheckpointRun, page_bytes: int) -> None:
         self._is_writing = False
+        self._keys_max = self._keys_that_fit(page_bytes // max(1, len(run.frozen)))
         seconds = self._clock.monotonic() - run.began
         self.statistics = CheckpointStatistics(self.statistics.checkpoints + 1, seconds, len(run.frozen))
         self._saved_until = run.began

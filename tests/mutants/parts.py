@@ -507,7 +507,9 @@ _REPLAY = (
     Mutant(
         "who did what is durable before the checkpoint",
         "konik.cluster.store.checkpoint",
-        "        run.first()\n        image.write(run.checkpoint, run.frozen.pairs, self._pause)\n",
+        "        run.first()\n        before = written_bytes()\n"
+        "        image.write(run.checkpoint, run.frozen.pairs, self._pause)\n",
+        "        before = written_bytes()\n"
         "        image.write(run.checkpoint, run.frozen.pairs, self._pause)\n        run.first()\n",
         "unit/cluster/store/test_checkpoint.py::test_what_must_be_durable_first_is_written_first_and_waited_for",
     ),

@@ -14,6 +14,7 @@ from unittest.mock import patch
 from konik.cluster.journal import layout
 from konik.cluster.journal.journal import DEFAULT_LIMITS, LmdbJournal
 from konik.cluster.journal.writer import Writer
+from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
 from konik.cluster.store.image import Checkpoint, Image
 from konik.sdk.cli.main import main
 
@@ -42,6 +43,8 @@ def before_a_checkpoint_commits() -> None:
         write(self, checkpoint, pairs, die if is_checkpoint(checkpoint) else pause)  # it pauses between two writes
 
     patch.object(Image, "write", dying).start()
+    # A process's first checkpoint of a large state is a small one. The largest leaves most to be applied again.
+    patch.object(Checkpointer, "_keys_that_fit", lambda *_: CheckpointSettings().keys_max).start()
 
 
 def after_a_checkpoint_has_committed() -> None:

@@ -36,6 +36,36 @@ def test_a_checkpoint_is_due_after_so_many_bytes(bench) -> None:
     assert checkpointer.due_after(commands=1)
 
 
+def keys_of_checkpoints(bench, apart: int) -> list[int]:
+    """How many keys each checkpoint has, if one in so many of a large state's is changed, and 100 pages may be."""
+    store, sizes = bench.store(), []
+    store.write({b"t%05d" % number: bytes(PAGE_BYTES // 20) for number in range(20_000)})
+    bench.checkpoint(store, 1)
+    checkpointer = bench.checkpointer(store, CheckpointSettings(keys_max=300, page_bytes_max=100 * PAGE_BYTES))
+    for number in range(0, 700 * apart, apart):
+        store.put(b"t%05d" % number, b"changed")
+        if checkpointer.due_after(commands=1):
+            sizes.append(len(store.live))
+            checkpointer.start(number, 1, {}, lambda checkpoint: None)
+            bench.run()
+    return sizes
+
+
+@pytest.mark.skipif(not os.path.exists("/proc/thread-self/io"), reason="this system does not count what is written")
+def test_a_checkpoint_has_fewer_keys_where_each_changes_a_page_of_its_own(bench) -> None:
+    _, *later = keys_of_checkpoints(bench, apart=25)
+    assert 80 < min(later) <= max(later) <= 100
+
+
+def test_only_the_first_checkpoint_is_small_where_keys_share_their_pages(bench) -> None:
+    assert keys_of_checkpoints(bench, apart=1) == [50, 300, 300]
+
+
+def test_checkpoints_go_by_their_keys_on_a_system_that_does_not_count_what_is_written(bench, monkeypatch) -> None:
+    monkeypatch.setattr(module, "written_bytes", lambda: 0)
+    assert keys_of_checkpoints(bench, apart=25) == [50, 300, 300]
+
+
 def test_a_checkpoint_is_due_after_so_many_seconds(bench) -> None:
     checkpointer = bench.checkpointer(bench.store(), CheckpointSettings(seconds_max=60))
     bench.now = 59.9
