@@ -210,6 +210,11 @@ class Context(Reader):
         """`message` is what `key` holds from now on; it may still be changed until the command ends."""
         self._set(table, key, message)
 
+    def index_anew(self, key: bytes) -> None:
+        """More than the status has changed of what the loaded object under `key` is found by."""
+        slot = self._changed[key] = self._slots[key]
+        slot.was = None
+
     def remove(self, table: Table[M], key: bytes) -> None:
         """`key` holds nothing any more."""
         self._set(table, key, None)

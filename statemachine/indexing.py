@@ -14,7 +14,7 @@ from konik.statemachine.timestamps import milliseconds
 
 
 def status(table: Table[Any], message: Any) -> Any:
-    """The only one of an object's facts that changes in its life; None where that is not a plain field."""
+    """The one of an object's facts that keeps changing; None where that is not a plain field."""
     indexed = INDEXED.get(table)
     return None if indexed is None or indexed.status is None else indexed.status(message)
 

@@ -86,6 +86,7 @@ class Run:
 
     def changed_versions(self) -> None:
         """A thread has moved to another version of the WfSpec."""
+        self.context.index_anew(self.prefix + keys.PART_WF_RUN)
         self.plan = self._version(self.wf_run.wf_spec_id)
         self.is_mixed = self._has_several_versions()
 

@@ -1,9 +1,14 @@
+from typing import Any
+
 import pytest
 
+from konik.statemachine import indexing
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Command
+from konik.statemachine.indexes import INDEXED
 from konik.statemachine.machine import Machine
 from konik.statemachine.registry import StoredAnswer
+from konik.statemachine.tables import Table
 from tests.engine.homes import homes_of
 from tests.engine.workshop import Cluster
 
@@ -35,3 +40,22 @@ def every_step_writes_in_one_home(monkeypatch: pytest.MonkeyPatch) -> None:
 
     monkeypatch.setattr(Machine, "_execute", noted)
     monkeypatch.setattr(Context, "commit", checked)
+
+
+@pytest.fixture(autouse=True)
+def no_change_passes_the_index_by(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Where only an object's status is looked at, nothing else has changed that it is found by."""
+    update = indexing.update
+
+    def checked(context: Context, table: Table[Any], stored: bytes, message: Any, was: Any) -> Any:
+        if was is not None:
+            indexed = INDEXED[table]
+            before, after = (
+                facts and (facts[:-1], indexed.created(each), indexed.id(each))
+                for each in (table.parse(stored), message)
+                for facts in [indexed.facts(context, each)]
+            )
+            assert before == after
+        return update(context, table, stored, message, was)
+
+    monkeypatch.setattr(indexing, "update", checked)

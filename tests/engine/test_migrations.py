@@ -12,7 +12,13 @@ from konik.api.pb.metadata_requests_pb2 import (
     DeleteWorkflowMigrationPlanRequest,
     PutWorkflowMigrationPlanRequest,
 )
-from konik.api.pb.queries_pb2 import SearchWorkflowMigrationPlanRequest, WorkflowMigrationPlanIdList
+from konik.api.pb.queries_pb2 import (
+    SearchWfRunRequest,
+    SearchWorkflowMigrationPlanRequest,
+    WfRunIdList,
+    WorkflowMigrationPlanIdList,
+)
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine.rejection import Code
@@ -74,6 +80,20 @@ def test_a_thread_that_waits_goes_on_in_the_new_version(shop: Cluster) -> None:
     assert not shop.event("paid").claimed
     shop.do("new")
     assert status_of(shop) == "COMPLETED"
+
+
+def found(cluster: Cluster, **wanted: Any) -> list[str]:
+    request = SearchWfRunRequest(wf_spec_name="wf", wf_spec_major_version=0, **wanted)
+    return [id.id for id in cluster.get("SearchWfRun", request, WfRunIdList).results]
+
+
+def test_a_run_that_has_moved_is_found_under_its_new_version_alone(shop: Cluster) -> None:
+    shop.call("PutWorkflowMigrationPlan", plan())
+    apply(shop)
+    assert (found(shop, wf_spec_revision=0), found(shop, wf_spec_revision=1)) == ([], ["run"])
+    shop.do("new")
+    shop.call("DeleteWfRun", DeleteWfRunRequest(id=WfRunId(id="run")))
+    assert found(shop, wf_spec_revision=0) == found(shop, wf_spec_revision=1) == []
 
 
 def test_a_value_that_is_given_on_the_way_has_the_type_of_its_variable(shop: Cluster) -> None:
