@@ -1,6 +1,6 @@
 """The RPCs that the state machine answers, each joined with what is registered there under its name.
 
-The contract says which RPCs there are, the state machine which of them are implemented. There is no list here.
+The contract says which RPCs there are, the state machine what each does. There is no list here.
 """
 
 from dataclasses import dataclass
@@ -25,12 +25,12 @@ SERVICES: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Rpc:
-    """One RPC. `kind` is None if it is not implemented."""
+    """One RPC."""
 
     service: str
     name: str
     request: type[Message]
-    kind: Kind | None
+    kind: Kind
 
     @property
     def path(self) -> str:
@@ -40,9 +40,9 @@ class Rpc:
 def _join() -> dict[str, Rpc]:
     rpcs = {}
     for service, method in ((name, method) for name, declared in SERVICES.items() for method in declared.methods):
-        request, built = GetMessageClass(method.input_type), METHODS.get(method.name)
-        assert built is None or built.request is request, f"{method.name} is registered for another request"
-        rpc = Rpc(service, method.name, request, None if built is None else built.kind)
+        request, built = GetMessageClass(method.input_type), METHODS[method.name]
+        assert built.request is request, f"{method.name} is registered for another request"
+        rpc = Rpc(service, method.name, request, built.kind)
         assert (rpc.kind is Kind.STREAM) <= method.client_streaming, f"{method.name} is not a stream in the contract"
         rpcs[rpc.path] = rpc
     return rpcs

@@ -78,8 +78,6 @@ class Unary:
     async def _admitted(self, request: bytes, context: RpcContext) -> Call | Result:
         """The call, or a refusal if nobody may make it, or not this caller."""
         rpc, serving = self._rpc, self._serving
-        if rpc.kind is None:
-            return refused(Code.UNIMPLEMENTED, f"{rpc.name} is not implemented by this server yet")
         if serving.draining and rpc.name not in SERVED_TO_THE_LAST:
             return refused(Code.UNAVAILABLE, STOPPING)
         by = await caller(context, self._listener)

@@ -41,6 +41,9 @@ DELETED_PER_STEP_MAX = 500
 BULK_DELETED_PER_PORTION = 10
 """WfRuns that a bulk job deletes in one entry."""
 
+MIGRATED_PER_PORTION = 10
+"""WfRuns that MigrateWfSpec sends on their way in one entry."""
+
 INDEXED_PER_PORTION = 500
 """Keys that are looked at in one entry to fill a new index."""
 

@@ -24,8 +24,7 @@ from konik.statemachine.rejection import Code, Rejection
 from konik.testing.engine import Engine
 
 RPCS = [method.name for method in service_pb2.DESCRIPTOR.services_by_name["LittleHorse"].methods]
-BUILT = [name for name in RPCS if name in METHODS]
-GUARDED = [name for name in BUILT if METHODS[name].permission is not None]
+GUARDED = [name for name in RPCS if METHODS[name].permission is not None]
 PAIRS = [
     pair
     for pair in product(ACLResource.values(), ACLAction.values())
@@ -54,14 +53,14 @@ def acls(*pairs: tuple[Any, Any]) -> ServerACLs:
 
 def asked(engine: Engine, rpc: str, principal: str, tenant: str = "default") -> Code:
     """What an empty request is answered with; a stream is only opened."""
-    method = METHODS.get(rpc)
-    if method is not None and method.kind is Kind.STREAM:
+    method = METHODS[rpc]
+    if method.kind is Kind.STREAM:
         try:
             engine.machine.authorise(rpc, tenant, principal, None)
         except Rejection as rejection:
             return rejection.code
         return Code.OK
-    if method is not None and method.kind is Kind.QUERY:
+    if method.kind is Kind.QUERY:
         return engine.machine.query(rpc, tenant, principal, b"").code
     return engine.answer(rpc, EMPTY, tenant=tenant, principal=principal).code
 
@@ -74,11 +73,11 @@ LET_IN = {Code.OK, Code.INVALID_ARGUMENT, Code.NOT_FOUND, Code.FAILED_PRECONDITI
 
 @pytest.mark.parametrize("rpc", RPCS)
 def test_without_credentials_a_closed_cluster_answers_who_one_is_and_its_version(closed: Engine, rpc: str) -> None:
-    expected = Code.UNIMPLEMENTED if rpc not in BUILT else Code.PERMISSION_DENIED if rpc in GUARDED else Code.OK
+    expected = Code.PERMISSION_DENIED if rpc in GUARDED else Code.OK
     assert asked(closed, rpc, "anonymous") is asked(closed, rpc, "somebody") is expected
 
 
-@pytest.mark.parametrize("rpc", BUILT)
+@pytest.mark.parametrize("rpc", RPCS)
 def test_a_tenant_that_does_not_exist_is_closed_to_admins_too(closed: Engine, rpc: str) -> None:
     assert asked(closed, rpc, "boss", tenant="elsewhere") is Code.PERMISSION_DENIED
 

@@ -20,6 +20,10 @@ from konik.api.pb.metrics_pb2 import (
     MetricWindowIdList,
     QuotaUsageMetrics,
     SearchWfMetricWindowRequest,
+    TaskDefMetrics,
+    TaskDefMetricsQueryRequest,
+    WfSpecMetrics,
+    WfSpecMetricsQueryRequest,
 )
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, StopWfRunRequest
 from konik.api.pb.security_pb2 import PutTenantRequest
@@ -323,3 +327,54 @@ def test_what_nodes_say_of_a_quota_is_added_up(cluster: Cluster) -> None:
         cluster.get("GetMetricWindow", window.id, MetricWindow)
     cluster.wait(14 * 24 * 3600)
     assert not list(cluster.view.scan(keys.METRIC_WINDOW, keys.after(keys.METRIC_WINDOW)))
+
+
+def test_minutes_are_summed_over_the_span_in_which_a_moment_lies(cluster: Cluster) -> None:
+    began = Timestamp(seconds=100 * MINUTE)
+    for seconds in (1, 3):
+        cluster.start(f"run-{seconds}")
+        cluster.wait(seconds)
+        cluster.do("work")
+        cluster.wait(2 * MINUTE)
+    cluster.start("failed")
+    cluster.fail_task("work")
+    cluster.start("thrown")
+    cluster.throw("work", "out-of-stock")
+    cluster.start("waiting")
+    cluster.wait(MINUTE)
+    cluster.start("in-the-sixth-minute")
+    cluster.wait(MINUTE)
+
+    def runs(**asked: Any) -> Any:
+        return cluster.get("GetWfSpecMetricsWindow", WfSpecMetricsQueryRequest(**asked), WfSpecMetrics)
+
+    assert runs(wf_spec_id=WfSpecId(name="wf"), window_start=Timestamp(seconds=began.seconds + 299)) == WfSpecMetrics(
+        wf_spec_id=WfSpecId(name="wf"),
+        window_start=began,
+        total_started=5,
+        total_completed=2,
+        total_errored=2,
+        start_to_complete_max=3_000,
+        start_to_complete_avg=2_000,
+    )
+    assert [runs(window_length=length).total_started for length in ("MINUTES_5", "HOURS_2", "DAYS_1")] == [1, 6, 6]
+    assert runs(wf_spec_id=WfSpecId(name="another")).total_started == 0
+    asked = TaskDefMetricsQueryRequest(task_def_name="work", window_start=began)
+    assert cluster.get("GetTaskDefMetricsWindow", asked, TaskDefMetrics) == TaskDefMetrics(
+        task_def_id=TaskDefId(name="work"),
+        window_start=began,
+        total_scheduled=5,
+        total_started=4,
+        total_completed=2,
+        total_errored=2,
+        schedule_to_start_max=3_000,
+        schedule_to_start_avg=1_000,
+    )
+
+
+@pytest.mark.parametrize(
+    ("asked", "reason"), [({"window_type": 9}, "MINUTES_5, HOURS_2"), ({"window_start": Timestamp(seconds=-1)}, "1970")]
+)
+def test_a_span_that_cannot_be_is_refused(cluster: Cluster, asked: Any, reason: str) -> None:
+    with pytest.raises(Refused, match=reason):
+        cluster.get("GetTaskDefMetricsWindow", TaskDefMetricsQueryRequest(**asked), TaskDefMetrics)

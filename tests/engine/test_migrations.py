@@ -10,6 +10,7 @@ from konik.api.pb.metadata_requests_pb2 import (
     ApplyWorkflowMigrationPlanRequest,
     DeleteWfSpecRequest,
     DeleteWorkflowMigrationPlanRequest,
+    MigrateWfSpecRequest,
     PutWorkflowMigrationPlanRequest,
 )
 from konik.api.pb.queries_pb2 import (
@@ -18,11 +19,14 @@ from konik.api.pb.queries_pb2 import (
     WfRunIdList,
     WorkflowMigrationPlanIdList,
 )
-from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, ResumeWfRunRequest, RunWfRequest, StopWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
+from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.testing.engine import Refused
+from tests.engine.invariants import check_indexes
 from tests.engine.reading import history, node_run, node_status, run_of, status_of, thread, variable
 from tests.engine.workshop import Cluster, value
 
@@ -256,3 +260,90 @@ def test_plans_stay_as_they_are_and_are_found(shop: Cluster) -> None:
     shop.call("DeleteWorkflowMigrationPlan", DeleteWorkflowMigrationPlanRequest(id=id))
     assert found() == found(wf_spec_name="wf") == []
     assert run_of(shop).status
+
+
+ALL = WorkflowMigrationPlanId(name="wf-0-0-to-0-1")
+
+
+def migrate_all(cluster: Cluster, revision: int = 1, to: str = "1-new-TASK") -> WfSpec:
+    request = MigrateWfSpecRequest(old_wf_spec=WfSpecId(name="wf"))
+    request.migration.new_revision = revision
+    way = request.migration.thread_spec_migrations["entrypoint"]
+    way.new_thread_spec_name = "entrypoint"
+    way.node_migrations[WAIT].new_node_name = to
+    spec: WfSpec = cluster.call("MigrateWfSpec", request, WfSpec)
+    return spec
+
+
+def start_old(cluster: Cluster, id: str) -> None:
+    cluster.call("RunWf", RunWfRequest(wf_spec_name="wf", major_version=0, revision=0, id=id))
+
+
+def left_after_a_portion(cluster: Cluster) -> list[str]:
+    cluster.wait(limits.BACKGROUND_PAUSE_MS / 1000)
+    check_indexes(cluster.view)
+    return found(cluster, wf_spec_revision=0)
+
+
+@pytest.fixture
+def busy(shop: Cluster, monkeypatch: pytest.MonkeyPatch) -> Cluster:
+    """Five runs of the old version, two of which make a portion."""
+    monkeypatch.setattr(limits, "MIGRATED_PER_PORTION", 2)
+    for id in "wxyz":
+        start_old(shop, id)
+    return shop
+
+
+def test_all_runs_of_a_version_move_a_portion_at_a_time(busy: Cluster) -> None:
+    answer = migrate_all(busy)
+    assert (answer.id.revision, answer.migration.new_revision) == (0, 1)
+    assert not busy.get("GetWfSpec", answer.id, WfSpec).HasField("migration")
+    assert [left_after_a_portion(busy) for _ in range(3)] == [["x", "y", "z"], ["z"], []]
+    busy.do("new")
+    assert status_of(busy) == "COMPLETED"
+
+
+def test_a_run_that_starts_later_stays_until_the_migration_is_asked_for_again(busy: Cluster) -> None:
+    migrate_all(busy)
+    left_after_a_portion(busy)
+    start_old(busy, "late")
+    assert [left_after_a_portion(busy) for _ in range(3)][-1] == ["late"]
+    migrate_all(busy)
+    assert left_after_a_portion(busy) == []
+
+
+def test_a_run_that_is_stopped_meanwhile_moves_when_it_is_resumed(busy: Cluster) -> None:
+    migrate_all(busy)
+    left_after_a_portion(busy)
+    busy.call("StopWfRun", StopWfRunRequest(wf_run_id=WfRunId(id="x")))
+    assert [left_after_a_portion(busy) for _ in range(2)] == [["x", "z"], ["x"]]
+    busy.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=WfRunId(id="x")))
+    assert found(busy, wf_spec_revision=0) == []
+
+
+def test_a_run_that_follows_another_plan_keeps_to_it(busy: Cluster) -> None:
+    busy.call("PutWorkflowMigrationPlan", plan(**{"2-old-TASK": "1-new-TASK"}))
+    apply(busy)
+    migrate_all(busy)
+    assert [left_after_a_portion(busy) for _ in range(3)][-1] == ["run"]
+    assert run_of(busy).workflow_migration_plan_id.name == "plan"
+
+
+@pytest.mark.parametrize("is_made_again", [False, True])
+def test_to_delete_its_plan_ends_a_migration_of_all(busy: Cluster, is_made_again: bool) -> None:
+    migrate_all(busy)
+    left = left_after_a_portion(busy)
+    busy.call("DeleteWorkflowMigrationPlan", DeleteWorkflowMigrationPlanRequest(id=ALL))
+    if is_made_again:
+        busy.call("PutWorkflowMigrationPlan", plan(ALL.name))
+    assert left_after_a_portion(busy) == left
+
+
+@pytest.mark.parametrize(
+    ("wrong", "reason"),
+    [({"revision": 0}, "to the same"), ({"revision": 7}, "does not exist"), ({"to": "nowhere"}, "does not have node")],
+)
+def test_a_migration_of_all_that_leads_nowhere_is_refused(shop: Cluster, wrong: Any, reason: str) -> None:
+    with pytest.raises(Refused, match=reason):
+        migrate_all(shop, **wrong)
+    assert left_after_a_portion(shop) == ["run"]

@@ -41,7 +41,6 @@ BY_NAME = {rpc.name: rpc for rpc in RPCS.values()}
 POLL_TASK, AWAIT = BY_NAME["PollTask"], BY_NAME["AwaitWorkflowEvent"]
 STREAMS = {POLL_TASK.path: PollTaskRequest, WORK: WorkRequest}
 UNARY = [rpc for rpc in RPCS.values() if rpc is not POLL_TASK]
-BUILT = [rpc for rpc in UNARY if rpc.kind is not None]
 
 Code = grpc.StatusCode
 PRECISE = {
@@ -52,7 +51,6 @@ PRECISE = {
     Code.FAILED_PRECONDITION,
     Code.PERMISSION_DENIED,
     Code.RESOURCE_EXHAUSTED,
-    Code.UNIMPLEMENTED,
 }
 """What a caller can act on. Not among them: UNKNOWN, INTERNAL, UNAVAILABLE, DEADLINE_EXCEEDED."""
 
@@ -124,10 +122,10 @@ class Door:
 
     def everything(self) -> dict[str, Answer]:
         """What every search finds, and all of the two WfRuns."""
-        found = {rpc.name: self.call(rpc, b"") for rpc in BUILT if rpc.name.startswith("Search")}
+        found = {rpc.name: self.call(rpc, b"") for rpc in UNARY if rpc.name.startswith("Search")}
         for id in (WfRunId(id="it"), WfRunId(id=KEPT)):
             found[f"GetWfRun {id.id}"] = self.call(BY_NAME["GetWfRun"], id.SerializeToString())
-            for rpc in (rpc for rpc in BUILT if rpc.name in LISTS):
+            for rpc in (rpc for rpc in UNARY if rpc.name in LISTS):
                 request = rpc.request(wf_run_id=id).SerializeToString()
                 found[f"{rpc.name} {id.id}"] = self.call(rpc, request)
         return found
@@ -190,9 +188,8 @@ def door(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Door]:
 def test_bytes_that_are_no_message_are_refused_by_every_rpc(door: Door, raw: bytes) -> None:
     before = door.everything()
     for rpc in UNARY:
-        code = Code.UNIMPLEMENTED if rpc.kind is None else Code.INVALID_ARGUMENT
         answer = door.call(rpc, raw)
-        assert answer.code is code, f"{rpc.name}: {answer}"
+        assert answer.code is Code.INVALID_ARGUMENT, f"{rpc.name}: {answer}"
         assert rpc.name in answer.text
     for path in STREAMS:
         assert door.stream(path, raw).code is Code.INVALID_ARGUMENT
@@ -221,7 +218,7 @@ def test_random_bytes_get_a_precise_answer(door: Door, rpc: Rpc, raw: bytes) -> 
 
 
 @settings(max_examples=300, suppress_health_check=[HealthCheck.too_slow])
-@given(rpc=st.sampled_from(BUILT), random=st.randoms(use_true_random=False))
+@given(rpc=st.sampled_from(UNARY), random=st.randoms(use_true_random=False))
 def test_garbage_gets_a_precise_answer_and_what_is_refused_changes_nothing(
     door: Door, rpc: Rpc, random: Random
 ) -> None:
@@ -272,7 +269,11 @@ def _damage(message: Any, random: Random) -> None:
             message = random.choice(value) if field.is_repeated else value
 
 
-@pytest.mark.parametrize("rpc", [rpc for rpc in BUILT if rpc.name.startswith("Get") and rpc.name != "GetServerVersion"])
+OF_NO_OBJECT = ("GetServerVersion", "GetTaskDefMetricsWindow", "GetWfSpecMetricsWindow")
+"""A sum over no windows is 0, as a list of them is empty."""
+
+
+@pytest.mark.parametrize("rpc", [rpc for rpc in UNARY if rpc.name.startswith("Get") and rpc.name not in OF_NO_OBJECT])
 def test_an_id_that_nobody_has_is_not_found(door: Door, rpc: Rpc) -> None:
     answer = door.call(rpc, _of_nobody(rpc.request.DESCRIPTOR).SerializeToString())
     assert answer.code is Code.NOT_FOUND, f"{rpc.name}: {answer}"
@@ -302,7 +303,7 @@ def test_no_text_that_is_not_a_host_name_is_a_name(door: Door, name: str) -> Non
 
 def is_refused_as_a_name(door: Door, name: str) -> None:
     before = door.everything()
-    requests: dict[str, Any] = {rpc.name: rpc.request(name=name) for rpc in BUILT if rpc.name in NAMING}
+    requests: dict[str, Any] = {rpc.name: rpc.request(name=name) for rpc in UNARY if rpc.name in NAMING}
     requests["PutWfSpec"] = spec(name)
     requests["RunWf"] = RunWfRequest(wf_spec_name="waiting", id=name)
     for rpc, request in requests.items():
@@ -312,7 +313,7 @@ def is_refused_as_a_name(door: Door, name: str) -> None:
 
 
 @settings(max_examples=100)
-@given(rpc=st.sampled_from(BUILT), tenant=st.text(st.characters(min_codepoint=33, max_codepoint=126), min_size=1))
+@given(rpc=st.sampled_from(UNARY), tenant=st.text(st.characters(min_codepoint=33, max_codepoint=126), min_size=1))
 def test_a_tenant_that_does_not_exist_is_refused(door: Door, rpc: Rpc, tenant: str) -> None:
     answer = door.call(rpc, b"", ("tenantid", f"no-{tenant}"))
     assert (answer.code, answer.text) == (Code.PERMISSION_DENIED, "Tenant not allowed"), rpc.name

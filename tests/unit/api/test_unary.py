@@ -21,8 +21,7 @@ from tests.unit.api.conftest import PATHS
 
 pytestmark = pytest.mark.asyncio
 
-UNARY = sorted((rpc.name, rpc.kind, rpc.request) for rpc in RPCS.values() if rpc.name != "PollTask" and rpc.kind)
-UNBUILT = sorted(rpc.name for rpc in RPCS.values() if rpc.kind is None)
+UNARY = sorted((rpc.name, rpc.kind, rpc.request) for rpc in RPCS.values() if rpc.name != "PollTask")
 DENIED = refused(Code.PERMISSION_DENIED, "Tenant not allowed")
 MALFORMED = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"
 
@@ -50,14 +49,6 @@ async def test_a_method_goes_to_the_node_as_what_it_is_registered_for(serving, c
 async def test_malformed_bytes_never_reach_the_node(serving, client, name):
     error = await client.refusal(name, MALFORMED)
     assert error.code() is grpc.StatusCode.INVALID_ARGUMENT
-    assert name in error.details()
-    assert serving.calls == []
-
-
-@pytest.mark.parametrize("name", UNBUILT)
-async def test_what_is_not_built_says_so_by_name(serving, client, name):
-    error = await client.refusal(name)
-    assert error.code() is grpc.StatusCode.UNIMPLEMENTED
     assert name in error.details()
     assert serving.calls == []
 

@@ -14,7 +14,7 @@ READERS = {
     "GetWorkflowMigrationPlan SearchWorkflowMigrationPlan "
     "SearchWfRun SearchNodeRun SearchVariable SearchWfSpec SearchTaskDef RegisterTaskWorker "
     "CountNodeRun GetBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
-    "ListRuns ListSchedules",
+    "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules",
     "ACL_TASK": "GetTaskDef ListTaskRuns SearchTaskRun GetCheckpoint PollTask CountTaskRun GetTaskTimes",
     "ACL_TASK_WORKER_GROUP": "GetTaskWorkerGroup",
     "ACL_EXTERNAL_EVENT": "GetExternalEventDef GetExternalEvent GetCorrelatedEvent ListExternalEvents "
@@ -37,7 +37,7 @@ RUNNERS = {
 WRITERS = {
     "ACL_USER_TASK": "PutUserTaskDef DeleteUserTaskDef AssignUserTaskRun",
     "ACL_WORKFLOW": "PutWfSpec DeleteWfSpec DeleteWfRun PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan "
-    "CreateBulkJob DeleteBulkJob",
+    "CreateBulkJob DeleteBulkJob MigrateWfSpec",
     "ACL_TASK": "PutTaskDef DeleteTaskDef",
     "ACL_EXTERNAL_EVENT": "PutExternalEventDef DeleteExternalEventDef",
     "ACL_WORKFLOW_EVENT": "PutWorkflowEventDef DeleteWorkflowEventDef",
