@@ -11,10 +11,11 @@ from google.protobuf.message import Message
 
 from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.struct_def_pb2 import StructDef
-from konik.statemachine import counts, indexing, keys, limits, term
+from konik.statemachine import access, counts, indexing, keys, limits, term
 from konik.statemachine.entry import Effect
 from konik.statemachine.messages import MessageKind, Sent
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.registry import Permission
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.tables import (
     STRUCT_DEFS,
@@ -102,6 +103,10 @@ class Reader:
         """Whether a query has kept others waiting for long enough. Never so for a command."""
         self.loaded_bytes = 0
         """The size of all objects that were loaded for a query: so much work it was."""
+
+    def require(self, permission: Permission, name: str) -> None:
+        """Raises PERMISSION_DENIED unless the caller has this, too: for what a call reaches besides its subject."""
+        access.authorise(self.txn, self.tenant, self.principal, permission, lambda: name)
 
     def load(self, table: Table[M], key: bytes) -> M | None:
         """The object under `key`, or None."""

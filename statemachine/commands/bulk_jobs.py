@@ -45,6 +45,7 @@ def create_bulk_job(context: Context, request: CreateBulkJobRequest) -> BulkJob:
     key = bulk_job_key(context.tenant, job.id)
     known = context.load(BULK_JOBS, key)
     if known is not None:
+        context.require((ACL_WORKFLOW, WRITE_METADATA), known.bulk_delete_wf_run.wf_spec_name)
         return known
     if not request.HasField("bulk_delete_wf_run"):
         raise invalid("the operation is missing: bulk_delete_wf_run")

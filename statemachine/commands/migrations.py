@@ -2,6 +2,7 @@
 
 from google.protobuf.empty_pb2 import Empty
 
+from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import (
     ApplyWorkflowMigrationPlanRequest,
@@ -22,6 +23,7 @@ from konik.statemachine.tables import MIGRATION_PLANS, WF_RUNS, WF_SPECS, migrat
 from konik.statemachine.timestamps import set_timestamp
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
+from konik.statemachine.values.walk import walk
 
 
 @command("PutWorkflowMigrationPlan", PutWorkflowMigrationPlanRequest, (ACL_WORKFLOW, WRITE_METADATA), "old_wfSpec")
@@ -83,6 +85,8 @@ def apply_workflow_migration_plan(context: Context, request: ApplyWorkflowMigrat
     plan = context.load(MIGRATION_PLANS, migration_plan_key(context.tenant, request.id))
     if plan is None:
         raise not_found(f"Couldn't find specified WorkflowMigrationPlan {request.id.name}")
+    if _reads_values(request):  # it could put a masked one where it is seen, as only a WfSpec may
+        context.require((ACL_WORKFLOW, WRITE_METADATA), run.wf_run.wf_spec_id.name)
     _check_values(context, plan, request)
     run.follow(plan)
     for thread in sorted(request.migration_vars_by_thread):
@@ -90,6 +94,11 @@ def apply_workflow_migration_plan(context: Context, request: ApplyWorkflowMigrat
     run.save()
     wf_runs.tell(context, request.wfRun_id)
     return StoredAnswer(WF_RUNS, wf_run_key(context.tenant, request.wfRun_id))
+
+
+def _reads_values(request: ApplyWorkflowMigrationPlanRequest) -> bool:
+    assignments = (part for _, part in walk(request, "") if isinstance(part, VariableAssignment))
+    return any(each.HasField("variable_name") or each.HasField("node_output") for each in assignments)
 
 
 def _check_values(context: Context, plan: WorkflowMigrationPlan, request: ApplyWorkflowMigrationPlanRequest) -> None:

@@ -36,6 +36,7 @@ def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
     # The time of creation tells its timers from those of the schedule that it replaces.
     earliest = 0 if before is None else milliseconds(before.created_at) + 1
     if before is not None:
+        context.require((ACL_WORKFLOW, RUN), before.wf_spec_id.name)
         _stop(context, before)
     set_timestamp(made.created_at, max(context.now_ms, earliest))
     start = ScheduledStart(id=made.id, major_version=major, revision=revision, moment_ms=context.now_ms)

@@ -10,11 +10,13 @@ from typing import Any, Final, TypeVar
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
+from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import StructField, VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef
+from konik.api.pb.workflow_migration_pb2 import MigrationVars
 
 M = TypeVar("M", bound=Message)
 
@@ -76,11 +78,18 @@ def _hide_in_struct(field: StructField) -> None:
         field.value.CopyFrom(MASK)
 
 
+def _hide_in_migration(given: MigrationVars) -> None:
+    """All that was given: there are no Variables yet that would say which are masked."""
+    for assignment in given.var_assignment_by_var_name.values():
+        assignment.CopyFrom(VariableAssignment(literal_value=MASK))
+
+
 _HIDE: Final[dict[type[Message], Callable[[Any], None]]] = {
     Variable: _hide_in_variable,
     TaskRun: _hide_in_task_run,
     NodeRun: _hide_in_node_run,
     StructField: _hide_in_struct,
+    MigrationVars: _hide_in_migration,
 }
 
 

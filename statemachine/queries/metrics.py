@@ -2,7 +2,7 @@
 
 from itertools import islice
 
-from konik.api.pb.enums_pb2 import TASK_METRIC, WORKFLOW_METRIC
+from konik.api.pb.enums_pb2 import QUOTA_USAGE_METRIC, TASK_METRIC, WORKFLOW_METRIC
 from konik.api.pb.ids_pb2 import MetricWindowId
 from konik.api.pb.metrics_pb2 import (
     ListQuotaUsageMetricsRequest,
@@ -73,6 +73,8 @@ def get_metric_window(reader: Reader, request: MetricWindowId) -> MetricWindow:
     require_natural(of.type, of.major, of.revision, start_ms)
     if of.tenant != reader.tenant or start_ms > TIME_MS_MAX:
         raise not_found(MISSING)
+    if of.type == QUOTA_USAGE_METRIC:
+        reader.require((ACL_QUOTA, READ), of.tenant)
     return get(reader, METRIC_WINDOWS, metric_window_key(of.key, start_ms))
 
 

@@ -28,6 +28,7 @@ from konik.statemachine.rejection import Code
 from konik.testing.engine import Refused
 from tests.engine.invariants import check_indexes
 from tests.engine.reading import history, node_run, node_status, run_of, status_of, thread, variable
+from tests.engine.test_narrow_permissions import go_on_as_clerk
 from tests.engine.workshop import Cluster, value
 
 WAIT = "1-paid-EXTERNAL_EVENT"
@@ -104,6 +105,36 @@ def test_a_value_that_is_given_on_the_way_has_the_type_of_its_variable(shop: Clu
     shop.call("PutWorkflowMigrationPlan", plan())
     apply(shop, note=5)
     assert variable(shop, "note") == value("5")
+
+
+def test_a_value_that_is_given_on_the_way_is_not_shown_before_its_variable_says_whether_it_may_be(
+    shop: Cluster,
+) -> None:
+    shop.call("PutWorkflowMigrationPlan", plan(**{"2-old-TASK": "1-new-TASK"}))
+    for shown in (apply(shop, note="hunter2"), run_of(shop)):
+        assert "note" in str(shown) and "hunter2" not in str(shown)
+    shop.event("paid")
+    assert variable(shop, "note").str == "hunter2"
+
+
+@pytest.mark.parametrize(("action", "code"), [("RUN", Code.PERMISSION_DENIED), ("ALL_ACTIONS", Code.OK)])
+@pytest.mark.parametrize("source", [{"variable_name": "note"}, {"node_output": {"node_name": WAIT}}])
+def test_only_who_may_change_a_workflow_may_copy_its_values_which_could_be_masked(
+    shop: Cluster, action: str, code: Code, source: Any
+) -> None:
+    shop.call("PutWorkflowMigrationPlan", plan())
+    go_on_as_clerk(shop, action, name="wf")
+    request = ApplyWorkflowMigrationPlanRequest(id=WorkflowMigrationPlanId(name="plan"), wfRun_id=WfRunId(id="run"))
+    text = request.migration_vars_by_thread["entrypoint"].var_assignment_by_var_name["note"].format_string
+    text.format.literal_value.str = "{0}"
+    text.args.add(**source)
+    assert shop.answer("ApplyWorkflowMigrationPlan", request).code is code
+
+
+def test_who_may_only_run_a_workflow_may_give_values_of_their_own(shop: Cluster) -> None:
+    shop.call("PutWorkflowMigrationPlan", plan())
+    go_on_as_clerk(shop, "RUN")
+    assert apply(shop, note="moved").wf_spec_id.revision == 1
 
 
 def test_a_task_is_finished_before_its_thread_moves(cluster: Cluster) -> None:
