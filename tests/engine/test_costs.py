@@ -1,18 +1,22 @@
-"""What a command reads follows from what it touches, however much else there is."""
+"""What a command or a query reads follows from what it touches, however much else there is."""
 
 from collections.abc import Callable, Iterator
+from typing import Any
 
 import pytest
+from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import Message
 from littlehorse.workflow import WorkflowThread
 
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.internal_pb2 import ForgetNode, LoseNode, WithdrawTickets
+from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.statemachine import dedup
+from konik.statemachine.registry import METHODS
 from konik.testing.engine import NODE, NONCE, MemoryView
 from tests.engine.reading import status_of
-from tests.engine.workshop import Cluster
+from tests.engine.workshop import Cluster, compiled, value
 
 GONE = "node-2"
 """Whose process is dropped; that of NODE stays."""
@@ -178,3 +182,35 @@ def test_processes_that_have_ended_are_not_looked_at_to_find_those_that_live(mak
     view.reads = 0
     dedup.sessions(view)
     assert view.reads <= 1
+
+
+QUESTIONS: list[tuple[str, dict[str, Any]]] = [
+    ("SearchWfRun", {"wf_spec_name": "found", "limit": 3}),
+    ("SearchWfRun", {"wf_spec_name": "found", "status": "ERROR"}),
+    ("SearchWfRun", {"wf_spec_name": "found", "earliest_start": {"seconds": 2**33}}),
+    ("SearchWfRun", {"wf_spec_name": "found", "variable_filters": [{"var_name": "n", "value": {"int": 7}}]}),
+    ("SearchVariable", {"wf_spec_name": "found", "var_name": "n", "value": {"int": 7}}),
+    ("SearchTaskRun", {"task_def_name": "work", "limit": 3}),
+    ("SearchTaskRun", {"task_def_name": "work", "status": "TASK_FAILED"}),
+    ("ListNodeRuns", {"wf_run_id": {"id": "run-7"}}),
+    ("CountNodeRun", {"wf_spec_filter": {"wf_spec_name": "found"}}),
+    ("CountTaskRun", {"task_def_name": "work", "status": "TASK_SCHEDULED"}),
+]
+
+
+@pytest.mark.parametrize(("method", "fields"), QUESTIONS)
+def test_a_page_or_a_count_reads_no_more_among_ten_times_as_many_runs(make: Any, method: str, fields: Any) -> None:
+    def workflow(thread: WorkflowThread) -> None:
+        thread.declare_int("n").searchable()
+        thread.execute("work")
+
+    def reads(runs: int) -> int:
+        cluster = make()
+        cluster.call("PutWfSpec", compiled(workflow, "found"))
+        for n in range(runs):
+            cluster.call("RunWf", RunWfRequest(wf_spec_name="found", id=f"run-{n}", variables={"n": value(n)}))
+        cluster.view.reads = 0
+        cluster.get(method, METHODS[method].request(**fields), Empty)
+        return int(cluster.view.reads)
+
+    assert reads(100) == reads(10) > 0
