@@ -6,6 +6,8 @@ meanwhile is told so at once.
 
 import asyncio
 from base64 import b64encode
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from http import HTTPStatus
 from time import monotonic
 from typing import Any, Final
@@ -120,10 +122,8 @@ class Provider:
 
     async def _ask(self, url: str, **form: Any) -> dict[str, Any]:
         """The object that it answers with; a form is posted."""
-        if monotonic() - self._failed_at < PAUSE_SECONDS:
-            raise ProviderFailed(self._failure)
         try:
-            async with asyncio.timeout(ANSWER_SECONDS_MAX), self._questions, aiohttp.ClientSession() as session:
+            async with self._turn(), asyncio.timeout(ANSWER_SECONDS_MAX), aiohttp.ClientSession() as session:
                 async with session.request("POST" if form else "GET", url, **form) as response:
                     response.raise_for_status()
                     answer = await response.json(content_type=None)
@@ -138,6 +138,25 @@ class Provider:
         if not isinstance(answer, dict):
             raise self._failed(f"{url} does not answer with a JSON object")
         return answer
+
+    @asynccontextmanager
+    async def _turn(self) -> AsyncIterator[None]:
+        """Within this it may be asked. A long line is no failure of its own: anybody can invent tokens."""
+        self._respect_pause()
+        try:
+            async with asyncio.timeout(ANSWER_SECONDS_MAX):
+                await self._questions.acquire()
+        except TimeoutError:
+            raise ProviderFailed(f"too many questions wait for the identity provider {self._settings.issuer}") from None
+        try:
+            self._respect_pause()
+            yield
+        finally:
+            self._questions.release()
+
+    def _respect_pause(self) -> None:
+        if monotonic() - self._failed_at < PAUSE_SECONDS:
+            raise ProviderFailed(self._failure)
 
     def _failed(self, reason: str) -> ProviderFailed:
         """Leaves the provider alone for a moment."""

@@ -174,3 +174,14 @@ async def test_a_provider_that_calls_itself_something_else_is_not_believed(issue
     code, message = await refusal(signed(issuer, issuer=f"{issuer.issuer}/"), issuer.clients_token())
     assert code is Code.UNAVAILABLE
     assert f"it calls itself {issuer.issuer}, and `issuer` must say the same" in message
+
+
+async def test_a_provider_is_not_taken_for_failed_because_too_many_wait_to_ask_it(issuer, monkeypatch):
+    monkeypatch.setattr(provider, "QUESTIONS_MAX", 1)
+    known, token = asking(issuer), issuer.clients_token()
+    async with known._provider._questions:
+        monkeypatch.setattr(provider, "ANSWER_SECONDS_MAX", 0.01)
+        code, message = await refusal(known, "one of a flood")
+    monkeypatch.undo()
+    assert await known.identify(call(token)) == CLIENT
+    assert code is Code.UNAVAILABLE and "too many" in message

@@ -181,6 +181,21 @@ async def test_a_good_token_is_believed(known: Tokens) -> None:
     assert await known.identify(call(token())) == "billing"
 
 
+@pytest.mark.parametrize(("claim", "off_s"), [("exp", -10), ("nbf", 20), ("iat", 20)])
+async def test_the_clock_of_the_provider_may_be_some_seconds_off(known: Tokens, claim: str, off_s: int) -> None:
+    assert await known.identify(call(token(payload=claims(**{claim: int(time()) + off_s})))) == "billing"
+
+
+async def test_a_key_that_the_provider_has_given_up_signs_nothing_after_ten_minutes(
+    known: Tokens, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await known.identify(call(token()))
+    answered_with(monkeypatch, DOCUMENTS | {f"{ISSUER}/keys": {"keys": DOCUMENTS[f"{ISSUER}/keys"]["keys"][:1]}})
+    later = provider.monotonic() + 601
+    monkeypatch.setattr(provider, "monotonic", lambda: later)
+    await is_refused(known, token(payload=claims(client_id="thief")))
+
+
 @pytest.mark.parametrize("kind", FORGED)
 async def test_no_token_is_believed(known: Tokens, kind: str) -> None:
     await is_refused(known, FORGED[kind]())
