@@ -10,6 +10,7 @@ from hashlib import blake2b
 from pathlib import Path
 from tomllib import TOMLDecodeError
 from typing import Annotated, Any, ClassVar, Literal
+from urllib.parse import urlsplit
 
 from pydantic import (
     AfterValidator,
@@ -113,7 +114,9 @@ class OAuth(BaseModel):
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
-    issuer: str = Field(pattern=r"^https?://", description="the provider's URL, as it stands in its tokens")
+    issuer: str = Field(
+        pattern=r"^https?://", description="the provider's URL, as it stands in its tokens; http only on this machine"
+    )
     audience: str = Field(min_length=1, description="what tokens for this cluster say in `aud`")
     client_id: str | None = Field(None, description="as whom the node asks about tokens that it cannot read itself")
     client_secret_file: Pem | None = Field(None, description="holds the secret of that client")
@@ -125,6 +128,9 @@ class OAuth(BaseModel):
     def _fits_together(self) -> "OAuth":
         if (self.client_id is None) != (self.client_secret_file is None):
             raise ValueError("client_id and client_secret_file go together: set both, or neither")
+        url = urlsplit(self.issuer)
+        if url.scheme == "http" and not Address(url.hostname or "", 80).is_loopback:
+            raise ValueError(f"anybody on the way to {self.issuer} could pass off keys of their own; use https")
         return self
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from konik.cluster.address import Address
-from konik.cluster.config import ConfigurationError, load
+from konik.cluster.config import ConfigurationError, OAuth, load
 
 FILE = """
 cluster_id = "test"
@@ -165,6 +165,14 @@ def test_one_address_in_plain_is_enough_for_clients_and_listeners_take_its_place
     assert load(file, listeners=listeners, listen="localhost:2025").plain_listener == Address("localhost", 2025)
     with pytest.raises(ConfigurationError, match="two listeners for clients have the port 2023"):
         load(file, listeners=listeners, listen="localhost:2023")
+
+
+def test_a_provider_on_another_machine_is_reached_by_tls() -> None:
+    for issuer in ("https://id.example.org", "http://localhost/realms/work", "http://[::1]:8080"):
+        assert OAuth(issuer=issuer, audience="konik").issuer == issuer
+    for issuer in ("http://id.example.org", "http://localhost@id.example.org"):
+        with pytest.raises(ValueError, match="use https"):
+            OAuth(issuer=issuer, audience="konik")
 
 
 def test_a_provider_is_asked_with_an_id_and_its_secret_or_not_at_all(file: Path, tmp_path: Path) -> None:
