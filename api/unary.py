@@ -62,6 +62,7 @@ class Unary:
                 return
             async with aclosing(self._serving.follow(call, canonical_request(self._rpc, request))) as results:
                 async for result in results:
+                    await self._listener.identify(context)  # a token may have ended meanwhile
                     yield result
         except Rejection as rejection:
             yield refused(rejection.code, rejection.message)

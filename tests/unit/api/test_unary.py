@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+from types import SimpleNamespace
 
 import grpc
 import pytest
@@ -9,14 +10,16 @@ from google.protobuf.empty_pb2 import Empty
 from google.rpc.error_details_pb2 import RetryInfo
 from google.rpc.status_pb2 import Status
 
+from konik.api.auth.listener import Listener
 from konik.api.methods import RPCS
 from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.unary import Unary
 from konik.cluster.callers.proposer import QUEUE_FULL
 from konik.statemachine.entry import ClientId, ok, refused
 from konik.statemachine.registry import Kind
-from konik.statemachine.rejection import Code
+from konik.statemachine.rejection import Code, Rejection
 from tests.unit.api.conftest import PATHS
 
 pytestmark = pytest.mark.asyncio
@@ -273,3 +276,24 @@ async def test_refused_calls_are_freed_without_the_garbage_collector(serving, po
         assert sum(type(each) is grpc.aio.AbortError for each in gc.get_objects()) < 5
     finally:
         gc.enable()
+
+
+async def test_who_follows_an_answer_is_told_no_more_once_their_token_has_ended(serving):
+    is_active = True
+
+    async def identify(context):
+        if not is_active:
+            raise Rejection(Code.UNAUTHENTICATED, "Token is not active")
+        return "ada"
+
+    async def follow(call, request):
+        while True:
+            yield ok(b"news")
+
+    serving.follow = follow
+    unary = Unary(RPCS[PATHS["GetWfRun"]], serving, Listener(identify))
+    results = unary.follow(b"", SimpleNamespace(invocation_metadata=tuple))
+    assert await anext(results) == ok(b"news")
+    is_active = False
+    assert (await anext(results)).code is Code.UNAUTHENTICATED
+    assert await anext(results, None) is None
