@@ -4,6 +4,8 @@ import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Final, TypeVar
 
+import structlog
+from google.protobuf.json_format import MessageToDict
 from google.protobuf.message import DecodeError, Message
 
 from konik.api import backup
@@ -30,6 +32,11 @@ STATUS_SECONDS = 1.0
 
 CATCH_UP_SECONDS_MAX = 2.0
 """How long the audit waits for what other nodes have acknowledged, when there is no leader who would know."""
+
+ASKED: Final = "an operator has asked"
+"""What operators ask for is no command of the state machine, so the audit does not have it."""
+
+log = structlog.get_logger()
 
 AnswerBytes = Callable[[bytes, RpcContext], Awaitable[bytes]]
 Request = TypeVar("Request", bound=Message)
@@ -58,7 +65,8 @@ class Oversight:
             await abort(context, result)
 
     async def _send_backup(self, context: RpcContext) -> Result:
-        await require_operator(context, self._listener, self._serving)
+        operator = await require_operator(context, self._listener, self._serving)
+        log.info(ASKED, principal=operator, method="Backup")
         return await backup.send(self._backups, context)
 
     async def audit(self, request: bytes, context: RpcContext) -> None:
@@ -122,8 +130,10 @@ class Oversight:
         name = kind.DESCRIPTOR.name.removesuffix("Request")
 
         async def carried_out(raw: bytes, context: RpcContext) -> Result:
-            await require_operator(context, self._listener, self._serving)
-            return carry_out(_read(kind, raw))
+            operator = await require_operator(context, self._listener, self._serving)
+            request = _read(kind, raw)
+            log.info(ASKED, principal=operator, method=name, request=MessageToDict(request))
+            return carry_out(request)
 
         async def call(raw: bytes, context: RpcContext) -> bytes:
             result = await observed(name, carried_out(raw, context))

@@ -18,8 +18,8 @@ from konik.statemachine.rejection import Code, Rejection
 WHOAMI: Final = "Whoami"
 
 
-async def require_operator(context: RpcContext, listener: Listener, serving: Serving) -> None:
-    """Raises Rejection unless an administrator calls, who is known by name or on this machine.
+async def require_operator(context: RpcContext, listener: Listener, serving: Serving) -> str:
+    """The caller's name. Raises Rejection unless an administrator calls, who is known by name or on this machine.
 
     It is asked of this node's state as it is, since operators are needed most while nobody leads.
     """
@@ -41,6 +41,7 @@ async def require_operator(context: RpcContext, listener: Listener, serving: Ser
             f"{principal.id.id} may not do this: it takes a principal with ALL_ACTIONS over ACL_ALL_RESOURCES in all "
             "tenants",
         )
+    return name
 
 
 def is_loopback(peer: str) -> bool:

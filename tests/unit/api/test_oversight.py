@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 import grpc
 import pytest
+from structlog.testing import CapturingLogger
 
 from konik.api import backup
 from konik.api.auth.operators import is_loopback
@@ -54,6 +55,17 @@ async def test_who_may_not_do_everything_is_no_operator(serving, client):
     assert code is grpc.StatusCode.PERMISSION_DENIED
     assert message.startswith("clerk may not do this: it takes a principal with ALL_ACTIONS over ACL_ALL_RESOURCES")
     assert serving.transfers == []
+
+
+async def test_the_log_says_which_operator_has_asked_for_what(serving, client, monkeypatch):
+    monkeypatch.setattr("konik.api.oversight.log", log := CapturingLogger())
+    serving.has_backup(iter([b"one"]))
+    await client.call(TRANSFER_PATH, TransferLeadershipRequest(node="n2").SerializeToString())
+    await client.channel.unary_stream(BACKUP_PATH)(b"").read()
+    assert [call.kwargs for call in log.calls] == [
+        {"principal": "anonymous", "method": "TransferLeadership", "request": {"node": "n2"}},
+        {"principal": "anonymous", "method": "Backup"},
+    ]
 
 
 async def test_nobody_unknown_is_an_operator_from_another_machine(serving, client, monkeypatch):
