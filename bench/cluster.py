@@ -12,6 +12,7 @@ from pathlib import Path
 from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.api.pb.security_pb2 import Principal
 from konik.bench import machine
+from konik.bench.load import identity
 from konik.sdk.administration import administrator
 from konik.sdk.client import Client
 from konik.sdk.environment import CERTIFICATES, from_environment
@@ -88,7 +89,7 @@ def _agrees(found: ClusterStatus) -> bool:
 @asynccontextmanager
 async def attached(servers: str) -> AsyncIterator[Cluster]:
     """Use a cluster that already runs on this machine. Raises UnsuitableDirectory if it keeps its data in memory."""
-    async with Client(servers, credentials=from_environment()["credentials"]) as client:
+    async with Client(servers, **identity()) as client:
         found = await cluster_status(client)
         client.servers.add(member.address for member in found.members)
         kinds = machine.file_systems(answer.pid for answer in found.reachable)

@@ -19,7 +19,8 @@ from konik.api.pb.values_pb2 import ReturnType, TypeDefinition, VariableValue
 from konik.sdk.builder import ThreadBuilder, Workflow
 from konik.sdk.channels import open_channel
 from konik.sdk.client import SERVICE, Client
-from konik.sdk.environment import from_environment
+from konik.sdk.environment import TOKEN, from_environment
+from konik.sdk.errors import SettingError
 
 TASK = "bench-step"
 WORKFLOW = "bench-ten-steps"
@@ -30,12 +31,24 @@ CALL_MAX_S = 30.0
 TIMING = "server-timing"
 
 
+def identity() -> dict[str, Any]:
+    """The `credentials` and the `token` that the environment has for a Client.
+
+    Raises SettingError for a token that would have to be fetched, which would be measured with the calls.
+    """
+    settings = from_environment()
+    if callable(settings["token"]):
+        raise SettingError(f"a benchmark fetches no tokens; give it one that outlasts it as {TOKEN}")
+    return {"credentials": settings["credentials"], "token": settings["token"]}
+
+
 class RawClient:
-    """Calls RPCs of any node, with requests and answers as bytes; with a certificate, if the environment names one."""
+    """Calls RPCs of any node, with requests and answers as bytes; with the environment's certificate or token."""
 
     def __init__(self, tenant: str = "default") -> None:
-        self._metadata = (("tenantid", tenant),)
-        self._credentials = from_environment()["credentials"]
+        shown = identity()
+        self._metadata = (("tenantid", tenant), *([("authorization", shown["token"])] if shown["token"] else []))
+        self._credentials = shown["credentials"]
         self._channels: dict[str, grpc.aio.Channel] = {}
         self._unary: dict[tuple[str, str], Any] = {}
 

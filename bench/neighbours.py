@@ -20,11 +20,10 @@ from konik.api.pb.security_pb2 import PutQuotaRequest, PutTenantRequest, Quota, 
 from konik.bench.cluster import Cluster
 from konik.bench.departure import WORKFLOW, Callers, ends_at_once
 from konik.bench.flood import Kind
-from konik.bench.load import RawClient, define
+from konik.bench.load import RawClient, define, identity
 from konik.bench.report import Report, node_figures
 from konik.sdk.builder import Workflow
 from konik.sdk.client import Client
-from konik.sdk.environment import from_environment
 from konik.sdk.errors import KonikError
 
 TENANT = "bench-flood"
@@ -85,7 +84,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     if settings.quota is not None:
         quota = PutQuotaRequest(tenant=TenantId(id=TENANT), write_requests_per_second=settings.quota)
         await cluster.client.call("PutQuota", quota, Quota)
-    async with Client(nodes, tenant=TENANT, credentials=from_environment()["credentials"]) as client:
+    async with Client(nodes, tenant=TENANT, **identity()) as client:
         await define(client, workflow)
     wire = RawClient()
     callers = Callers(wire, nodes, settings.rate)

@@ -1,7 +1,12 @@
 """Published clients and workers by each kind of listener of one node, as their users configure them."""
 
 import asyncio
+import json
+import os
 import ssl
+import subprocess
+import sys
+from pathlib import Path
 
 import grpc
 import pytest
@@ -70,3 +75,11 @@ def test_a_new_certificate_holds_without_a_restart(ports: Ports) -> None:
     assert before != after
     assert after == ssl.get_server_certificate((host, int(port)))
     assert ports.cluster.nodes[0].logged("certificates read anew")
+
+
+def test_a_benchmark_comes_in_with_the_token_of_the_environment(ports: Ports, tmp_path: Path) -> None:
+    shown = ports.settings(TLS) | {"KONIK_TOKEN": ports.provider.clients_token()}
+    report, environment = tmp_path / "report.json", os.environ | {name: str(each) for name, each in shown.items()}
+    arguments = ("bench", "latency", "--runs", "1", "--servers", ports.addresses[TOKENS], "--json", report)
+    subprocess.run((sys.executable, "-m", "konik.sdk.cli", *arguments), check=True, env=environment)
+    assert json.loads(report.read_text())["acknowledged"] == 10
