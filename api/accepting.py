@@ -24,18 +24,18 @@ SIGNALS_AT_ONCE_MAX: Final = 64
 """So many events are heard of in one turn, and 278 at most. When thousands leave together the loop goes on between."""
 
 
-def eager_server(options: Sequence[tuple[str, int]]) -> grpc.aio.Server:
+def eager_server(options: Sequence[tuple[str, int]], interceptors: Sequence[Any] = ()) -> grpc.aio.Server:
     """As `grpc.aio.server`, but for how it accepts calls."""
-    return cast(grpc.aio.Server, _Server(options))
+    return cast(grpc.aio.Server, _Server(options, interceptors))
 
 
 class _Server(Server):
     """What `grpc.aio.server` returns, around another core."""
 
-    def __init__(self, options: Sequence[tuple[str, int]]) -> None:
+    def __init__(self, options: Sequence[tuple[str, int]], interceptors: Sequence[Any]) -> None:
         self._loop = asyncio.get_running_loop()
         with _many_heard(self._loop):
-            self._server = _Accepting(self._loop, None, (), (), tuple(options), None)
+            self._server = _Accepting(self._loop, None, (), tuple(interceptors), tuple(options), None)
 
 
 class _Accepting(cygrpc.AioServer):  # type: ignore[misc]  # gRPC's core has no types

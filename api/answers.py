@@ -37,7 +37,7 @@ async def timed(method: str, work: Awaitable[Result]) -> tuple[Result, float]:
     began = perf_counter()
     status = CANCELLED
     try:
-        result = await _caught(method, work)
+        result = await caught(method, work)
         status = result.code.name
     finally:
         seconds = perf_counter() - began
@@ -45,7 +45,8 @@ async def timed(method: str, work: Awaitable[Result]) -> tuple[Result, float]:
     return result, seconds
 
 
-async def _caught(method: str, work: Awaitable[Result]) -> Result:
+async def caught(method: str, work: Awaitable[Result]) -> Result:
+    """As `observed`, but not counted."""
     try:
         return await work
     except Rejection as rejection:

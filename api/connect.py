@@ -8,6 +8,7 @@ come in, what they may do, and what they are told is the same. See https://conne
 
 import asyncio
 import base64
+import re
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import aclosing
 from ipaddress import ip_address
@@ -24,10 +25,11 @@ from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Route
 
 from konik.api.answers import DETAILS, STATUS_CODES, RpcContext
-from konik.api.auth.listener import COMMON_NAME
+from konik.api.auth.listener import COMMON_NAME, Identify, as_anonymous
+from konik.api.auth.strangers import turned_away
 from konik.api.http import CERTIFICATE
 from konik.api.methods import SERVICES
-from konik.api.pb import cluster_pb2
+from konik.api.pb import cluster_pb2, values_pb2
 from konik.cluster.callers.serving import STOPPING
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
@@ -133,9 +135,15 @@ class Connect:
     """The unary methods of a listener."""
 
     def __init__(
-        self, served: Mapping[str, Any], followed: Mapping[str, Follow], *, is_for_this_machine: bool = False
+        self,
+        served: Mapping[str, Any],
+        followed: Mapping[str, Follow],
+        identify: Identify = as_anonymous,
+        *,
+        is_for_this_machine: bool = False,
     ) -> None:
         """`served` has gRPC's handlers by path, `followed` what can be followed.
+        `identify` is asked before a body is read.
 
         Where anybody may come in who is on this machine, it `is_for_this_machine`: then a page that somebody opens here
         in a browser must not come in with them, under whatever name it reaches this port.
@@ -147,7 +155,7 @@ class Connect:
             path: handler.unary_stream for path, handler in served.items() if handler.unary_stream is not None
         }
         self._followed, self._followers = followed, 0
-        self._is_for_this_machine = is_for_this_machine
+        self._identify, self._is_for_this_machine = identify, is_for_this_machine
 
     @property
     def route(self) -> Route:
@@ -185,6 +193,8 @@ class Connect:
         if kind not in (JSON, BINARY):
             return Response(status_code=415, headers={"accept-post": f"{JSON}, {BINARY}"})
         context = _Context(request)
+        if refusal := await turned_away(self._identify, path, cast(RpcContext, context)):
+            raise _Refused(STATUS_CODES[int(refusal.code)], refusal.message)
         body = await _body(request)
         if kind == JSON:
             body = await _apart(body, _from_json, GetMessageClass(method.input_type))
@@ -321,8 +331,23 @@ def _from_json(text: bytes, kind: type[Message]) -> bytes:
         return json_format.Parse(text or b"{}", kind()).SerializeToString()
     except (json_format.ParseError, UnicodeDecodeError, RecursionError) as error:
         why = " ".join(str(error).replace(f"{kind.DESCRIPTOR.file.package}.", "").split())
-        message = f"the request cannot be read as {kind.DESCRIPTOR.name}: {why}"
+        message = f"the request cannot be read as {kind.DESCRIPTOR.name}: {_without_values(why)}"
         raise _Refused(grpc.StatusCode.INVALID_ARGUMENT, message) from None
+
+
+def _without_values(why: str) -> str:
+    """The parser's complaint. It quotes a value that it cannot read, which may be meant for a masked variable."""
+    found = re.match(r'((?:Failed to parse \w+ field: )*)(?:Message type "(\w+))?', why)
+    assert found is not None
+    fields = ".".join(re.findall(r"(\w+) field", found[1]))
+    where = f" in {fields}" if fields else ""
+    if of_values := values_pb2.DESCRIPTOR.message_types_by_name.get(found[2] or ""):
+        # It takes the parts of a bare value for names of fields.
+        known = ", ".join(field.json_name for field in of_values.fields)
+        return f"{of_values.name}{where} has no other fields than {known}"
+    if why[found.end(1) :].startswith(("Failed to load JSON", "Message ", "Invalid enum value", "'utf-8' codec")):
+        return why
+    return f"a value{where} is not of its type, as protobuf writes that in JSON"
 
 
 def _to_json(message: bytes, kind: type[Message]) -> bytes:

@@ -4,7 +4,7 @@ It must never parse a response, but for the addresses that a worker is told.
 """
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 import grpc
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
@@ -15,6 +15,7 @@ from konik.api import console
 from konik.api.accepting import eager_server
 from konik.api.auth.certificates import Certificates
 from konik.api.auth.listener import Identify, Listener, as_anonymous, by_certificate
+from konik.api.auth.strangers import TokensFirst
 from konik.api.connect import Connect, Follow
 from konik.api.descriptors import CONNECTIONS_MAX, for_clients
 from konik.api.http import Http
@@ -81,7 +82,7 @@ class Door(grpc.GenericRpcHandler):  # type: ignore[type-arg]  # generic in the 
 
 
 def handlers(serving: Serving, oversight: Oversight, listener: Listener) -> Handlers:
-    """Every RPC of the contract, built or not, and the cluster's own, for those who come by this listener."""
+    """Every RPC of the contract, and the cluster's own, for those who come by this listener."""
 
     def answers(rpc: Rpc) -> Unary:
         readdressed = rpc.name == REGISTER and listener.address is not None
@@ -117,9 +118,12 @@ class Port:
         credentials: grpc.ServerCredentials | None,
         served: Handlers,
         connections_max: int = CONNECTIONS_MAX,
+        interceptors: Sequence[TokensFirst] = (),
     ) -> None:
         self.address, self._credentials = address, credentials
-        self._server = eager_server([*OPTIONS, ("grpc.max_allowed_incoming_connections", connections_max)])
+        self._server = eager_server(
+            [*OPTIONS, ("grpc.max_allowed_incoming_connections", connections_max)], interceptors
+        )
         self._door = Door(served)
         self._server.add_generic_rpc_handlers((self._door,))
         self._health = health.aio.HealthServicer()  # type: ignore[attr-defined]  # missing in the stubs
@@ -182,13 +186,15 @@ class Server:
 
     def _connect(self, listener: Listener, *, is_for_this_machine: bool = False) -> Route:
         follows = followed(self._serving, self._oversight(listener), listener)
-        return Connect(self._handlers(listener), follows, is_for_this_machine=is_for_this_machine).route
+        served = self._handlers(listener)
+        return Connect(served, follows, listener.identify, is_for_this_machine=is_for_this_machine).route
 
     def _port(self, settings: ListenerConfig, listener: Listener) -> "Port | Http":
         certificates = Certificates(settings)
         if settings.protocol == "grpc":
             served = self._handlers(listener)
-            return Port(settings.listen, certificates.credentials(), served, self._connections_max)
+            interceptors = [] if settings.oauth is None else [TokensFirst(listener.identify)]
+            return Port(settings.listen, certificates.credentials(), served, self._connections_max, interceptors)
         application = Starlette(routes=[*console.routes(), *_login(settings), self._connect(listener)])
         limits = self._connections_max, ANSWER_SECONDS_MAX
         return Http(settings.listen, application, CLIENTS, certificates.context(), *limits)

@@ -11,9 +11,11 @@ import pytest
 import pytest_asyncio
 from starlette.applications import Starlette
 
+from konik.api import connect
 from konik.api.connect import Connect
 from konik.api.http import Http
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRecord
+from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.cluster.address import Address
 
 pytestmark = pytest.mark.asyncio
@@ -118,3 +120,20 @@ async def test_the_answers_of_a_stream_come_as_events(unused_tcp_port: int) -> N
     reader, _ = await begin(unused_tcp_port, path=path)
     assert b"Accept: text/event-stream" in await asyncio.wait_for(reader.read(), SECONDS_MAX)
     await http.stop()
+
+
+@pytest.mark.parametrize(
+    ("report", "told"),
+    [
+        ({"output": {"int": "hunter2"}}, "a value in int is not of its type"),
+        ({"output": {"double": "hunter2"}}, "a value is not of its type"),
+        ({"output": ["hunter2"]}, "VariableValue has no other fields than jsonObj"),
+        ({"output": {"array": ["hunter2"]}}, "Array has no other fields than items"),
+        ({"status": "DONE"}, "Invalid enum value DONE"),
+        ({"taskRunId": {"gid": ""}}, 'no field named "gid"'),
+    ],
+)
+async def test_json_is_refused_without_a_value_that_may_be_masked(report: object, told: str) -> None:
+    with pytest.raises(connect._Refused, match=told) as refused:
+        connect._from_json(json.dumps(report).encode(), ReportTaskRun)
+    assert "hunter2" not in refused.value.message
