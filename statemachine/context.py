@@ -160,7 +160,8 @@ class Context(Reader):
 
     `load` gives the same object each time; what was changed is announced with `save`. `index` is the log entry,
     and with a counter it is where new ids come from. `release` is what this replica has the code for.
-    `made` holds what was made of stored objects, so that all of the step work on the same.
+    `made` holds what was made of stored objects, so that all of the step work on the same. That refers back to the
+    context, and is dropped with the step: else all of it would stay in memory until the garbage collector comes.
     """
 
     def __init__(
@@ -273,6 +274,7 @@ class Context(Reader):
         the state."""
         self.flush()
         self.txn.commit()
+        self.made.clear()
         self.redefines = False
 
     def go_on(self, tenant: str) -> "Context":
@@ -280,7 +282,7 @@ class Context(Reader):
         self.tenant = tenant
         self.sent, self.effects, self.counted, self.bytes_max = [], [], [], limits.OBJECT_BYTES_MAX
         if len(self._slots) > limits.OBJECTS_HELD_MAX:
-            self._slots, self.made = {}, {}
+            self._slots = {}
         return self
 
     def roll_back(self) -> None:
@@ -288,6 +290,7 @@ class Context(Reader):
         self.effects.clear()
         self.sent.clear()
         self.counted.clear()
+        self.made.clear()
         if self.redefines:
             self.plans.forget_all()
 

@@ -1,5 +1,6 @@
 """The same log gives the same bytes: on every replica, in every process, after every restart."""
 
+import gc
 import subprocess
 import sys
 from pathlib import Path
@@ -12,6 +13,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.statemachine.context import Context
 from konik.statemachine.machine import Machine
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code
@@ -201,3 +203,18 @@ _SCALARS: dict[int, tuple[object, ...]] = {
 
 
 _READY = told(Random(5), 100)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_what_a_step_had_in_its_hands_is_freed_without_the_garbage_collector(seed: int) -> None:
+    """A node seldom collects what has lived for a while: its memory would grow for hours."""
+    recorded = told(Random(seed), 200).recorded
+    gc.collect()
+    gc.set_debug(gc.DEBUG_SAVEALL)
+    try:
+        replay(recorded, MemoryView())
+        gc.collect()
+        assert sum(isinstance(each, Context) for each in gc.garbage) == 0
+    finally:
+        gc.set_debug(0)
+        gc.garbage.clear()
