@@ -26,7 +26,8 @@ def telling(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     The tests begin when all are told: the published client reads the whole environment, in which pytest notes each
     test that begins and ends.
     """
-    chosen = {item.callspec.params["scenario"] for item in request.session.items if "telling" in item.fixturenames}
+    here = (item for item in request.session.items if item.path == request.path)
+    chosen = {item.callspec.params["scenario"] for item in here if "telling" in item.fixturenames}
     with Cluster(tmp_path_factory.mktemp("compat"), size=1) as node, ThreadPoolExecutor(AT_ONCE) as pool:
         server = Server(node.bootstrap().addresses[0])
         told = {scenario.name: pool.submit(tell, scenario, server) for scenario in scenarios() if scenario in chosen}
