@@ -1,5 +1,7 @@
 """Events from outside: PutExternalEvent, PutCorrelatedEvent, DeleteCorrelatedEvent, and the ends of their lives."""
 
+from copy import deepcopy
+
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.event_requests_pb2 import (
@@ -14,6 +16,7 @@ from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, timers
 from konik.statemachine.context import Context
+from konik.statemachine.queries.masking import visible
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import already_exists, invalid
 from konik.statemachine.run import advance, correlation, events
@@ -74,7 +77,7 @@ def put_correlated_event(context: Context, request: PutCorrelatedEventRequest) -
         timer = Timer(correlated_event_expiry=event.id, subject_created_ms=context.now_ms)
         timers.start(context, due, event_key, timer)
     correlation.forward(context, event)
-    return event
+    return visible(deepcopy(event))
 
 
 @command("DeleteCorrelatedEvent", DeleteCorrelatedEventRequest, (ACL_EXTERNAL_EVENT, RUN), "id.external_event_def_id")

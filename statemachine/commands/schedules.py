@@ -1,5 +1,7 @@
 """Schedules: WfRuns that start by the clock, one for each moment that a cron expression names."""
 
+from copy import deepcopy
+
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.internal_pb2 import ScheduledStart, Timer
@@ -10,6 +12,7 @@ from konik.statemachine import cron, entry_time, messages, timers
 from konik.statemachine.commands.wf_runs import run_wf
 from konik.statemachine.context import Context
 from konik.statemachine.plan.definitions import latest_key
+from konik.statemachine.queries.schedules import shown
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import invalid
 from konik.statemachine.tables import SCHEDULED_WF_RUNS, scheduled_wf_run_key
@@ -43,7 +46,7 @@ def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
     if not _start_next(context, made, start):
         raise invalid("Cron expression does not yield a next execution time")
     context.create(SCHEDULED_WF_RUNS, scheduled_wf_run_key(context.tenant, made.id), made)
-    return made
+    return shown(context, deepcopy(made))
 
 
 def _start_next(context: Context, schedule: ScheduledWfRun, start: ScheduledStart) -> bool:

@@ -104,7 +104,9 @@ def _take_over(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskSt
     context, attempt = task.context, task.attempt
     task_def = context.definition(TASK_DEFS, task_def_key(context.tenant, task.task_def))
     declared = None
-    if task_def is not None and task_def.return_type.HasField("return_type"):
+    if task_def is None:
+        attempt.masked_value = True  # it may have said so
+    elif task_def.return_type.HasField("return_type"):
         declared = task_def.return_type.return_type
         attempt.masked_value = declared.masked
     if request.HasField("log_output"):

@@ -9,6 +9,7 @@ from konik.statemachine import limits
 from konik.statemachine.names import is_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.definitions import latest_key
+from konik.statemachine.queries.masking import MASK
 from konik.statemachine.run import threads, wf_runs
 from konik.statemachine.run.failure import NodeFailure, recorded
 from konik.statemachine.run.node_type import At, NodeType, register
@@ -25,13 +26,20 @@ from konik.statemachine.values.wf_run_ids import ancestors
 def _run(at: At) -> None:
     """The inputs are not checked: what the child does not declare is dropped, what is missing has its default."""
     node, started, scope = at.plan.node.run_child_wf, at.node_run.run_child_wf, Scope(at.run, at.thread)
+    inputs = {}
     for name in sorted(node.inputs):
-        started.inputs[name].CopyFrom(evaluate(node.inputs[name], scope))
+        inputs[name] = evaluate(node.inputs[name], scope)
+        started.inputs[name].CopyFrom(inputs[name])
     at.run.save_node_run(at.node_run)
-    plan, id = _plan(at, scope), _id(at, scope)
+    plan = _plan(at, scope)
+    for name, declared in plan.entrypoint.variables.items():
+        if name in inputs and declared.var_def.type_def.masked:
+            started.inputs[name].CopyFrom(MASK)  # they are kept only to be shown
+    at.run.save_node_run(at.node_run)
+    id = _id(at, scope)
     child = WfRun(id=id)
     child.parent_trigger.triggering_node_run.CopyFrom(at.node_run.id)
-    threads.start_wf_run(at.run.context, plan, child, dict(started.inputs))
+    threads.start_wf_run(at.run.context, plan, child, inputs)
     started.child_wf_run_id.CopyFrom(id)
     started.wf_spec_id.CopyFrom(plan.spec.id)
 

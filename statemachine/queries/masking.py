@@ -17,6 +17,9 @@ from konik.api.pb.values_pb2 import StructField, VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef
 from konik.api.pb.workflow_migration_pb2 import MigrationVars
+from konik.statemachine.values.errors import InvalidValue
+from konik.statemachine.values.ingest import ingest
+from konik.statemachine.values.struct_defs import StructDefs
 
 M = TypeVar("M", bound=Message)
 
@@ -49,6 +52,20 @@ def hide_inputs(inputs: Any, declared: Mapping[str, ThreadVarDef]) -> None:
     for name in list(inputs):
         if name not in declared or declared[name].var_def.type_def.masked:
             inputs[name].CopyFrom(MASK)
+
+
+def hide_declared(inputs: Any, declared: Mapping[str, ThreadVarDef], struct_defs: StructDefs) -> None:
+    """Hides what these declarations mask of inputs that nobody has checked. Fields of structs are marked for `visible`;
+    what may hold some and does not fit its type is hidden as a whole."""
+    for name in sorted(declared.keys() & set(inputs)):
+        given, type_def = inputs[name], declared[name].var_def.type_def
+        if type_def.masked:
+            given.CopyFrom(MASK)
+        elif given.WhichOneof("value") in ("struct", "array", "map"):
+            try:
+                given.CopyFrom(ingest(given, type_def, name, struct_defs))
+            except InvalidValue:
+                given.CopyFrom(MASK)
 
 
 def _hide_in_variable(variable: Variable) -> None:

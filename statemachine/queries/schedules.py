@@ -7,8 +7,9 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine import index_filling, indexes, keys
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import PAGE_RESULTS_MAX
+from konik.statemachine.plan.definitions import latest_key
 from konik.statemachine.queries.getting import get
-from konik.statemachine.queries.masking import hide_inputs, visible
+from konik.statemachine.queries.masking import hide_declared, hide_inputs, visible
 from konik.statemachine.queries.paging import in_key
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
@@ -24,6 +25,10 @@ def shown(reader: Reader, schedule: ScheduledWfRun) -> ScheduledWfRun:
     """As a client may read it. It is changed: nobody else may hold it."""
     plan = reader.plan(wf_spec_key(reader.tenant, schedule.wf_spec_id))
     hide_inputs(schedule.variables, {} if plan is None else plan.entrypoint.variables)
+    key = latest_key(reader, schedule.wf_spec_id.name)
+    for version in (plan, None if key is None else reader.plan(key)):  # its runs may be those of the latest
+        if version is not None:
+            hide_declared(schedule.variables, version.entrypoint.variables, reader)
     return visible(schedule)
 
 

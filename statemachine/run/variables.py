@@ -122,11 +122,17 @@ def create(run: Run, thread: ThreadRun, inputs: Mapping[str, VariableValue]) -> 
 
 
 def create_missing(run: Run, thread: ThreadRun) -> None:
-    """The same for a thread that has some of them already."""
+    """The same for a thread that has some of them already. Those are masked from now on where it declares so."""
     for name, declared in run.thread_plan(thread).variables.items():
-        is_missing = run.context.load(VARIABLES, run.prefix + variable_part(thread.number, name)) is None
-        if is_missing and declared.access_level != INHERITED_VAR:
+        key = run.prefix + variable_part(thread.number, name)
+        found = run.context.load(VARIABLES, key)
+        if found is None and declared.access_level != INHERITED_VAR:
             _create(run, thread, declared, None)
+        elif found is not None and declared.var_def.type_def.masked and not found.masked:
+            run.context.remove(VARIABLES, key)
+            run.context.flush()  # its index entries go with it, and it comes back without
+            found.masked = True
+            run.context.save(VARIABLES, key, found)
 
 
 def _create(run: Run, thread: ThreadRun, declared: ThreadVarDef, given: VariableValue | None) -> None:
