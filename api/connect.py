@@ -8,9 +8,10 @@ come in, what they may do, and what they are told is the same. See https://conne
 
 import asyncio
 import base64
+import json
 import re
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from ipaddress import ip_address
 from typing import Any, Final, NoReturn, cast
 from urllib.parse import urlsplit
@@ -331,8 +332,23 @@ def _from_json(text: bytes, kind: type[Message]) -> bytes:
         return json_format.Parse(text or b"{}", kind()).SerializeToString()
     except (json_format.ParseError, UnicodeDecodeError, RecursionError) as error:
         why = " ".join(str(error).replace(f"{kind.DESCRIPTOR.file.package}.", "").split())
-        message = f"the request cannot be read as {kind.DESCRIPTOR.name}: {_without_values(why)}"
+        message = (
+            f"the request cannot be read as {kind.DESCRIPTOR.name}: {_faulty_entry(text, kind)}{_without_values(why)}"
+        )
         raise _Refused(grpc.StatusCode.INVALID_ARGUMENT, message) from None
+
+
+def _faulty_entry(text: bytes, kind: type[Message]) -> str:
+    """The name of the first variable or other entry of a map that cannot be read, and a colon; or nothing."""
+    maps = (each for each in kind.DESCRIPTOR.fields if each.message_type and each.message_type.GetOptions().map_entry)
+    with suppress(ValueError, AttributeError, RecursionError):  # no JSON, or no objects
+        for field in maps:
+            for name, value in json.loads(text).get(field.json_name, {}).items():
+                try:
+                    json_format.ParseDict({field.name: {name: value}}, kind())
+                except json_format.ParseError:
+                    return f"{name!a}: "
+    return ""
 
 
 def _without_values(why: str) -> str:
