@@ -38,7 +38,7 @@ DAMAGE = lmdb.CorruptedError, lmdb.PageNotFoundError, lmdb.InvalidError, lmdb.Pa
 """The errors by which LMDB itself reports a damaged page."""
 
 SLICE_KEYS = 250
-"""How many keys are written between two pauses."""
+"""How many keys are written or verified between two pauses."""
 
 BARE_RANGES_MAX = 1_000
 """How many empty ranges are remembered. The fronts of queues are looked up again and again."""
@@ -158,22 +158,25 @@ class Image:
             self._bare.add((start, stop))
         return found
 
-    def verify(self, start: bytes, records: int) -> bytes | None:
+    def verify(self, start: bytes, records: int, pause: Callable[[], None] = lambda: None) -> bytes | None:
         """Verify up to `records` records from `start` on. Returns the key to go on with, None at the end.
 
-        For the state's thread, since it may wait for the disk. Raises CorruptState.
+        For the state's thread, since it may wait for the disk. `pause` is as for `write`. Raises CorruptState.
         """
         last = None
         try:
             with self._slow_read.cursor() as cursor:
-                if cursor.set_range(start):
-                    for key, record in islice(cursor, records):
-                        if key >= HEAD:
-                            break
-                        unseal(key, record)
-                        last = key
+                for number, (key, record) in enumerate(islice(cursor, records) if cursor.set_range(start) else (), 1):
+                    unseal(key, record)
+                    if key == HEAD:
+                        break
+                    last = key
+                    if number % SLICE_KEYS == 0:
+                        pause()
         except DAMAGE as error:
             raise _corrupt(start, error) from error
+        if last is not None and last < start:  # who went on from there would never come to the end
+            raise _corrupt(start, ValueError("keys are out of order"))
         return None if last is None else last + b"\0"
 
     def checkpoint(self) -> Checkpoint | None:
@@ -230,22 +233,16 @@ class Image:
         info = self._environment.info()
         return Usage(info["map_size"], (info["last_pgno"] + 1) * PAGE_BYTES)
 
-    def copy(self, descriptor: int, pause: Callable[[], None] = lambda: None) -> Checkpoint:
-        """Write a compact copy of the last commit into a file, without syncing it. For the state's thread.
+    def copy(self, descriptor: int) -> Checkpoint:
+        """Write a compact copy of the last commit into a file, neither verified nor synced. For the state's thread.
 
-        Every record is verified first, since the copy may replace a sound state. `pause` is called after every
-        `SLICE_KEYS` keys. Raises lmdb.Error and CorruptState.
+        Raises lmdb.Error and CorruptState.
         """
         assert self._slow_read.id() == self._environment.info()["last_txnid"], "`renew` must follow each commit"
         try:
-            with self._slow_read.cursor() as cursor:
-                for number, (key, record) in enumerate(cursor, 1):
-                    unseal(key, record)
-                    if number % SLICE_KEYS == 0:
-                        pause()
             head = self._slow_read.get(HEAD)
         except DAMAGE as error:
-            raise CorruptState(f"the state is damaged and must be rebuilt: {error}") from error
+            raise _corrupt(HEAD, error) from error
         assert head is not None, "an image without a checkpoint cannot be copied"
         self._environment.copyfd(descriptor, compact=True)
         return _unpack(unseal(HEAD, head))

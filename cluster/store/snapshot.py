@@ -27,6 +27,9 @@ from konik.cluster.store.thread import Job, StateThread
 CHUNK_BYTES = 256 << 10
 """How much is read and sent at once: some 0.2 ms of the loop's time."""
 
+VERIFIED_AT_ONCE = 25_000
+"""For how many records a checkpoint may have to wait."""
+
 CHECKSUM_BYTES = 16
 DATA_FILE = "data.mdb"  # LMDB's name for it
 
@@ -51,22 +54,34 @@ class Export:
 def export(
     store: Store, thread: StateThread, done: Callable[[Export], None], failed: Callable[[BaseException], None]
 ) -> None:
-    """Copy the last checkpoint on the state's thread. Checkpoints have to wait meanwhile.
+    """Verify every record, since the copy may replace a sound state, and copy the checkpoint that is the last by then.
+
+    Both are done on the state's thread. To verify takes far longer than to copy, so checkpoints are written in between:
+    else changes would pile up in memory, the more the larger the state is.
 
     `failed` is called if the disk is full, for example. If it gets CorruptState, the state is damaged, and the replica
     must stop.
     """
 
-    def run() -> Export:
+    def copy() -> Export:
         image = store.image  # that of the moment when the job runs
         file = tempfile.TemporaryFile(dir=image.path.parent, buffering=0)
         try:
-            return Export(file, image.copy(file.fileno(), lambda: time.sleep(PAUSE_SECONDS)))
+            return Export(file, image.copy(file.fileno()))
         except BaseException:
             file.close()
             raise
 
-    thread.submit(Job(run=run, done=done, failed=failed))
+    def verify(start: bytes) -> bytes | None:
+        return store.image.verify(start, VERIFIED_AT_ONCE, lambda: time.sleep(PAUSE_SECONDS))
+
+    def go_on(start: bytes | None) -> None:
+        if start is None:
+            thread.submit(Job(run=copy, done=done, failed=failed))
+        else:
+            thread.submit(Job(run=lambda: verify(start), done=go_on, failed=failed))
+
+    go_on(b"\0")
 
 
 class IncomingState:

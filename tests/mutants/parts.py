@@ -290,8 +290,8 @@ _SNAPSHOTS = (
     Mutant(
         "no copy is made of a damaged state",
         "konik.cluster.store.image",
-        "                    unseal(key, record)\n                    if number",
-        "                    if number",
+        "                    unseal(key, record)\n                    if key == HEAD",
+        "                    if key == HEAD",
         SNAPSHOT + "test_no_copy_is_made_of_a_damaged_state",
     ),
     Mutant(
