@@ -46,7 +46,7 @@ async def timed(method: str, work: Awaitable[Result]) -> tuple[Result, float]:
 
 
 async def caught(method: str, work: Awaitable[Result]) -> Result:
-    """As `observed`, but not counted."""
+    """The result of a call's work. A Rejection becomes a refusal, and any other exception INTERNAL."""
     try:
         return await work
     except Rejection as rejection:

@@ -352,7 +352,7 @@ def _faulty_entry(text: bytes, kind: type[Message]) -> str:
 
 
 def _without_values(why: str) -> str:
-    """The parser's complaint. It quotes a value that it cannot read, which may be meant for a masked variable."""
+    """The parser's complaint without the value that it quotes, which may be meant for a masked variable."""
     found = re.match(r'((?:Failed to parse \w+ field: )*)(?:Message type "(\w+))?', why)
     assert found is not None
     fields = ".".join(re.findall(r"(\w+) field", found[1]))

@@ -28,7 +28,7 @@ CHUNK_BYTES = 256 << 10
 """How much is read and sent at once: some 0.2 ms of the loop's time."""
 
 VERIFIED_AT_ONCE = 25_000
-"""For how many records a checkpoint may have to wait."""
+"""How many records are verified before a checkpoint that waits gets its turn."""
 
 CHECKSUM_BYTES = 16
 DATA_FILE = "data.mdb"  # LMDB's name for it
