@@ -20,11 +20,11 @@ from konik.api.supervisor.replica import HostedReplica
 from konik.api.supervisor.supervisor import Supervisor, needs_gateway
 from konik.cluster.bootstrap import ClusterDiscovery
 from konik.cluster.config import Config, ConfigurationError
+from konik.cluster.data_directory import BootstrapMode, has_data_directory
 from konik.cluster.format0.directory import migrate_directory
 from konik.cluster.gateway.router import Router
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.memory import Memory
-from konik.cluster.node import BootstrapMode, has_data_directory
 from konik.cluster.operations.monitoring import Monitoring
 from konik.cluster.partitions.placement import founding
 from konik.statemachine.partitions.routing import DEFINITIONS

@@ -9,7 +9,6 @@ import random
 import secrets
 import shutil
 from collections.abc import Callable
-from enum import Enum
 from pathlib import Path
 
 import structlog
@@ -20,16 +19,26 @@ from konik.cluster.audit.archive import Archive
 from konik.cluster.audit.trail import AuditTrail
 from konik.cluster.callers.contention import TenantShares
 from konik.cluster.clock import LoopScheduler, SystemClock
-from konik.cluster.config import Config, ConfigurationError
+from konik.cluster.config import Config
 from konik.cluster.config.address import Address
+from konik.cluster.data_directory import (
+    AUDIT_DIRECTORY,
+    LOG_DIRECTORY,
+    RESTORED_DIRECTORY,
+    STATE_DIRECTORY,
+    BootstrapMode,
+    founders,
+    has_data_directory,
+    make_data_directory,
+    refuse_an_audit_trail,
+)
 from konik.cluster.driver import Driver, core_from_disk
-from konik.cluster.files import sync_directory
-from konik.cluster.journal.identity import DirectoryRefused, Identity
-from konik.cluster.journal.journal import LmdbJournal, bootstrap, is_bootstrapped
+from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.memory import Memory
 from konik.cluster.metrics.node_metrics import NodeMetrics
 from konik.cluster.network import PROTOCOL_VERSION, Hello, Peer
 from konik.cluster.peers import frames
+from konik.cluster.peers.address_book import AddressBook
 from konik.cluster.peers.tls import TlsFiles
 from konik.cluster.peers.transport import TcpTransport
 from konik.cluster.peers.wire import Wire
@@ -42,28 +51,34 @@ from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
 from konik.cluster.store.fresh_checkpoints import FreshCheckpoints
 from konik.cluster.store.image import MEMBERS, Checkpoint
 from konik.cluster.store.log_compaction import LogCompactor
+from konik.cluster.store.scrubber import Scrubber
 from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store
-from konik.cluster.store.thread import Job, StateThread
+from konik.cluster.store.thread import StateThread
 from konik.statemachine import version
 from konik.statemachine.dedup import NONCE_BYTES
 from konik.statemachine.entry import Process
 from konik.statemachine.rejection import failed_precondition, invalid
 
-LOG_DIRECTORY = "log.lmdb"
-STATE_DIRECTORY = "state.lmdb"
-RESTORED_DIRECTORY = STATE_DIRECTORY + ".restored"
-"""Where a restore builds the state. It is renamed to STATE_DIRECTORY when it is complete."""
-AUDIT_DIRECTORY = "audit.lmdb"
+# Some packages still import the names of `data_directory.py` from here.
+__all__ = [
+    "AUDIT_DIRECTORY",
+    "LOG_DIRECTORY",
+    "RESTORED_DIRECTORY",
+    "STATE_DIRECTORY",
+    "BootstrapMode",
+    "founders",
+    "has_data_directory",
+    "make_data_directory",
+    "refuse_an_audit_trail",
+    "Node",
+]
+
 TRANSFER_SECONDS_MAX = 0.5
 """How long a stopping leader waits for its successor."""
 DRAIN_SECONDS_MIN, DRAIN_SECONDS_MAX = 0.1, 0.3
 """How long a stopping node refuses new calls before it closes its port. gRPC cancels calls that race the close."""
 POLL_SECONDS = 0.005
-SCRUB_SECONDS = 0.5
-"""The pause between two steps of verifying the stored state."""
-SCRUB_RECORDS = 200
-"""How many records one step verifies."""
 
 ROLES = {
     Role.FOLLOWER: FOLLOWER,
@@ -73,78 +88,6 @@ ROLES = {
 }
 
 log = structlog.get_logger()
-
-
-class BootstrapMode(Enum):
-    """How a node with an empty data directory becomes part of a cluster."""
-
-    TOGETHER = "together"
-    """It founds the cluster together with all members in the configuration."""
-    ALONE = "alone"
-    """It founds the cluster as its only member, and admits the others later."""
-    JOINING = "joining"
-    """It joins an existing cluster."""
-
-
-def make_data_directory(config: Config, mode: BootstrapMode = BootstrapMode.TOGETHER) -> None:
-    """Creates the data directory of a node.
-
-    Raises:
-        DirectoryRefused: the directory already exists.
-        ConfigurationError: the node is joining, but the configuration names no other member.
-    """
-    if mode is BootstrapMode.JOINING and len(config.members) == 1:
-        raise ConfigurationError(f"{config.node} cannot join itself: name the cluster's members in the configuration")
-    config.data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-    identity = Identity(config.cluster_bytes, config.node, secrets.token_bytes(16))
-    listed = _initial_membership(config, mode, identity.directory)
-    path = str(config.data_dir / LOG_DIRECTORY)
-    bootstrap(path, identity, listed, before=lambda: _refuse_existing_state(config.data_dir))
-    sync_directory(config.data_dir.absolute().parent)
-
-
-def founders(config: Config) -> Membership:
-    """Returns the members in the configuration, all as voters."""
-    members = [
-        Member(id, peer=str(member.peer), client=str(member.client)) for id, member in sorted(config.members.items())
-    ]
-    return Membership(tuple(members))
-
-
-def _initial_membership(config: Config, mode: BootstrapMode, directory: bytes) -> Membership:
-    """Returns the membership with which the log of a new data directory starts."""
-    listed = founders(config)
-    me = listed.members[listed.names.index(config.node)]
-    if mode is BootstrapMode.ALONE:
-        return Membership((me,))
-    if mode is BootstrapMode.JOINING:
-        return listed.including(me._replace(votes=False, directory=directory.hex()))
-    return listed
-
-
-def _refuse_existing_state(data: Path) -> None:
-    """Raises DirectoryRefused if a state or an audit trail exists, because a new log would not match them."""
-    refuse_an_audit_trail(data)
-    for state in (data / STATE_DIRECTORY, data / RESTORED_DIRECTORY):
-        if state.exists():
-            raise DirectoryRefused(
-                f"{state} is a state without a log: if a restore was interrupted, restore the same backup again; "
-                "otherwise name another data_dir"
-            )
-
-
-def refuse_an_audit_trail(data: Path) -> None:
-    """Raises DirectoryRefused if an audit trail exists, because the new log would reuse its entry indexes."""
-    if (data / AUDIT_DIRECTORY).exists():
-        raise DirectoryRefused(
-            f"{data / AUDIT_DIRECTORY} is the audit trail of a node whose log is gone: move it away, or name another "
-            "data_dir"
-        )
-
-
-def has_data_directory(data: Path) -> bool:
-    """Whether `make_data_directory` has completed for the directory `data`."""
-    return is_bootstrapped(str(data / LOG_DIRECTORY))
 
 
 class Node:
@@ -158,7 +101,6 @@ class Node:
             CorruptLog, StoreError: the directory is damaged.
         """
         self.config = config
-        self._closed = False
         self._memory = Memory.within(config.memory_bytes)
         self._fatal = fatal
         self._loop = asyncio.get_running_loop()
@@ -167,6 +109,7 @@ class Node:
         self._process = Process(config.node, secrets.token_bytes(NONCE_BYTES))
         self._open()
         self.transport = self._make_transport()
+        self._addresses = AddressBook(config, self.transport)
         found = self.store.checkpoint
         self.services = Services(
             self._process,
@@ -178,9 +121,9 @@ class Node:
             peer=self._peer,
             ahead=self.transport.ahead,
             met=self._met,
-            client_address=self._client_address,
+            client_address=self._addresses.client,
             when_checkpointed=lambda then: self.fresh_checkpoints.when_taken(then),
-            on_membership=self._update_peers,
+            on_membership=self._addresses.on_membership,
             after_entry=lambda *entry: self.compactor.applied(*entry),
             on_accepted=self.audit.on_accepted,
             fatal=fatal,
@@ -213,6 +156,7 @@ class Node:
         state = Path(config.data_dir / STATE_DIRECTORY)
         self.store = open_store(state, config.cluster_bytes, config.node)
         self.thread = StateThread(post)
+        self._scrubber = Scrubber(self.store, self.thread, self._clock, self._scheduler, self._fatal)
         self._archive = Archive(config.data_dir / AUDIT_DIRECTORY, config.audit_bytes)
         self.audit = AuditTrail(self._archive, self.thread)
         settings = CheckpointSettings(
@@ -314,46 +258,15 @@ class Node:
         transport.connection_errors.expects_new_nodes = config.admit_nodes
         return transport
 
-    def _update_peers(self, membership: Membership, since: int) -> None:
-        """Gives the transport the current membership and the members' addresses.
-
-        With `admit_nodes`, a node without data must be told that the cluster exists (`bootstrap.py`). This node then
-        also connects to configured nodes that are not members.
-        """
-        others = [member for member in membership.members if member.name != self.config.node]
-        addresses = {member.name: self._addresses(member)[0] for member in others}
-        if self.config.admit_nodes:
-            configured = {name: member.peer for name, member in self.config.members.items() if name != self.config.node}
-            addresses = configured | addresses
-        self.transport.set_membership(membership, since, {name: to for name, to in addresses.items() if to is not None})
-
     def _on_connection(self, peer: str, up: bool) -> None:
         if up:
             core = self.driver.core
-            self._update_peers(core.membership, core.membership_since)  # its Hello may have another address
+            self._addresses.on_membership(core.membership, core.membership_since)  # its Hello may have another address
         self.services.on_connection(peer, up)
-
-    def _client_address(self, member: Member) -> Address:
-        found = self._addresses(member)[1]
-        assert found is not None, f"the client address of {member.name} is unknown"
-        return found
 
     def addresses_of(self, name: str) -> tuple[Address | None, Address | None]:
         """Returns the peer address and the client address of the node with that name, as far as they are known."""
-        return self._addresses(self.driver.core.membership.get(name) or Member(name))
-
-    def _addresses(self, member: Member) -> tuple[Address | None, Address | None]:
-        """Returns a member's peer address and client address.
-
-        They come from its Hello if there is one, otherwise from this node's configuration, otherwise from the
-        membership.
-        """
-        hello, configured = self.transport.hellos.get(member.name), self.config.members.get(member.name)
-        if hello is not None and hello.peer_address and member.directory in ("", hello.directory.hex()):
-            return _address(hello.peer_address), _address(hello.client_address)
-        if configured is not None:
-            return configured.peer, configured.client
-        return _address(member.peer), _address(member.client)
+        return self._addresses.of(self.driver.core.membership.get(name) or Member(name))
 
     def _peer(self, name: str) -> Peer | None:
         """Returns the process of the connected member with that name."""
@@ -366,23 +279,9 @@ class Node:
         """Starts taking part in the cluster. Raises OSError if the peer address is in use."""
         await self.transport.start()
         self.services.start()
-        self._keep_scrubbing()
+        self._scrubber.start()
         applied, last = self.services.applier.applied, self.driver.core.log.last
         log.info("node started", node=self.config.node, applied=applied, last=last)
-
-    def _keep_scrubbing(self) -> None:
-        """Verifies the next few stored records. The scrub cycles through the whole state to find damage early.
-
-        It runs on the state thread because it may wait for the disk. If a leader's event loop waited, the followers
-        would start an election.
-        """
-        if not self._closed:
-            self.thread.submit(
-                Job(run=lambda: self.store.scrub(SCRUB_RECORDS), done=self._on_scrubbed, failed=self._fatal)
-            )
-
-    def _on_scrubbed(self, _: bool) -> None:
-        self._scheduler.call_at(self._clock.monotonic() + SCRUB_SECONDS, self._keep_scrubbing)
 
     def _start_checkpoint(self, index: int, term: int) -> None:
         meta = {MEMBERS: self.driver.core.membership_at(index).pack()}
@@ -410,7 +309,7 @@ class Node:
 
     async def close(self) -> None:
         """Closes the data directory and all connections. Changes since the last checkpoint are safe in the log."""
-        self._closed = True
+        self._scrubber.stop()
         self.services.stop()
         await self.transport.close()
         self.thread.close()
@@ -501,15 +400,13 @@ class Node:
         )
         followers = core.progress
         for member in core.membership.members:
-            listed = status.members.add(node=member.name, address=str(self._client_address(member)), votes=member.votes)
+            listed = status.members.add(
+                node=member.name, address=str(self._addresses.client(member)), votes=member.votes
+            )
             listed.connected = member.name == self.config.node or self._peer(member.name) is not None
             if member.name in followers:
                 listed.behind = core.log.last - followers[member.name].match
         return status
-
-
-def _address(text: str) -> Address | None:
-    return Address.parse(text) if text else None
 
 
 def _log_checkpoint_error(trouble: str | None) -> None:

@@ -20,7 +20,8 @@ from konik.cluster.callers.polls import Polls
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.callers.quotas import Quotas
 from konik.cluster.callers.reads import Reads
-from konik.cluster.callers.watches import ReadTracker, Watches
+from konik.cluster.callers.state_reader import StateReader
+from konik.cluster.callers.watches import Watches
 from konik.cluster.clock import Clock, LeaderClock, Scheduler
 from konik.cluster.config.address import Address
 from konik.cluster.driver import Driver
@@ -50,20 +51,14 @@ from konik.statemachine.entry import (
     KeyChanged,
     Process,
     ProcessLost,
-    Result,
     TransactionOutput,
-    rejected,
 )
 from konik.statemachine.machine import Machine
-from konik.statemachine.rejection import Rejection
 from konik.statemachine.storage.transaction import View
 from konik.statemachine.tasks.delivery import Cancellation, Delivery, QueueChanged
 
 SILENT_SECONDS_MAX = 1.0
 """A peer that has not answered the leader for this long counts as unreachable, even if its connection is up."""
-
-QUERY_SECONDS = 0.004
-"""After this long a search ends its page early if it can, because it blocks the event loop while it reads."""
 
 log = structlog.get_logger()
 
@@ -80,23 +75,6 @@ class ReplicatedState(View, Protocol):
 
     def begin_checksum(self) -> Fold:
         """Starts computing the checksum of the current state."""
-
-
-class _DamageGuard:
-    """Stops the node if a read in the block finds that the state is damaged.
-
-    Every call passes it twice, and a `contextmanager` would create a generator each time.
-    """
-
-    def __init__(self, fatal: Callable[[BaseException], None]) -> None:
-        self._fatal = fatal
-
-    def __enter__(self) -> None:
-        pass
-
-    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        if isinstance(error, StoreError):
-            self._fatal(error)
 
 
 class Services:
@@ -146,7 +124,6 @@ class Services:
         self._state, self._clock, self.scheduler = state, clock, scheduler
         self._after_accepted = on_accepted
         self._peer, self._after_entry, self._fatal = peer, after_entry, fatal
-        self._stopping_on_damage = _DamageGuard(fatal)
         self._client_address, self._on_membership = client_address, on_membership
         self._listed_since: int | None = None
         self.process = process
@@ -176,21 +153,11 @@ class Services:
             on_fatal=fatal,
         )
         self.driver = make_driver(self)
+        self.barrier = Barrier(state, self.applier, clock, scheduler)
         self._make_callers(scheduler, shares)
         self._make_maintenance(scheduler, ahead, met, when_checkpointed, admits)
         self.courier = Courier(state, self.applier, clock, scheduler, self.proposer.submit_own)
-        self.barrier = Barrier(state, self.applier, clock, scheduler)
-        self._peer_messages = self._frame_handlers()
-        self._effects: dict[type[Effect], Callable[[Any], None]] = {
-            Delivery: self.polls.on_assignment,
-            Cancellation: self.cancellations.on_cancellation,
-            QueueChanged: self.backlogs.on_change,
-            ProcessLost: self._on_process_lost,
-            KeyChanged: self.key_waiters.on_change,
-            Accepted: self._on_accepted,
-            Forked: self._on_forked,
-        }
-        assert self._effects.keys() == set(get_args(Effect)), "every type of effect needs a row"
+        self._peer_messages, self._effects = self._frame_handlers(), self._effect_handlers()
 
     def _make_callers(self, scheduler: Scheduler, shares: TenantShares) -> None:
         """Creates the parts that serve callers: commands, reads, workers' streams and watches."""
@@ -215,7 +182,21 @@ class Services:
         self.cancellations, self.backlogs = Cancellations(state), Backlogs(lambda: self.machine.view)
         self.reads = Reads(process, self.applier, driver.read, driver.send)
         self.key_waiters, self.watches = KeyWaiters(), Watches(self._listen)
-        self._quotas = Quotas(state, clock, scheduler, self.nodes_in_reach, proposer.submit_own)
+        self.reader = StateReader(
+            self.machine,
+            state,
+            self.release,
+            clock,
+            contention=contention,
+            query_time=self.query_time,
+            quotas=Quotas(state, clock, scheduler, self.nodes_in_reach, proposer.submit_own),
+            barrier=self.barrier,
+            watches=self.watches,
+            fatal=self._fatal,
+        )
+
+    def _listen(self, then: Callable[[Collection[bytes]], None] | None) -> None:
+        self._state.on_write = then
 
     def _make_maintenance(
         self,
@@ -263,6 +244,20 @@ class Services:
             frames.CLOCK: self.clock_offsets.on_peer_time,
         }
 
+    def _effect_handlers(self) -> dict[type[Effect], Callable[[Any], None]]:
+        """Returns the handler of each effect of a transaction, by type."""
+        handlers: dict[type[Effect], Callable[[Any], None]] = {
+            Delivery: self.polls.on_assignment,
+            Cancellation: self.cancellations.on_cancellation,
+            QueueChanged: self.backlogs.on_change,
+            ProcessLost: self._on_process_lost,
+            KeyChanged: self.key_waiters.on_change,
+            Accepted: self._on_accepted,
+            Forked: self._on_forked,
+        }
+        assert handlers.keys() == set(get_args(Effect)), "every type of effect needs a row"
+        return handlers
+
     def start(self) -> None:
         """Starts taking part in the cluster."""
         self._on_new_membership()
@@ -298,87 +293,6 @@ class Services:
     def leader_elsewhere(self) -> str | None:
         """The leader's client address. None if this node is the leader, or if no leader is known."""
         return None if self.leader in (None, self._node) else self._addresses.get(self.leader or "")
-
-    # -- reading the state ------------------------------------------------------------------------------------------
-
-    def authorise(self, method: str, tenant: str, principal: str, request: bytes | None = None) -> Result | None:
-        """Returns a refusal if the locally applied state does not let the principal call the method in the tenant.
-
-        `request` is None for a stream that is being opened.
-        """
-        try:
-            with self._stopping_on_damage:
-                self.machine.authorise(method, tenant, principal, request)
-        except Rejection as rejection:
-            return rejected(rejection)
-        self.contention.note(self.payer(method, tenant))
-        return None
-
-    def payer(self, method: str, tenant: str) -> str:
-        """Returns the tenant whose share of this node the call uses.
-
-        A method that needs no permission is charged to the node itself (the empty name), because an unauthenticated
-        caller can name any tenant.
-        """
-        return "" if self.release.methods[method].permission is None else tenant
-
-    def over_quota(self, tenant: str, principal: str) -> Result | None:
-        """Counts a command, and returns a refusal if it exceeds a quota of the tenant or the principal."""
-        with self._stopping_on_damage:
-            return self._quotas.refusal(tenant, principal)
-
-    def has_quota(self, tenant: str) -> bool:
-        with self._stopping_on_damage:
-            return self._quotas.has_quota(tenant)
-
-    def charge_quota(self, tenant: str, principal: str) -> Result | None:
-        """Like `over_quota`, for a command that a gateway will send to any of several partitions."""
-        with self._stopping_on_damage:
-            return self._quotas.charge(tenant, principal)
-
-    def over_backlog(self, method: str) -> Result | None:
-        """Returns a refusal if the command would add to a full backlog for other partitions."""
-        with self._stopping_on_damage:
-            return self.barrier.refusal(method)
-
-    def query(
-        self, method: str, tenant: str, principal: str, request: bytes, *, last_first: bool = False, share: bool = False
-    ) -> Result:
-        """Answers a query from the current local state."""
-        started = self._clock.monotonic()
-
-        def is_overdue() -> bool:
-            return self._clock.monotonic() - started > QUERY_SECONDS
-
-        with self._stopping_on_damage:
-            result = self.machine.query(
-                method, tenant, principal, request, last_first=last_first, share=share, is_overdue=is_overdue
-            )
-        self.query_time.spend(self.payer(method, tenant), self._clock.monotonic() - started)
-        return result
-
-    def follow(
-        self,
-        method: str,
-        tenant: str,
-        principal: str,
-        request: bytes,
-        then: Callable[[], None],
-        *,
-        last_first: bool = False,
-        share: bool = False,
-    ) -> tuple[Result, int]:
-        """Like `query`, but also calls `then` once the answer may have changed.
-
-        Returns the result, and a number for `watches.forget`.
-        """
-        tracker = ReadTracker(self._state)
-        with self._stopping_on_damage:
-            result = self.machine.query(method, tenant, principal, request, tracker, last_first=last_first, share=share)
-        return result, self.watches.follow(tracker.prefixes, then)
-
-    def _listen(self, then: Callable[[Collection[bytes]], None] | None) -> None:
-        self._state.on_write = then
 
     # -- events from the driver -------------------------------------------------------------------------------------
 

@@ -23,10 +23,10 @@ from konik.api.cli.check_result import Finding
 from konik.cluster import memory
 from konik.cluster.config import Config, ConfigurationError
 from konik.cluster.config.address import Address
+from konik.cluster.data_directory import LOG_DIRECTORY
 from konik.cluster.journal.identity import DirectoryInUse, DirectoryRefused, NotBootstrapped
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.journal.records import CorruptLog
-from konik.cluster.node import LOG_DIRECTORY
 from konik.cluster.partitions import layout
 from konik.statemachine.partitions.routing import DEFINITIONS
 

@@ -13,9 +13,9 @@ from konik.api.cli import recovery_report
 from konik.api.cli.dev import run_cluster
 from konik.api.telemetry import logs
 from konik.cluster.config import Config, ConfigurationError, load
+from konik.cluster.data_directory import BootstrapMode
 from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.journal.records import CorruptLog
-from konik.cluster.node import BootstrapMode
 from konik.cluster.partitions.placement.founding import make_node_directory
 from konik.cluster.recovery.backup_file import BackupRefused
 from konik.cluster.recovery.partitions import surviving_node

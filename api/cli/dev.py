@@ -19,7 +19,7 @@ from konik.api.pki.ca import issue_for_client, issue_for_node
 from konik.api.supervisor.child import exit_reason
 from konik.cluster.config import ConfigurationError
 from konik.cluster.config.address import PORT_MAX, Address
-from konik.cluster.node import has_data_directory
+from konik.cluster.data_directory import has_data_directory
 from konik.cluster.partitions.layout import PORT_STEP
 
 RESTART_SECONDS = 1.0

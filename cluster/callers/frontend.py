@@ -61,6 +61,7 @@ class Frontend:
 
     def __init__(self, node: Node) -> None:
         self._services = services = node.services
+        self._reader = services.reader
         self._held_bytes = 0
         self._queries = 0
         """The sequence number of the latest query."""
@@ -106,7 +107,7 @@ class Frontend:
 
         `request` is None for a stream that is being opened.
         """
-        return self._services.authorise(method, tenant, principal, request)
+        return self._reader.authorise(method, tenant, principal, request)
 
     async def command(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Runs a command exactly once and returns its result. The command may run even if the caller is cancelled."""
@@ -148,7 +149,7 @@ class Frontend:
             message = f"the request has {len(request)} bytes, but at most {REQUEST_BYTES_MAX} are allowed"
             done(refused(Code.INVALID_ARGUMENT, message))
             return 0
-        refusal = self._services.over_backlog(call.method) or self._services.over_quota(call.tenant, call.principal)
+        refusal = self._reader.over_backlog(call.method) or self._reader.over_quota(call.tenant, call.principal)
         if refusal is not None:
             done(refusal)
             return 0
@@ -161,7 +162,7 @@ class Frontend:
     async def query(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Answers a query. Unless the call is `stale`, the answer reflects every earlier acknowledged command."""
         self._queries = number = self._queries + 1
-        payer = self._services.payer(call.method, call.tenant)
+        payer = self._reader.payer(call.method, call.tenant)
         with self._waiting.place(payer) as admitted:
             if not admitted:
                 return QUEUE_FULL
@@ -177,7 +178,7 @@ class Frontend:
     async def _read(self, call: Call, request: bytes, deadline_s: float | None, *, is_current: bool) -> Result:
         """Answers from the local state once it is sound. Catches up with the leader first, unless `is_current`."""
         late = await self._ready(deadline_s, is_current=is_current)
-        return late or self._services.query(
+        return late or self._reader.query(
             call.method, call.tenant, call.principal, request, last_first=call.last_first, share=call.share
         )
 
@@ -198,12 +199,12 @@ class Frontend:
         watches, is_current = self._services.watches, call.stale
         while True:
             changed = asyncio.get_running_loop().create_future()
-            async with self._query_scheduler.turn(self._services.payer(call.method, call.tenant)):
+            async with self._query_scheduler.turn(self._reader.payer(call.method, call.tenant)):
                 late = await self._ready(None, is_current=is_current)
                 if late is None:
                     started = monotonic()
                     then = partial(_resolve, changed, True)
-                    result, number = self._services.follow(
+                    result, number = self._reader.follow(
                         call.method,
                         call.tenant,
                         call.principal,

@@ -19,6 +19,7 @@ import structlog
 
 from konik.cluster import data_formats
 from konik.cluster.config import Config
+from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.files import sync_directory
 from konik.cluster.format0 import recognition
 from konik.cluster.format0.errors import MigrationRefused
@@ -27,7 +28,6 @@ from konik.cluster.format0.state import convert_state
 from konik.cluster.format0.target import MigrationTarget
 from konik.cluster.journal import identity, journal, layout, records
 from konik.cluster.journal.identity import DirectoryLock
-from konik.cluster.node import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import Membership, is_membership, unpack
 from konik.cluster.raft.messages import Entry

@@ -72,7 +72,7 @@ class LocalPartition:
             return DRAINING
         if not self._is_ready():
             return refused(Code.UNAVAILABLE, f"partition {self.number} is starting; try again")
-        return self._services.authorise(call.method, call.tenant, call.principal, request)
+        return self._services.reader.authorise(call.method, call.tenant, call.principal, request)
 
     async def admit(self, call: Call, request: bytes | None = None) -> Result | None:
         tries = int(START_SECONDS_MAX / START_POLL_SECONDS)

@@ -87,7 +87,8 @@ class QuotaCharges:
 async def on_charge(services: Services, request: bytes) -> Result:
     """Partition 0's side: the `Operation` that counts one command."""
     method, tenant, principal = msgpack.unpackb(request)
-    if not services.has_quota(tenant):
+    reader = services.reader
+    if not reader.has_quota(tenant):
         return _NO_QUOTA
     # A caller without permission must not use up the tenant's quota. The command's partition will refuse it.
-    return services.authorise(method, tenant, principal) or services.charge_quota(tenant, principal) or DONE
+    return reader.authorise(method, tenant, principal) or reader.charge_quota(tenant, principal) or DONE

@@ -13,7 +13,7 @@ from playwright.sync_api import Browser, Response, expect
 
 from konik import testing
 from konik.api.pb.run_requests_pb2 import RunWfRequest
-from konik.cluster.node import STATE_DIRECTORY
+from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.sdk import SyncClient, workflow
 from tests.console import documents
 from tests.processes.many_runs import Pair, copies, of_run, portions, write

@@ -278,11 +278,9 @@ _START = (
     ),
     Mutant(
         "the loop does not wait for what is read through",
-        "konik.cluster.node",
-        "self.thread.submit(\n"
-        "                Job(run=lambda: self.store.scrub(SCRUB_RECORDS), done=self._on_scrubbed, failed=self._fatal)\n"
-        "            )\n",
-        "self._on_scrubbed(self.store.scrub(SCRUB_RECORDS))\n",
+        "konik.cluster.store.scrubber",
+        "self._thread.submit(job)",
+        "job.done(job.run())",
         NODE + "test_the_loop_goes_on_while_what_is_stored_is_read_through",
     ),
 )
@@ -726,7 +724,7 @@ _BACKUP = (
     ),
     Mutant(
         "a bootstrap finds no state",
-        "konik.cluster.node",
+        "konik.cluster.data_directory",
         "        if state.exists():\n",
         "        if False:\n",
         RESTORE + "test_killed_at_any_step_it_leaves_what_no_node_starts_on_and_what_can_be_restored_into",

@@ -23,7 +23,7 @@ from littlehorse.workflow import WorkflowThread
 
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.cluster.config import load
-from konik.cluster.node import STATE_DIRECTORY
+from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.cluster.store.startup import open_store
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code

@@ -14,7 +14,7 @@ import pytest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.bench.scenarios.search import CARDINALITIES, NODES, VARIABLES, WORKFLOW, with_variables
-from konik.cluster.node import STATE_DIRECTORY
+from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.sdk.builder import Workflow
 from konik.statemachine.storage import keys
 from konik.testing.engine import Engine

@@ -9,7 +9,7 @@ import grpc
 import pytest
 
 from konik.api.grpc.admin import AUDIT_PATH, STATUS_PATH
-from konik.cluster.node import SCRUB_SECONDS
+from konik.cluster.store.scrubber import SCRUB_SECONDS
 from tests.chaos.disks import Disk
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster

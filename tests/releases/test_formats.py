@@ -9,12 +9,12 @@ import lmdb
 import msgpack
 import pytest
 
+from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, make_data_directory
 from konik.cluster.format0 import directory, target
 from konik.cluster.format0.directory import migrate_directory
 from konik.cluster.format0.errors import MigrationRefused
 from konik.cluster.journal import layout, records
 from konik.cluster.journal.identity import DirectoryInUse, DirectoryLock, WrongDirectory, WrongFormat
-from konik.cluster.node import LOG_DIRECTORY, STATE_DIRECTORY, make_data_directory
 from konik.cluster.raft.membership import Membership
 from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.recover import survivor

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from konik.cluster.config import load
-from konik.cluster.node import Node, make_data_directory
+from konik.cluster.data_directory import make_data_directory
+from konik.cluster.node import Node
 from konik.cluster.store.snapshot import IncomingSnapshot
 
 

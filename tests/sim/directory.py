@@ -12,10 +12,10 @@ from sortedcontainers import SortedDict
 
 from konik.cluster import entries
 from konik.cluster.config import Config, load
+from konik.cluster.data_directory import LOG_DIRECTORY
 from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import LmdbJournal, bootstrap
 from konik.cluster.journal.records import HARD_STATE, LOG, PEER, entry_key, seal
-from konik.cluster.node import LOG_DIRECTORY
 from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import is_membership
 from konik.cluster.raft.messages import Entry

@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Any
 from google.protobuf.message import Message as ProtoMessage
 
 from konik.cluster.config.address import Address
+from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.cluster.driver import Driver, core_from_disk
 from konik.cluster.journal.records import CorruptLog
 from konik.cluster.network import PROTOCOL_VERSION, Frame, Hello, Peer
-from konik.cluster.node import STATE_DIRECTORY
 from konik.cluster.peers import frames
 from konik.cluster.peers.admission import Admission, NotAMember, admit, counts
 from konik.cluster.peers.wire import LENGTH_BYTES, Wire
@@ -263,7 +263,7 @@ class Node:
 
         def current() -> None:
             with suppress(StoreError):  # of which the node has died
-                then(self, services.query(method, "default", "anonymous", request.SerializeToString()))
+                then(self, services.reader.query(method, "default", "anonymous", request.SerializeToString()))
 
         services.reads.when_current(current)
 

@@ -12,9 +12,9 @@ from unittest.mock import patch
 
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.cluster.config import Config
+from konik.cluster.data_directory import LOG_DIRECTORY
 from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.journal.journal import LmdbJournal
-from konik.cluster.node import LOG_DIRECTORY
 from konik.cluster.recovery.recover import RecoveryRefused, survivor
 from konik.cluster.store.errors import StoreError
 from konik.cluster.store.startup import open_store

@@ -17,10 +17,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from konik.cluster.config import Config
+from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.files import sync_directory
 from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import bootstrap
-from konik.cluster.node import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.partitions import layout
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry

@@ -8,7 +8,8 @@ import pytest
 
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster.config import Config, load
-from konik.cluster.node import Node, make_data_directory
+from konik.cluster.data_directory import make_data_directory
+from konik.cluster.node import Node
 from konik.cluster.store.errors import CorruptState
 from konik.cluster.store.store import Store
 from konik.statemachine.storage import keys

@@ -14,13 +14,14 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, ALL_ACTIONS, Principal, Tenant
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster import entries
+from konik.cluster.callers.state_reader import QUERY_SECONDS
 from konik.cluster.config.address import Address
 from konik.cluster.network import Peer
 from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.roles import Role
-from konik.cluster.services import QUERY_SECONDS, SILENT_SECONDS_MAX, Services, SessionEnded
+from konik.cluster.services import SILENT_SECONDS_MAX, Services, SessionEnded
 from konik.cluster.store.errors import CorruptState, StoreError
 from konik.statemachine.entry import Batch, Command, CommandId, Process, Result
 from konik.statemachine.registry import METHODS
@@ -280,7 +281,7 @@ def test_a_caller_whose_permissions_are_for_one_name_may_call_what_is_about_that
     world.view.put(principal_key("anonymous"), anonymous.SerializeToString())
 
     def is_allowed(method: str, request: Message) -> bool:
-        return world.services.authorise(method, "default", "anonymous", request.SerializeToString()) is None
+        return world.services.reader.authorise(method, "default", "anonymous", request.SerializeToString()) is None
 
     assert is_allowed("RunWf", RunWfRequest(wf_spec_name="order"))
     assert not is_allowed("RunWf", RunWfRequest(wf_spec_name="refund"))
@@ -294,8 +295,10 @@ def test_a_replica_whose_damage_is_met_by_a_reader_stops(world: World, monkeypat
 
     monkeypatch.setattr(world.view, "get", get)
     reads = {
-        "authorise": lambda: world.services.authorise("GetWfRun", "default", "anonymous"),
-        "query": lambda: world.services.query("GetWfRun", "default", "anonymous", WfRunId(id="r").SerializeToString()),
+        "authorise": lambda: world.services.reader.authorise("GetWfRun", "default", "anonymous"),
+        "query": lambda: world.services.reader.query(
+            "GetWfRun", "default", "anonymous", WfRunId(id="r").SerializeToString()
+        ),
     }
     with pytest.raises(StoreError):
         reads[read]()
@@ -335,11 +338,11 @@ def test_a_node_that_is_to_stop_stands_back(world: World) -> None:
 def test_a_stranger_cannot_make_a_node_hold_its_only_tenant_back(world: World) -> None:
     world.lead()
     world.view.put(tenant_key("other"), Tenant().SerializeToString())
-    world.services.authorise("GetWfRun", "default", "anonymous")
-    assert world.services.authorise("GetWfRun", "unheard-of", "anonymous") is not None
-    assert world.services.authorise("Whoami", "other", "anonymous") is None
+    world.services.reader.authorise("GetWfRun", "default", "anonymous")
+    assert world.services.reader.authorise("GetWfRun", "unheard-of", "anonymous") is not None
+    assert world.services.reader.authorise("Whoami", "other", "anonymous") is None
     assert not world.services.contention.is_shared
-    world.services.authorise("GetWfRun", "other", "anonymous")
+    world.services.reader.authorise("GetWfRun", "other", "anonymous")
     assert world.services.contention.is_shared
 
 
@@ -351,7 +354,7 @@ def test_a_tenant_pays_for_the_time_of_queries_that_need_a_permission(
     for tenant in ("default", "other"):
         world.services.contention.note(tenant)
     monkeypatch.setattr(world.services.machine, "query", lambda *call, **order: world.clock.advance(0.01))
-    world.services.query(method, "default", "anonymous", b"")
+    world.services.reader.query(method, "default", "anonymous", b"")
     assert (world.services.query_time.held_until("default") is not None) == is_charged
 
 
@@ -364,5 +367,5 @@ def test_a_query_is_overdue_after_some_milliseconds(world: World, monkeypatch: A
             told.append(is_overdue())
 
     monkeypatch.setattr(world.services.machine, "query", slow)
-    world.services.query("SearchWfRun", "default", "anonymous", b"")
+    world.services.reader.query("SearchWfRun", "default", "anonymous", b"")
     assert told == [False, True]

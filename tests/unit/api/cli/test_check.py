@@ -15,8 +15,8 @@ from konik.api.auth.listener import Listener, by_certificate
 from konik.api.cli import check
 from konik.api.cli.check import findings
 from konik.cluster.config import load
+from konik.cluster.data_directory import LOG_DIRECTORY, make_data_directory
 from konik.cluster.journal.identity import DirectoryLock
-from konik.cluster.node import LOG_DIRECTORY, make_data_directory
 from konik.cluster.partitions import layout
 from konik.sdk import from_environment
 from konik.sdk.errors import SettingError

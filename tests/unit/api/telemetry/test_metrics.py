@@ -7,9 +7,10 @@ from prometheus_client.parser import text_string_to_metric_families
 from konik.api.pki.expiry import Expiry
 from konik.api.telemetry.metrics import FIGURES, Calls, NodeCollector, registry
 from konik.cluster.config import load
+from konik.cluster.data_directory import make_data_directory
 from konik.cluster.metrics.histogram import Histogram
 from konik.cluster.metrics.measurements import Measurements
-from konik.cluster.node import Node, make_data_directory
+from konik.cluster.node import Node
 
 
 def collector(figures):

@@ -10,7 +10,8 @@ from konik.api.pb.cluster_pb2 import AuditRequest
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.cluster.callers.frontend import Call, Frontend
 from konik.cluster.config import Config, load
-from konik.cluster.node import Node, make_data_directory
+from konik.cluster.data_directory import make_data_directory
+from konik.cluster.node import Node
 from konik.statemachine.rejection import Code
 from konik.statemachine.security import audit
 

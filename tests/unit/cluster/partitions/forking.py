@@ -23,7 +23,8 @@ from konik.cluster import entries
 from konik.cluster.callers.frontend import Call, Frontend
 from konik.cluster.config import Config, load
 from konik.cluster.config.address import Address
-from konik.cluster.node import Node, has_data_directory, make_data_directory
+from konik.cluster.data_directory import has_data_directory, make_data_directory
+from konik.cluster.node import Node
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.split import directory, forker
 from konik.cluster.raft.membership import is_membership

@@ -18,8 +18,8 @@ import pytest_asyncio
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.config import Config
 from konik.cluster.config.address import Address
+from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.journal.journal import LmdbJournal
-from konik.cluster.node import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.split import forker
 from konik.cluster.partitions.split.directory import ForkDirectory, is_pending
