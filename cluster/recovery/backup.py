@@ -134,7 +134,7 @@ class Backups:
         if backup is None:
             raise _unavailable(
                 f"{self._node.config.node} could not create a snapshot; see its log, and check that its data_dir has "
-                "space for a second copy of the state"
+                "as much free space as the state takes"
             )
         return backup
 

@@ -22,7 +22,7 @@ from konik.api.pb.security_pb2 import ACL_TASK, RUN
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import TaskAttempt
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid
@@ -73,7 +73,10 @@ def _on_returned(task: Task, number: int) -> None:
     The replacement has a new number, so a repeated report has no effect.
     """
     if task.is_running(number):
-        attempts.replace_lost(task, "the worker has not begun it")
+        if version.active(task.context.txn) == version.FIRST:  # The message is stored, so replicas must agree on it.
+            attempts.replace_lost(task, "the worker has not begun it")
+        else:
+            attempts.replace_lost(task, "the worker returned the attempt without starting it")
         task.save()
 
 

@@ -98,7 +98,7 @@ class Module:
         return Expression(code, measure.frames, frozenset(linking.names), measure.cost, declared)
 
     def failure_classes(self, name: str) -> tuple[str, ...] | None:
-        """Returns the class names of the business error with this name, if the module knows it."""
+        """Returns the ancestry of the exception class for this business error, or None if the module has none."""
         return next((cls.ancestry for cls, _ in self.definitions.exceptions.values() if cls.failure == name), None)
 
 

@@ -76,7 +76,7 @@ def shown(reader: Reader, schedule: ScheduledWfRun) -> ScheduledWfRun:
 
 
 def shown_state(schedule: ScheduledWfRun, state: ScheduleState) -> ScheduleState:
-    """Returns a copy of the state with complete run ids."""
+    """Returns a new ScheduleState in which each run's id includes its parent's."""
     copy = deepcopy(state)
     for firing in (*copy.recent, *copy.running):
         add_parent(schedule, firing)

@@ -3,6 +3,7 @@
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.wf_run_pb2 import ThreadHaltReason, ThreadRun
+from konik.statemachine import version
 from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.run import advance, wf_runs
 from konik.statemachine.run.wf_runs import TERMINAL, Run
@@ -24,7 +25,9 @@ def rescue(run: Run, thread: ThreadRun, skip: bool) -> None:
     try:
         name = advance.next_node_name(run, thread) if skip else failed_at.node_name
     except EvaluationError as error:
-        raise failed_precondition(f"the thread cannot go on behind {failed_at.node_name}: {error}") from error
+        if version.active(run.context.txn) == version.FIRST:  # A result is stored, so replicas must agree on it.
+            raise failed_precondition(f"the thread cannot go on behind {failed_at.node_name}: {error}") from error
+        raise failed_precondition(f"the thread cannot continue after {failed_at.node_name}: {error}") from error
     advance.activate(run, thread, name)
     if run.node_run(thread).failures:
         raise failed_precondition(f"the thread fails again at {name}: {run.node_run(thread).failures[-1].message}")

@@ -195,12 +195,15 @@ def test_what_did_not_fail_cannot_be_rescued(shop: Cluster) -> None:
     assert refused.value.code is Code.FAILED_PRECONDITION
 
 
-def test_a_rescue_that_leads_nowhere_changes_nothing(shop: Cluster) -> None:
+@pytest.mark.parametrize(("active_version", "message"), [(1, "cannot go on behind"), (2, "cannot continue after")])
+def test_a_rescue_that_leads_nowhere_changes_nothing(active_version: int, message: str) -> None:
+    shop = Cluster(active_version=active_version)
+    shop.put_task_def("work")
     shop.put_workflow(lambda thread: thread.spawn_thread(lambda child: child.execute("work"), "child"))
     shop.start()
     shop.fail_task("work")
     before = run_of(shop)
-    with pytest.raises(Refused, match="cannot go on behind") as refused:
+    with pytest.raises(Refused, match=message) as refused:
         rescue(shop, skip=True)
     assert refused.value.code is Code.FAILED_PRECONDITION
     assert run_of(shop) == before

@@ -213,6 +213,19 @@ def test_a_task_that_its_worker_has_not_begun_goes_to_the_next_one_at_once(doubl
     assert status_of(doubling) == "COMPLETED", "though it has no retries"
 
 
+@pytest.mark.parametrize(
+    ("active_version", "message"),
+    [(1, "the worker has not begun it"), (2, "the worker returned the attempt without starting it")],
+)
+def test_a_returned_attempt_stores_the_message_of_the_active_version(active_version: int, message: str) -> None:
+    cluster = Cluster(active_version=active_version)
+    cluster.put_task_def("double", "x:INT", returns="INT")
+    cluster.put_workflow(one_task)
+    cluster.start(n=1)
+    hand_back(cluster, cluster.poll("double"))
+    assert task_run(cluster, "0-1").attempts[0].error.message == message
+
+
 def test_a_task_that_is_handed_back_comes_before_those_that_wait(doubling: Cluster) -> None:
     for id in ("a", "b", "c"):
         doubling.start(id=id, n=1)
