@@ -5,6 +5,7 @@ import heapq
 import random
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from typing import NamedTuple
 
 TRACE_LINES = 400
@@ -53,9 +54,14 @@ class World:
         self._queue: list[tuple[float, int, Event]] = []
         self._scheduled = 0
 
+    @property
+    def shared(self) -> "World":
+        """The world itself. A wrapper that forwards this attribute lets frequent callers bypass it."""
+        return self
+
     def after(self, delay: float, work: Callable[[], None]) -> Event:
         """Let `work` happen `delay` seconds from now."""
-        return self.at(self.now + max(0.0, delay), work)
+        return self.at(self.now + delay if delay > 0 else self.now, work)
 
     def at(self, time: float, work: Callable[[], None]) -> Event:
         """Let `work` happen then; what is due at the same time happens in the order of asking."""
@@ -65,8 +71,9 @@ class World:
         return event
 
     def run(self, until: float) -> None:
-        while self._queue and self._queue[0][0] <= until:
-            self.now, _, event = heapq.heappop(self._queue)
+        queue = self._queue
+        while queue and queue[0][0] <= until:
+            self.now, _, event = heapq.heappop(queue)
             if event.work is not None:
                 self.events += 1
                 event.work()
@@ -99,7 +106,7 @@ class NodeTime:
 
     def __init__(self, world: World, rate: float = 1.0) -> None:
         """Its clock goes `rate` times as fast as the world's."""
-        self._world, self._rate = world, rate
+        self._world, self._rate = world.shared, rate
         self._offset = world.between(0, 1000)
         self.dead = False
         self.suspended_until = 0.0
@@ -119,8 +126,9 @@ class NodeTime:
 
     def after(self, delay: float, work: Callable[[], None]) -> Event:
         """In `delay` seconds by this clock, in this process; never early, however it is rounded."""
-        event = Event(work)
-        self._world.after(max(0.0, delay) / self._rate + ROUNDING_SECONDS, lambda: self._happen(event))
+        event, world = Event(work), self._world
+        seconds = delay / self._rate + ROUNDING_SECONDS if delay > 0 else ROUNDING_SECONDS
+        world.at(world.now + seconds, partial(self._happen, event))
         return event
 
     def suspend(self, seconds: float) -> None:

@@ -6,7 +6,7 @@ stored there under its position. The writer's home counts what it has sent.
 """
 
 from collections import ChainMap
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
@@ -49,22 +49,26 @@ def _send(context: Context, letter: ExternalEvent) -> Empty:
 
 
 def _receive(context: Context, letter: ExternalEvent) -> None:
-    letter.id.guid = f"{len(received(context.txn, letter.id.wf_run_id.id)):05}/{letter.id.guid}"
+    position = sum(1 for _ in _events(context.txn, letter.id.wf_run_id.id))
+    letter.id.guid = f"{position:05}/{letter.id.guid}"
     context.save(EXTERNAL_EVENTS, external_event_key(context.tenant, letter.id), letter)
+
+
+def _events(state: View, wf_run: str) -> Iterable[tuple[bytes, bytes]]:
+    prefix = keys.wf_run(FIRST, WfRunId(id=wf_run)) + keys.PART_EXTERNAL_EVENT
+    return state.scan(prefix, keys.after(prefix))
 
 
 def received(state: View, address: str) -> list[str]:
     """Returns the guids with which the letters were sent, in the order of their arrival."""
-    prefix = keys.wf_run(FIRST, WfRunId(id=address)) + keys.PART_EXTERNAL_EVENT
-    return [EXTERNAL_EVENTS.parse(raw).id.guid.partition("/")[2] for _, raw in state.scan(prefix, keys.after(prefix))]
+    return [EXTERNAL_EVENTS.parse(raw).id.guid.partition("/")[2] for _, raw in _events(state, address)]
 
 
 def sent(state: View) -> frozenset[str]:
     """Returns the guids of the letters of all writers whose homes are in this state."""
     guids = set[str]()
     for writer in WRITERS:
-        prefix = keys.wf_run(FIRST, WfRunId(id=writer)) + keys.PART_EXTERNAL_EVENT
-        for _, raw in state.scan(prefix, keys.after(prefix)):
+        for _, raw in _events(state, writer):
             guids.update(f"{writer}/{number + 1}" for number in range(EXTERNAL_EVENTS.parse(raw).content.int))
     return frozenset(guids)
 
