@@ -1,9 +1,13 @@
 """Simulates clusters with several partitions: `python -m tests.sim.partitions FIRST_SEED COUNT [SECONDS]`.
 
 It stops after SECONDS of real time. A failure prints its seed and, with `--trace`, the end of its trace.
+
+With `--short`, a life has one round of faults instead of two, and crashes are aimed at the steps of splits, moves and
+backups (`steps.py`). The same seed gives a different life with and without it.
 """
 
 import argparse
+import gc
 import sys
 import tempfile
 import time
@@ -15,8 +19,13 @@ from pathlib import Path
 from tests.sim.partitions.cluster import FailedLife, Partitioned, run
 from tests.sim.partitions.moves import Moving
 from tests.sim.partitions.splits import Splitting
+from tests.sim.partitions.steps import Step
 
 LIFE_SECONDS = 8.0
+SHORT_LIFE_SECONDS = 3.0
+PROGRESS_SEEDS = 25
+MEMORY = Path("/dev/shm")
+"""Syncs cost nothing in this directory. The simulation invents what a crash loses, so it does not need them."""
 KINDS: tuple[type[Partitioned], ...] = (Partitioned, Splitting, Moving)
 """The kinds of life. Seeds take turns."""
 
@@ -27,22 +36,41 @@ def main() -> int:
     parser.add_argument("count", type=int)
     parser.add_argument("seconds", type=float, nargs="?", default=inf)
     parser.add_argument("--trace", action="store_true")
+    parser.add_argument("--short", action="store_true")
     arguments = parser.parse_args()
-    started, totals, failed = time.perf_counter(), Counter[str](), list[int]()
+    seconds = SHORT_LIFE_SECONDS if arguments.short else LIFE_SECONDS
+    # A life's objects stay reachable until it ends, so one collection after each life is enough.
+    gc.freeze()
+    gc.disable()
+    started, cpu_started = time.perf_counter(), time.process_time()
+    totals, failed = Counter[str](), list[int]()
+
+    def summary() -> str:
+        times = f"{time.perf_counter() - started:.0f} s, {time.process_time() - cpu_started:.0f} s of CPU"
+        return f"failed: {failed}, {times}, {dict(totals)}"
+
     for seed in range(arguments.first, arguments.first + arguments.count):
         if time.perf_counter() - started > arguments.seconds:
             break
         totals["seeds"] += 1
-        with tempfile.TemporaryDirectory() as directory:
+        with tempfile.TemporaryDirectory(dir=MEMORY if MEMORY.is_dir() else None) as directory:
             try:
-                totals += run(seed, LIFE_SECONDS, Path(directory), kind=KINDS[seed % len(KINDS)]).counts
+                totals += run(
+                    seed, seconds, Path(directory), kind=KINDS[seed % len(KINDS)], short=arguments.short
+                ).counts
             except FailedLife as failure:
                 failed.append(seed)
                 if arguments.trace:
                     print(*failure.cluster.world.trace, sep="\n")
                     traceback.print_exception(failure)
                 print(failure, flush=True)
-    print(f"failed: {failed}, {time.perf_counter() - started:.0f} s, {dict(totals)}")
+        gc.collect()
+        if totals["seeds"] % PROGRESS_SEEDS == 0:
+            print(f"up to seed {seed}: {summary()}", flush=True)
+    if arguments.short:
+        for step in Step:
+            print(f"{totals[step.counter]:6} crashes in {step.value}")
+    print(summary())
     return 1 if failed else 0
 
 

@@ -6,7 +6,7 @@ every history must be linearisable, and all partitions must have the same defini
 """
 
 from collections import Counter
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Iterator
 from pathlib import Path
 from typing import Protocol, cast
 from unittest.mock import patch
@@ -32,8 +32,9 @@ from tests.sim.node import Node
 from tests.sim.nodes import NAMES, PORTIONS, REST_SECONDS, ROUNDS, Nodes
 from tests.sim.partitions import background, clients, letters
 from tests.sim.partitions.cuts import Cuts
-from tests.sim.partitions.group import Group
+from tests.sim.partitions.group import Group, Replica
 from tests.sim.partitions.links import BAD_LINKS, Links
+from tests.sim.partitions.steps import Step, StepCrashes
 from tests.sim.promises import Promises
 from tests.sim.sums import check_metrics
 from tests.sim.workload import FIRST
@@ -66,6 +67,8 @@ class Partitioned:
     """The cluster. To the clients of `tests/sim` it looks like `Nodes`."""
 
     group_class: type[Group] = Group
+    operation = "BACKUP"
+    """The operation at whose steps a short life aims its crashes."""
 
     def __init__(self, seed: int, directory: Path, left_out: Container[Cause] = ()) -> None:
         self.world = world = World(seed)
@@ -77,6 +80,9 @@ class Partitioned:
         self.wf_runs: list[str] = []
         self.histories: dict[str, list[Operation]] = {}
         self.is_faulty = False
+        self.is_short = False
+        """A short life has one round of faults, with crashes that are aimed at steps."""
+        self.step_crashes = StepCrashes(self)
         self.batch_records = draw((1, 3, lanes.BATCH_RECORDS_MAX))
         self.sent_per_entry = draw((3, limits.SENT_PER_ENTRY_MAX))
         """With a small limit, many messages are deferred."""
@@ -149,7 +155,9 @@ class Partitioned:
             node.read(method, request, lambda node, found: None if self._is_misrouted(found) else then(node, found))
 
     def time_at(self, node: Node) -> int:
-        return node.cluster.time_at(node)
+        """A replica that has applied nothing has no time, and a request id that is dated 0 is refused as too old."""
+        group = cast(Group, node.cluster)
+        return group.time_at(node) or group.first_time_ms
 
     def encoded(self, request: Message) -> bytes:
         return request.SerializeToString(deterministic=True)
@@ -161,13 +169,17 @@ class Partitioned:
         self._found()
         for group in self.groups:
             group.start_workers()
-        for _ in range(ROUNDS):
+        rounds = 1 if self.is_short else ROUNDS
+        for _ in range(rounds):
+            if self.is_short:
+                self.step_crashes.begin()
             self.suffer()
             for client in (*self._callers, *self._scribes, *self._clients, self.cuts):
                 client.begin()
-            self.world.run(self.world.now + seconds / ROUNDS)
+            self.world.run(self.world.now + seconds / rounds)
             self.heal()
             self._until(self.is_done, "the work was not done")
+            self.step_crashes.end()
             self.world.run(self.world.now + REST_SECONDS)
             self._until(self._is_quiet, "the cluster has not come to rest")
             self.check()
@@ -222,6 +234,10 @@ class Partitioned:
             for group in self.groups:
                 group.crash(group.node(name), seconds)
 
+    def steps(self, node: Replica) -> Iterator[Step]:
+        """Yields the steps in which the running replica is."""
+        return self.cuts.steps(node)
+
     def heal(self) -> None:
         self.is_faulty = False
         for group in self.groups:
@@ -273,10 +289,16 @@ class FailedLife(Violation):
 
 
 def run(
-    seed: int, seconds: float, directory: Path, left_out: Container[Cause] = (), kind: type[Partitioned] = Partitioned
+    seed: int,
+    seconds: float,
+    directory: Path,
+    left_out: Container[Cause] = (),
+    kind: type[Partitioned] = Partitioned,
+    short: bool = False,
 ) -> Partitioned:
     """Runs one life. Raises FailedLife."""
     cluster = kind(seed, directory, left_out)
+    cluster.is_short = short
     try:
         with (
             capture_logs() as lines,

@@ -1,5 +1,6 @@
 """Starts backups at arbitrary partitions, and checks that the states at their cuts are consistent with each other."""
 
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
 from konik.api.pb.courier_pb2 import MessageBatch, PartitionProgress
@@ -7,6 +8,7 @@ from konik.cluster.store.errors import StoreError
 from konik.statemachine.partitions import backups, definitions, routing
 from konik.statemachine.partitions.routing import Routing
 from tests.sim.partitions import letters
+from tests.sim.partitions.steps import Step
 from tests.sim.world import Violation
 
 if TYPE_CHECKING:
@@ -59,6 +61,21 @@ class Cuts:
         snapshots = self._snapshots.setdefault(cut.number, {})
         if snapshots.setdefault(node.cluster.number, snapshot) is snapshot:
             self._check(cut.number, snapshots)
+
+    def steps(self, node: "Replica") -> Iterator[Step]:
+        """Yields the steps of the latest backup in which the running replica is."""
+        assert node.services is not None
+        if not self._number:
+            return
+        cut, reached = backups.latest(node.store), self._snapshots.get(self._number, {})
+        if not reached:
+            yield Step.BACKUP_REQUESTED
+        elif node.cluster.number not in reached:
+            yield Step.BACKUP_BEFORE_CUT
+        elif cut == (self._number, node.services.applier.applied):
+            yield Step.BACKUP_AT_CUT
+        elif cut.number == self._number and len(reached) < len(self._cluster.groups):
+            yield Step.BACKUP_AFTER_CUT
 
     def _check(self, number: int, snapshots: dict[int, Snapshot]) -> None:
         """Once all partitions have reached the cut: what was sent is on its way or has arrived, and nothing else."""

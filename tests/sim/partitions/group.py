@@ -28,6 +28,9 @@ class _Labelled:
 
     def __init__(self, world: World, number: int) -> None:
         self._world, self._number = world, number
+        # These are used for every frame, and `__getattr__` is slow.
+        self.random, self.chance, self.between = world.random, world.chance, world.between
+        self.after, self.at = world.after, world.at
 
     @property
     def now(self) -> float:
@@ -50,6 +53,7 @@ class Replica(Node):
         super()._start()
         assert self.services is not None
         self.services.courier.connect(partial(self.cluster.whole.links.send, self))
+        self.cluster.whole.step_crashes.on_progress(self)
 
     @property
     def serves(self) -> bool:
@@ -62,6 +66,10 @@ class Replica(Node):
 
     def after_entry(self, index: int, term: int, commands: int) -> None:
         self.cluster.whole.cuts.on_entry(self, index)
+        self.cluster.has_applied = True
+        if not self.cluster.first_time_ms and self.services is not None:
+            self.cluster.first_time_ms = self.services.machine.time_ms
+        self.cluster.whole.step_crashes.on_progress(self)
         super().after_entry(index, term, commands)
 
 
@@ -76,6 +84,10 @@ class Group(Nodes):
         self, whole: "Partitioned", number: int, seed: int, directory: Path, left_out: Container[Cause]
     ) -> None:
         self.whole, self.number = whole, number
+        self.has_applied = False
+        """Whether any replica has applied an entry."""
+        self.first_time_ms = 0
+        """The first entry time that any replica has had."""
         super().__init__(seed, directory, left_out, cast(World, _Labelled(whole.world, number)))
 
     @property
@@ -117,6 +129,10 @@ class Group(Nodes):
         self.is_faulty = True
         self.network.conditions = self._bad
         self.faults.begin()
+
+    def crash(self, node: Node, seconds: float) -> None:
+        self.whole.step_crashes.on_crash(cast(Replica, node))
+        super().crash(node, seconds)
 
     def may_step_a_clock(self) -> bool:
         """A first leader that is an hour behind starts the cluster's time there. The next one expires all ids."""

@@ -4,7 +4,7 @@ An operator starts and cancels the removal of nodes, and rebalances. No replica 
 rest, the promises of `cluster.py` must hold, and each partition must have three voters on the nodes of its placement.
 """
 
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Iterator
 from functools import partial
 from pathlib import Path
 from unittest.mock import patch
@@ -27,6 +27,7 @@ from tests.sim.nodes import NAMES, OPERATOR_SECONDS
 from tests.sim.partitions import cluster
 from tests.sim.partitions.cluster import Partitioned
 from tests.sim.partitions.group import Group, Replica
+from tests.sim.partitions.steps import Step
 from tests.sim.world import Violation
 
 NODES = NAMES[:4]
@@ -132,6 +133,7 @@ class Moving(Partitioned):
     """The cluster, with an operator and with the supervisors."""
 
     group_class = MovingGroup
+    operation = "MOVE"
     groups: list[MovingGroup]  # type: ignore[assignment]
 
     def __init__(self, seed: int, directory: Path, left_out: Container[Cause] = ()) -> None:
@@ -157,6 +159,25 @@ class Moving(Partitioned):
         """Returns the table in the node's replica of partition 0, which may be old."""
         node = self.groups[DEFINITIONS].node(name)
         return routing.SINGLE if node.services is None or node.is_dying else node.services.machine.routing
+
+    def steps(self, node: Replica) -> Iterator[Step]:
+        """A replica's step follows from the table of its node and from its own membership."""
+        yield from super().steps(node)
+        assert node.services is not None
+        group, table = node.cluster, self.seen_by(node.name).table
+        if group.number == DEFINITIONS:
+            if any(each.joining or each.leaving for each in table.placements):
+                yield Step.MOVE_RECORDED
+        elif group.number < len(table.placements):
+            placement, membership = table.placements[group.number], node.services.driver.core.membership
+            if placement.joining in membership.voters:
+                yield Step.MOVE_VOTING
+            elif placement.joining:
+                yield Step.MOVE_CATCHING_UP if placement.joining in membership.names else Step.MOVE_STARTED
+            elif placement.leaving:
+                yield Step.MOVE_SWITCHED if placement.leaving in membership.names else Step.MOVE_REMOVED
+            elif any(each.name not in placement.nodes for each in group.nodes):
+                yield Step.MOVE_DELETING
 
     # -- the operator -----------------------------------------------------------------------------------------------
 

@@ -5,7 +5,7 @@ The splits follow one another, of any partition and also of a cluster that has a
 """
 
 import shutil
-from collections.abc import Callable, Container, Generator
+from collections.abc import Callable, Container, Generator, Iterator
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -14,7 +14,7 @@ from unittest.mock import patch
 
 from google.protobuf.message import Message
 
-from konik.api.pb.forks_pb2 import BeginSplit, SplitRecord
+from konik.api.pb.forks_pb2 import BeginSplit, SplitRecord, SplitState
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.config import Config, load
 from konik.cluster.partitions import layout
@@ -25,7 +25,7 @@ from konik.cluster.store.image import TABLES
 from konik.statemachine import limits
 from konik.statemachine.entry import Forked, Result
 from konik.statemachine.partitions import ownership, routing
-from konik.statemachine.partitions.split import belonging, plans, records
+from konik.statemachine.partitions.split import belonging, census, plans, records
 from konik.statemachine.rejection import Code
 from konik.statemachine.timing import entry_time
 from tests.sim.damage import BAD_DISKS
@@ -36,6 +36,7 @@ from tests.sim.nodes import NAMES
 from tests.sim.partitions import cluster
 from tests.sim.partitions.cluster import Partitioned
 from tests.sim.partitions.group import Group, Replica
+from tests.sim.partitions.steps import Step
 from tests.sim.world import Violation
 
 NODES = NAMES[:3]
@@ -129,6 +130,7 @@ class Splitting(Partitioned):
     """The cluster, with an operator who splits partitions, and with the coordinator and the supervisors."""
 
     group_class = ForkingGroup
+    operation = "SPLIT"
     groups: list[ForkingGroup]  # type: ignore[assignment]
 
     def __init__(self, seed: int, directory: Path, left_out: Container[Cause] = ()) -> None:
@@ -166,7 +168,7 @@ class Splitting(Partitioned):
 
     def suffer(self) -> None:
         super().suffer()
-        self.world.after(self.world.between(0, 2.0), self._ask_for_split)
+        self.world.after(self.world.between(0, 0.5 if self.is_short else 2.0), self._ask_for_split)
 
     def _ask_for_split(self) -> None:
         if self.is_faulty and self.counts["defined"] and len(self.groups) < PARTITIONS_MAX:
@@ -202,6 +204,13 @@ class Splitting(Partitioned):
             group.lose_disk(node, world.random.randbytes(16), world.between(0, 1.0))
         else:
             _crash(node, world.between(1.0, 6.0))
+
+    def steps(self, node: Replica) -> Iterator[Step]:
+        yield from super().steps(node)
+        if (record := plans.latest(node.store)) is not None and record.progress.phase not in plans.FINISHED:
+            yield Step.SPLIT_PLANNED if record.progress.phase == Split.PREPARING else Step.SPLIT_TABLE_STORED
+        if (split := records.load(node.store)) is not None and (step := _step(node, split)) is not None:
+            yield step
 
     # -- the coordinator --------------------------------------------------------------------------------------------
 
@@ -285,7 +294,27 @@ class Splitting(Partitioned):
                 raise Violation(f"partition {group.number} is still splitting: {split}")
 
 
+def _step(node: Replica, split: SplitState) -> Step | None:
+    """Returns the step of a replica of the parent or the child, or None if its part is finished."""
+    match split.phase:
+        case Split.PREPARING if split.cursor != census.END:
+            return Step.SPLIT_CENSUS
+        case Split.PREPARING:
+            is_ready = any(each.node == node.name and each.directory for each in split.founders)
+            return Step.SPLIT_READY if is_ready else Step.SPLIT_COPYING
+        case Split.STARTING:
+            return Step.SPLIT_FORKING if any(node.directory.glob("fork-*")) else Step.SPLIT_FORKED
+        case Split.CLEANING if split.is_child:
+            return Step.SPLIT_CHILD_CLEANING if node.cluster.has_applied else Step.SPLIT_CHILD_STARTING
+        case Split.CLEANING:
+            return Step.SPLIT_PARENT_CLEANING
+        case Split.ROLLED_BACK if any(node.directory.glob("fork-*")):
+            return Step.SPLIT_ROLLING_BACK
+    return None
+
+
 def _crash(node: ForkingReplica, seconds: float) -> None:
+    node.cluster.whole.step_crashes.on_crash(node)
     node.crash()
     node.cluster.world.after(seconds, node.start)
 
