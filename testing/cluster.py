@@ -1,24 +1,12 @@
 """An in-process cluster for tests. It runs workflows and their tasks synchronously, on a simulated clock."""
 
-import asyncio
-import copy
-import inspect
-import warnings
 from collections.abc import Callable, Coroutine, Iterable, Mapping
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, ParamSpec, TypeVar, cast, overload
 from uuid import UUID
 
-from konik.api.pb.event_requests_pb2 import (
-    PutCorrelatedEventRequest,
-    PutExternalEventDefRequest,
-    PutExternalEventRequest,
-    PutWorkflowEventDefRequest,
-)
 from konik.api.pb.external_event_pb2 import ExternalEvent
-from konik.api.pb.ids_pb2 import CheckpointId, ExternalEventDefId, WfRunId
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.queries_pb2 import (
     SearchUserTaskRunRequest,
@@ -28,16 +16,9 @@ from konik.api.pb.queries_pb2 import (
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, RunWfRequest, StopWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
-from konik.api.pb.task_requests_pb2 import (
-    PutCheckpointRequest,
-    PutCheckpointResponse,
-    ReportTaskRun,
-    ScheduledTask,
-)
-from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
 from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, CompleteUserTaskRunRequest, UserTaskRun
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
-from konik.sdk import Event, Request, Task, WithOptions, Workflow, WorkflowFunction, from_value, to_value
+from konik.sdk import Event, Request, Task, WithOptions, Workflow, WorkflowFunction, to_value
 from konik.sdk.client import incidents
 from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
@@ -47,30 +28,22 @@ from konik.sdk.client.schedule_status import ScheduleStatus
 from konik.sdk.client.schedules import Repeated
 from konik.sdk.client.searches import Status, search_request
 from konik.sdk.ids import wf_run_id
-from konik.sdk.language.cancellation import Cancellation
 from konik.sdk.language.forms import form_name, form_results
-from konik.sdk.language.workflows import with_children
 from konik.sdk.values.codec.times import require_aware
-from konik.sdk.values.typedefs import struct_definition, structs_in
-from konik.sdk.worker import attempts
 from konik.sdk.worker.executors import run_blocking
-from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.statemachine.rejection import Code
-from konik.testing.api import EngineClient
-from konik.testing.deploys import Deployer
+from konik.testing.api import EngineClient, EngineClock
 from konik.testing.engine import Engine, Refused
+from konik.testing.registrar import Registrar, without_retries
 from konik.testing.runs import PAGE, Run
-from konik.testing.schedules import Schedule, statuses
+from konik.testing.schedules import Schedule
+from konik.testing.worker import InProcessWorker
 
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
 
 OPEN = (ASSIGNED, UNASSIGNED)
-
-RESTED_MS_MAX = 15_000
-"""Limits a workflow's computation between two tasks, measured by the throttling that a cluster would impose for it."""
-ENDLESS = "a workflow keeps computing without waiting for anything, so its run is left RUNNING; is a loop endless?"
 
 
 class Cluster:
@@ -95,62 +68,22 @@ class Cluster:
         """The task calls so far, each as a tuple of the task's name and its arguments."""
         self.engine = Engine()
         """The underlying state machine, for calls that this class does not wrap."""
-        self._api = EngineClient(self.engine, self.skip)
         if now is not None:
             self.engine.now_ms = int(require_aware(now).timestamp() * 1000)
-        self._checkpoints = _Checkpoints(self.engine)
         self._retries = retries
-        self._tasks: dict[str, Task[Any]] = {}
-        self._defined: dict[str, object] = {}
-        """The function of each task before any `replace`."""
-        self._registered: set[str] = set()
-        self._polled: set[str] = set()
-        self._done = 0
-        self._running: list[tuple[ScheduledTask, Cancellation]] = []
-        """The tasks whose functions are being called. There are several if one of them calls this cluster."""
-        self._register_tasks(tasks)
+        self._worker = InProcessWorker(self.engine, on_call=lambda call: self.calls.append(call))
+        self._work = self._worker.work
+        clock = EngineClock(self.engine, self.skip)
+        self._api = EngineClient(self.engine, clock=clock, raises_refused=True)
+        self._deployer = EngineClient(self.engine, clock=clock, adapt=self._adapt)
+        self._registrar = Registrar(self.engine, self._worker, self._adapt)
+        self._registrar.register_tasks(tasks)
         for each in workflows:
-            if isinstance(each, Workflow):
-                self._register_built(each)
-                continue
-            for needed in with_children(each):
-                self._register(needed)
+            self._registrar.register(each)
 
-    def _register_tasks(self, tasks: Iterable[Task[Any]]) -> None:
-        new = [task for task in tasks if task.name not in self._tasks]
-        for kind in structs_in(each for task in new for each in task.types):
-            self.engine.call("PutStructDef", struct_definition(kind))
-        for task in new:
-            self.engine.call("PutTaskDef", task.definition())
-            self._tasks[task.name], self._defined[task.name] = task, task.function
-
-    def _register(self, workflow: WorkflowFunction[..., Any]) -> None:
-        if workflow.name in self._registered:
-            return
-        self._registered.add(workflow.name)
-        compiled = workflow.compiled
-        for kind in compiled.structs:
-            self.engine.call("PutStructDef", struct_definition(kind))
-        self._register_tasks(compiled.tasks)
-        for form in compiled.forms:
-            self.engine.call("PutUserTaskDef", form)
-        self._register_spec(compiled.request, compiled.events, compiled.thrown)
-
-    def _register_built(self, workflow: Workflow) -> None:
-        request = workflow.compile()
-        self._register_spec(request, workflow.external_events.values(), workflow.workflow_events.values())
-
-    def _register_spec(
-        self,
-        request: PutWfSpecRequest,
-        events: Iterable[PutExternalEventDefRequest],
-        thrown: Iterable[PutWorkflowEventDefRequest],
-    ) -> None:
-        for event in events:
-            self.engine.call("PutExternalEventDef", event)
-        for each in thrown:
-            self.engine.call("PutWorkflowEventDef", each)
-        self.engine.call("PutWfSpec", request if self._retries else _without_retries(request))
+    def _adapt(self, request: PutWfSpecRequest) -> PutWfSpecRequest:
+        """Returns the WfSpec to register in place of this one."""
+        return request if self._retries else without_retries(request)
 
     def deploy(self, *workflows: WorkflowFunction[..., Any], force: bool = False) -> None:
         """Makes new code the current version while runs are in flight, like `Client.deploy`. Raises DeployError.
@@ -158,34 +91,27 @@ class Cluster:
         Live runs keep their versions, and their calls go to the new task functions, as after a restart of all workers.
         A task that is defined again also loses the function that `replace` has set.
         """
-        deployer = self._deployer()
-        run_blocking(register_served(deployer, list(self._tasks.values())))
-        run_blocking(deployer.deploy(*workflows, force=force))
+        run_blocking(register_served(self._deployer, list(self._worker.tasks.values())))
+        run_blocking(self._deployer.deploy(*workflows, force=force))
         for task in (task for each in workflows for task in each.tasks):
-            if self._defined.get(task.name) is not task.function:
-                self._tasks[task.name], self._defined[task.name] = task, task.function
+            self._worker.serve(task)
         self._work()
 
     def rollback(
         self, workflow: WorkflowFunction[..., Any] | str, to: str | None = None, *, force: bool = False
     ) -> None:
         """Makes an earlier version the current one again, like `Client.rollback`. The tasks keep their functions."""
-        run_blocking(self._deployer().rollback(workflow, to, force=force))
+        run_blocking(self._deployer.rollback(workflow, to, force=force))
 
     def undeploy(
         self, workflow: WorkflowFunction[..., Any] | str, version: str | None = None, *, force: bool = False
     ) -> None:
         """Deletes one or all versions of a workflow, unless runs need them, like `Client.undeploy`."""
-        run_blocking(self._deployer().undeploy(workflow, version, force=force))
-
-    def _deployer(self) -> Deployer:
-        return Deployer(self.engine, (lambda request: request) if self._retries else _without_retries)
+        run_blocking(self._deployer.undeploy(workflow, version, force=force))
 
     def replace(self, task: Task[Callable[P, R]], by: Callable[P, R]) -> None:
         """Replaces a task's function, for example with a mock, for all later calls."""
-        replaced = copy.copy(self._tasks[task.name])
-        replaced.function, replaced.is_async = by, inspect.iscoroutinefunction(by)
-        self._tasks[task.name] = replaced
+        self._worker.replace(task.name, by)
 
     @overload
     def start(
@@ -239,7 +165,7 @@ class Cluster:
 
     def schedules(self, workflow: WorkflowFunction[..., Any] | None = None) -> list[ScheduleStatus]:
         """Returns the status of each schedule of the workflow, or of all workflows, in the order of their ids."""
-        return statuses(self.engine, "" if workflow is None else workflow.name)
+        return run_blocking(self._api.schedules(workflow))
 
     def _schedule(self, workflow: TypedWorkflow | None, name: str, id: str) -> Schedule[Any]:
         return Schedule(self.engine, id, name, lambda run: self._handle(workflow, run), self._work)
@@ -295,29 +221,17 @@ class Cluster:
         Runs that started without a `skip` between them have the same start time, and no defined order.
         """
         request = search_request(workflow.name, status=status, where=where, since=since, until=until)
-        ids, page = list[WfRunId](), WfRunIdList(bookmark=b"")
-        while page.HasField("bookmark"):
-            request.bookmark = page.bookmark
-            page = self.engine.get("SearchWfRun", request, WfRunIdList, last_first=True)
-            ids += page.results
+        ids = self.engine.get_all("SearchWfRun", request, WfRunIdList, last_first=True)
         return [self._handle(workflow, id) for id in ids]
 
     def send(self, event: Event[T], key: object, content: T) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later."""
-        name = ExternalEventDefId(name=event.name)
-        request = PutCorrelatedEventRequest(
-            key=str(key), external_event_def_id=name, content=to_value(content, event.content)
-        )
-        self.engine.call("PutCorrelatedEvent", request)
+        run_blocking(self._api.send(event, key, content))
         self._work()
 
     def interrupt(self, run: "Run[Any]", event: Event[T], content: T) -> None:
         """Sends an event to one run, and interrupts that run."""
-        name = ExternalEventDefId(name=event.name)
-        request = PutExternalEventRequest(
-            wf_run_id=run.id, external_event_def_id=name, content=to_value(content, event.content)
-        )
-        self.engine.call("PutExternalEvent", request)
+        run_blocking(self._api.put_external_event(run.id, event.name, to_value(content, event.content)))
         self._work()
 
     def request(self, run: "Run[Any]", request: Request[T, R], content: T, *, id: str | UUID | None = None) -> R:
@@ -423,97 +337,6 @@ class Cluster:
         self.engine.wait((until_ms - self.engine.now_ms) / 1000)
         self._work()
 
-    def _work(self) -> bool:
-        """Runs deferred work and scheduled tasks until none is left. Returns False if the work never ends."""
-        self.engine.offer(*sorted(self._tasks.keys() - self._polled), revision=TASK_DEF_REVISIONS_MAX)
-        self._polled |= self._tasks.keys()
-        is_settled = self._settle()
-        self._pass_on_cancellations()
-        while self._done < len(self.engine.deliveries):
-            scheduled = self.engine.delivered(self._done)
-            self._done += 1
-            if scheduled is not None:
-                self._take(scheduled)
-                self.engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
-                is_settled = is_settled and self._settle()
-        return is_settled
-
-    def _settle(self) -> bool:
-        """Continues the computations that the engine has deferred, without advancing the clock."""
-        rested_ms = self.engine.end_rests()
-        while self.engine.is_due:
-            if rested_ms > RESTED_MS_MAX:
-                warnings.warn(ENDLESS, RuntimeWarning, stacklevel=4)
-                return False
-            self.engine.wait(0)
-            rested_ms += max(1, self.engine.end_rests())
-        return True
-
-    def _take(self, scheduled: ScheduledTask) -> None:
-        """Runs a delivered attempt immediately, and reports it."""
-        cancellation = Cancellation()
-        self._running.append((scheduled, cancellation))
-        try:
-            self._pass_on_cancellations()
-            report = self._run_attempt(scheduled, cancellation)
-        finally:
-            self._running.pop()
-        self.engine.call("ReportTask", report)
-
-    def _pass_on_cancellations(self) -> None:
-        for scheduled, cancellation in self._running:
-            with suppress(Refused):  # its run was deleted
-                if self.engine.get("GetTaskRun", scheduled.task_run_id, TaskRun).cancelled:
-                    cancellation.request()
-
-    def _run_attempt(self, scheduled: ScheduledTask, cancellation: Cancellation) -> ReportTaskRun:
-        task = self._tasks[scheduled.task_def_id.name]
-        taken = [each for each in task.parameters if not each.is_context]
-        values = [
-            from_value(given.value, each.annotation) for given, each in zip(scheduled.variables, taken, strict=False)
-        ]
-        self.calls.append((task.name, *values))
-        return _await_report(attempts.run(task, scheduled, self._checkpoints, cancellation), task.is_async)
-
-
-class _Checkpoints:
-    """Stores the checkpoints and heartbeats of tasks in the in-process state machine."""
-
-    def __init__(self, engine: Engine) -> None:
-        self.engine = engine
-
-    async def put(self, request: PutCheckpointRequest) -> PutCheckpointResponse:
-        return cast(PutCheckpointResponse, self.engine.call("PutCheckpoint", request, PutCheckpointResponse))
-
-    async def get(self, id: CheckpointId) -> Checkpoint:
-        return cast(Checkpoint, self.engine.get("GetCheckpoint", id, Checkpoint))
-
-    def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
-        return run_blocking(call)
-
-    def beat(self, heartbeat: ReportTaskRun) -> None:
-        self.engine.call("ReportTask", heartbeat)
-
 
 def _id_of(run: "Run[Any] | str") -> WfRunId:
     return wf_run_id(run) if isinstance(run, str) else run.id
-
-
-def _without_retries(request: PutWfSpecRequest) -> PutWfSpecRequest:
-    changed = copy.deepcopy(request)
-    for thread in changed.thread_specs.values():
-        for node in thread.nodes.values():
-            reminders = [each.task.task for each in node.user_task.actions if each.HasField("task")]
-            for step in [*([node.task] if node.HasField("task") else []), *reminders]:
-                step.retries, step.unlimited_retries = 0, False
-                step.ClearField("retries_from")
-                step.ClearField("exponential_backoff")
-    return changed
-
-
-def _await_report(attempt: Coroutine[Any, Any, ReportTaskRun], is_async: bool) -> ReportTaskRun:
-    """Runs an attempt. An async one gets its own thread, because the test may already be running an event loop."""
-    if is_async:
-        with ThreadPoolExecutor(1) as thread:
-            return thread.submit(asyncio.run, attempt).result()
-    return run_blocking(attempt)

@@ -143,6 +143,16 @@ class Engine:
             raise Refused(result)
         return response.FromString(result.body)
 
+    def get_all(self, method: str, request: Any, page_type: type[Message], *, last_first: bool = False) -> list[Any]:
+        """Returns the results of all pages of a search or a list. It overwrites `request.bookmark`."""
+        results = list[Any]()
+        while True:
+            page = self.get(method, request, page_type, last_first=last_first)
+            results += page.results
+            if not page.HasField("bookmark"):
+                return results
+            request.bookmark = page.bookmark
+
     @property
     def is_due(self) -> bool:
         """Whether a timer or deferred work is due now."""

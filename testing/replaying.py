@@ -5,7 +5,7 @@ so waits take no real time.
 """
 
 import copy
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterator
 from datetime import timedelta
 from operator import attrgetter
 from pathlib import Path
@@ -15,9 +15,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.enums_pb2 import RUNNING, TASK_EXCEPTION, TASK_FAILED, TASK_SUCCESS, TASK_TIMEOUT, LHStatus
 from konik.api.pb.event_requests_pb2 import (
-    PutExternalEventDefRequest,
     PutExternalEventRequest,
-    PutWorkflowEventDefRequest,
 )
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
@@ -96,6 +94,7 @@ class _Replay(Cluster):
         self._paced: set[str] = set()
         """The tasks whose attempts end only as recorded, also by a timeout."""
         super().__init__(workflow, retries=True)
+        self._worker.on_delivery = self._hold
         self.differences: list[str] = []
         self._places = {
             (each.name, node): place for each in with_children(workflow) for node, place in each.compiled.places.items()
@@ -121,12 +120,7 @@ class _Replay(Cluster):
         self._wait_until(ended_ms)
         self._compare(recording)
 
-    def _register_spec(
-        self,
-        request: PutWfSpecRequest,
-        events: Iterable[PutExternalEventDefRequest],
-        thrown: Iterable[PutWorkflowEventDefRequest],
-    ) -> None:
+    def _adapt(self, request: PutWfSpecRequest) -> PutWfSpecRequest:
         """Delays do not recur after jitter or dropped attempts, so such a task is retried at once and then held."""
         request = copy.deepcopy(request)
         for task in (node.task for thread in request.thread_specs.values() for node in thread.nodes.values()):
@@ -135,7 +129,7 @@ class _Replay(Cluster):
                 task.exponential_backoff.base_interval_ms = task.exponential_backoff.max_delay_ms = _PACED_BACKOFF_MS
                 task.timeout_seconds = _NO_TIMEOUT_S
                 task.ClearField("timeout_from")
-        super()._register_spec(request, events, thrown)
+        return request
 
     def _wait_until(self, ms: int) -> None:
         self.skip(timedelta(milliseconds=max(0, self._start_ms + ms - self.engine.now_ms)))
@@ -145,7 +139,7 @@ class _Replay(Cluster):
         started: int = self.engine.get("GetWfRun", self._root, WfRun).start_time.ToMilliseconds()
         return started
 
-    def _take(self, scheduled: ScheduledTask) -> None:
+    def _hold(self, scheduled: ScheduledTask) -> None:
         """Holds the attempt until the time of its recorded report."""
         # An earlier attempt that is still held has timed out.
         self._scheduled = [*(each for each in self._scheduled if each.task_run_id != scheduled.task_run_id), scheduled]

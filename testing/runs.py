@@ -134,11 +134,5 @@ class Run(Generic[R]):
         return self._all("ListNodeRuns", ListNodeRunsRequest(wf_run_id=self.id, thread_run_number=thread), NodeRunList)
 
     def _all(self, method: str, request: Any, page_type: type[Message]) -> list[Any]:
-        results = list[Any]()
         request.limit = PAGE
-        while True:
-            page = self._engine.get(method, request, page_type)
-            results += page.results
-            if not page.HasField("bookmark"):
-                return results
-            request.bookmark = page.bookmark
+        return self._engine.get_all(method, request, page_type)

@@ -1,13 +1,12 @@
 """The handle through which a test controls and inspects a schedule."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from datetime import datetime
 from typing import Any, Generic, TypeVar
 
 from google.protobuf.message import Message
 
 from konik.api.pb.ids_pb2 import ScheduledWfRunId, WfRunId
-from konik.api.pb.overview_pb2 import ListSchedulesRequest, ScheduleList
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.run_requests_pb2 import DeleteScheduledWfRunRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
@@ -40,7 +39,7 @@ class Schedule(Generic[R]):
     def runs(self) -> list[Run[R]]:
         """The runs that it has started or has failed to start, in the order of their scheduled times."""
         request = SearchWfRunRequest(wf_spec_name=self._workflow, limit=PAGE)
-        runs = map(self._handle, _all(self._engine, "SearchWfRun", request, WfRunIdList))
+        runs = map(self._handle, self._engine.get_all("SearchWfRun", request, WfRunIdList))
         own = [run for run in runs if run.read().scheduled_by.schedule_id == self._id]
         return sorted(own, key=lambda run: run.read().scheduled_by.time.ToMilliseconds())
 
@@ -73,18 +72,3 @@ class Schedule(Generic[R]):
         answer = self._engine.call(method, request, response)
         self._work()
         return answer
-
-
-def statuses(engine: Engine, workflow: str) -> list[ScheduleStatus]:
-    """Returns the status of each schedule of the workflow. An empty name stands for all workflows."""
-    found = _all(engine, "ListSchedules", ListSchedulesRequest(wf_spec_name=workflow, limit=PAGE), ScheduleList)
-    return [status_of(each.schedule) for each in found]
-
-
-def _all(engine: Engine, method: str, request: Any, page_type: type[Message]) -> Iterator[Any]:
-    while True:
-        page = engine.get(method, request, page_type)
-        yield from page.results
-        if not page.HasField("bookmark"):
-            return
-        request.bookmark = page.bookmark

@@ -19,7 +19,7 @@ from konik.sdk.cli.differences import workflow_difference
 from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.worker.executors import run_blocking
 from konik.testing import Cluster
-from konik.testing.deploys import Deployer
+from konik.testing.api import EngineClient
 from tests.workflows.shop import NEW, OLD, edited, release
 
 STRUCTS = ("@dataclass", "@struct\n@dataclass"), ("Event, task", "Event, struct, task")
@@ -54,7 +54,7 @@ def current(cluster, name="shop-buy"):
 
 def restart(cluster, program):
     """Does what a worker's process does when it starts. Returns the version that it finds."""
-    client = Deployer(cluster.engine, lambda request: request)
+    client = EngineClient(cluster.engine)
     run_blocking(register_served(client, program.buy.tasks))
     return run_blocking(program.buy.register(client)).id
 

@@ -52,8 +52,8 @@ class Upgrade:
         self.old, self.new = workflow(name="order")(old), workflow(name="order")(new)
         self.cluster = Cluster(self.old)
         self.run = self.cluster.start(self.old, *arguments)
-        self.cluster._registered.clear()
-        self.cluster._register(self.new)
+        self.cluster._registrar._registered.clear()
+        self.cluster._registrar._register_function(self.new)
         self.version = self.cluster.engine.call("PutWfSpec", self.new.compiled.request, WfSpec).id
 
     def nodes(self, source, target):

@@ -15,7 +15,7 @@ from konik.sdk.client.deployment.tasks import register_task
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
-from konik.testing.deploys import Deployer
+from konik.testing.api import EngineClient
 from konik.testing.engine import Engine
 
 
@@ -34,10 +34,6 @@ def third(a: float, b: int = 0) -> int:
     return int(a) + b
 
 
-def client_of(engine):
-    return Deployer(engine, lambda request: request)
-
-
 def calling(add, name):
     @workflow(name=name)
     def calls(number: int) -> int:
@@ -53,7 +49,7 @@ FLOWS = {revision: calling(add, f"calls-{revision}") for revision, add in enumer
 def engine():
     engine = Engine()
     for flow in FLOWS.values():
-        run_blocking(flow.register(client_of(engine)))
+        run_blocking(flow.register(EngineClient(engine)))
     return engine
 
 
@@ -107,11 +103,11 @@ def test_a_client_without_revisions_still_finds_the_first_signature(engine):
 def test_a_task_that_was_registered_without_python_types_can_change_and_its_old_code_can_return():
     engine = Engine()
     engine.call("PutTaskDef", first.definition())
-    assert [run_blocking(register_task(client_of(engine), each)) for each in (third, first, third)] == [2, 1, 2]
+    assert [run_blocking(register_task(EngineClient(engine), each)) for each in (third, first, third)] == [2, 1, 2]
 
 
 def test_a_cluster_at_the_first_version_takes_an_equal_task_and_refuses_a_changed_one():
-    client = client_of(Engine(active_version=1))
+    client = EngineClient(Engine(active_version=1))
     assert run_blocking(register_task(client, first)) == 0
     assert run_blocking(register_task(client, task(name="add", description="Other.")(first.function))) == 0
     with pytest.raises(AlreadyExists, match="input 2 'b' is missing in the cluster"):
@@ -124,7 +120,7 @@ def test_a_new_mask_covers_every_revision(engine):
         return b
 
     for each in (masked, first):
-        run_blocking(register_task(client_of(engine), each))
+        run_blocking(register_task(EngineClient(engine), each))
     stored = engine.get("GetTaskDef", TaskDefId(name="add"), TaskDef)
     assert all(each.input_vars[0].type_def.masked for each in (stored, *stored.revisions))
 

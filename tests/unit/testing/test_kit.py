@@ -18,8 +18,7 @@ from konik.sdk import (
     undo,
     workflow,
 )
-from konik.testing import Cluster
-from konik.testing import cluster as kit
+from konik.testing import Cluster, worker
 
 log = logging.getLogger(__name__)
 paid = Event("paid", int)
@@ -195,7 +194,7 @@ def test_an_endless_loop_is_left_running_and_can_be_aborted(monkeypatch):
         while True:
             ticked.throw(1)
 
-    monkeypatch.setattr(kit, "RESTED_MS_MAX", 100)
+    monkeypatch.setattr(worker, "RESTED_MS_MAX", 100)
     cluster = Cluster(spins)
     run = cluster.start(spins)
     with pytest.warns(RuntimeWarning, match="is a loop endless"):

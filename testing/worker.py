@@ -1,0 +1,140 @@
+"""The test kit's worker. It runs each task in the test's process, as soon as the engine delivers it."""
+
+import asyncio
+import copy
+import inspect
+import warnings
+from collections.abc import Callable, Coroutine
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from typing import Any, TypeVar, cast
+
+from konik.api.pb.ids_pb2 import CheckpointId
+from konik.api.pb.task_requests_pb2 import (
+    PutCheckpointRequest,
+    PutCheckpointResponse,
+    ReportTaskRun,
+    ScheduledTask,
+)
+from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
+from konik.sdk import Task, from_value
+from konik.sdk.language.cancellation import Cancellation
+from konik.sdk.worker import attempts
+from konik.sdk.worker.executors import run_blocking
+from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
+from konik.testing.engine import Engine, Refused
+
+T = TypeVar("T")
+
+RESTED_MS_MAX = 15_000
+"""Limits a workflow's computation between two tasks, measured by the throttling that a cluster would impose for it."""
+ENDLESS = "a workflow keeps computing without waiting for anything, so its run is left RUNNING; is a loop endless?"
+
+
+class InProcessWorker:
+    """Serves tasks for an `Engine`. It acts only while `work` runs."""
+
+    def __init__(self, engine: Engine, on_call: Callable[[tuple[Any, ...]], None]) -> None:
+        """`on_call` gets the task's name and its arguments before each attempt."""
+        self.tasks: dict[str, Task[Any]] = {}
+        """The served tasks by name."""
+        self.on_delivery: Callable[[ScheduledTask], None] = self._take
+        """Handles a delivered attempt."""
+        self._engine, self._on_call = engine, on_call
+        self._checkpoints = _Checkpoints(engine)
+        self._defined: dict[str, object] = {}
+        """The function of each task before any `replace`."""
+        self._polled: set[str] = set()
+        self._done = 0
+        self._running: list[tuple[ScheduledTask, Cancellation]] = []
+        """The tasks whose functions are being called. There are several if one of them calls the cluster."""
+
+    def serve(self, task: Task[Any]) -> None:
+        """Serves the task from now on. A replacement stays unless the task has a new function."""
+        if self._defined.get(task.name) is not task.function:
+            self.tasks[task.name], self._defined[task.name] = task, task.function
+
+    def replace(self, name: str, by: Callable[..., Any]) -> None:
+        """Calls `by` in place of the task's function."""
+        replaced = copy.copy(self.tasks[name])
+        replaced.function, replaced.is_async = by, inspect.iscoroutinefunction(by)
+        self.tasks[name] = replaced
+
+    def work(self) -> bool:
+        """Runs deferred work and scheduled tasks until none is left. Returns False if the work never ends."""
+        self._engine.offer(*sorted(self.tasks.keys() - self._polled), revision=TASK_DEF_REVISIONS_MAX)
+        self._polled |= self.tasks.keys()
+        is_settled = self._settle()
+        self._pass_on_cancellations()
+        while self._done < len(self._engine.deliveries):
+            scheduled = self._engine.delivered(self._done)
+            self._done += 1
+            if scheduled is not None:
+                self.on_delivery(scheduled)
+                self._engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
+                is_settled = is_settled and self._settle()
+        return is_settled
+
+    def _settle(self) -> bool:
+        """Continues the computations that the engine has deferred, without advancing the clock."""
+        rested_ms = self._engine.end_rests()
+        while self._engine.is_due:
+            if rested_ms > RESTED_MS_MAX:
+                warnings.warn(ENDLESS, RuntimeWarning, stacklevel=4)
+                return False
+            self._engine.wait(0)
+            rested_ms += max(1, self._engine.end_rests())
+        return True
+
+    def _take(self, scheduled: ScheduledTask) -> None:
+        """Runs a delivered attempt immediately, and reports it."""
+        cancellation = Cancellation()
+        self._running.append((scheduled, cancellation))
+        try:
+            self._pass_on_cancellations()
+            report = self._run_attempt(scheduled, cancellation)
+        finally:
+            self._running.pop()
+        self._engine.call("ReportTask", report)
+
+    def _pass_on_cancellations(self) -> None:
+        for scheduled, cancellation in self._running:
+            with suppress(Refused):  # its run was deleted
+                if self._engine.get("GetTaskRun", scheduled.task_run_id, TaskRun).cancelled:
+                    cancellation.request()
+
+    def _run_attempt(self, scheduled: ScheduledTask, cancellation: Cancellation) -> ReportTaskRun:
+        task = self.tasks[scheduled.task_def_id.name]
+        taken = [each for each in task.parameters if not each.is_context]
+        values = [
+            from_value(given.value, each.annotation) for given, each in zip(scheduled.variables, taken, strict=False)
+        ]
+        self._on_call((task.name, *values))
+        return _await_report(attempts.run(task, scheduled, self._checkpoints, cancellation), task.is_async)
+
+
+class _Checkpoints:
+    """Stores the checkpoints and heartbeats of tasks in the in-process state machine."""
+
+    def __init__(self, engine: Engine) -> None:
+        self.engine = engine
+
+    async def put(self, request: PutCheckpointRequest) -> PutCheckpointResponse:
+        return cast(PutCheckpointResponse, self.engine.call("PutCheckpoint", request, PutCheckpointResponse))
+
+    async def get(self, id: CheckpointId) -> Checkpoint:
+        return cast(Checkpoint, self.engine.get("GetCheckpoint", id, Checkpoint))
+
+    def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
+        return run_blocking(call)
+
+    def beat(self, heartbeat: ReportTaskRun) -> None:
+        self.engine.call("ReportTask", heartbeat)
+
+
+def _await_report(attempt: Coroutine[Any, Any, ReportTaskRun], is_async: bool) -> ReportTaskRun:
+    """Runs an attempt. An async one gets its own thread, because the test may already be running an event loop."""
+    if is_async:
+        with ThreadPoolExecutor(1) as thread:
+            return thread.submit(asyncio.run, attempt).result()
+    return run_blocking(attempt)
