@@ -1,20 +1,27 @@
 """Reads all pages of a search or a list."""
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import AsyncIterator
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from google.protobuf.message import Message
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
 
+Page = TypeVar("Page", bound=Message)
 
-async def every_page(client: "ApiClient", method: str, request: Any, page_type: type[Message]) -> list[Any]:
-    """Returns the results of all pages. It starts at the first page, and overwrites `request.bookmark`."""
-    results: list[Any] = []
+
+async def pages(client: "ApiClient", method: str, request: Any, page_type: type[Page]) -> AsyncIterator[Page]:
+    """Yields each page. It starts at the first one, and overwrites `request.bookmark`."""
     request.ClearField("bookmark")
     while True:
         page: Any = await client.call(method, request, page_type)
-        results += page.results
+        yield page
         if not page.HasField("bookmark"):
-            return results
+            return
         request.bookmark = page.bookmark
+
+
+async def every_page(client: "ApiClient", method: str, request: Any, page_type: type[Any]) -> list[Any]:
+    """Returns the results of all `pages`."""
+    return [result async for page in pages(client, method, request, page_type) for result in page.results]

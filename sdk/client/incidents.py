@@ -1,28 +1,25 @@
 """Incidents, the bulk jobs that resolve them, and the number of runs at each step of a workflow."""
 
 import logging
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Literal, TypeVar
-
-from google.protobuf.message import Message
+from typing import TYPE_CHECKING, Any, Literal
 
 from konik.api.pb import incidents_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
 from konik.api.pb.ids_pb2 import WfSpecId
-from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
+from konik.sdk.client.deployment.registration import version_text, versions
 from konik.sdk.errors import Unimplemented, WorkflowError
 from konik.sdk.ids import wf_run_id_text
-from konik.sdk.paging import every_page
+from konik.sdk.paging import every_page, pages
 from konik.sdk.transport.interfaces import ApiClient
 
 if TYPE_CHECKING:
     from konik.sdk.language.workflows import WorkflowFunction
 
 log = logging.getLogger(__name__)
-
-Answer = TypeVar("Answer", bound=Message)
 
 _POLL_S = 0.2
 
@@ -88,12 +85,9 @@ OnProgress = Callable[[Resolution], object]
 async def list_incidents(client: ApiClient, workflow: "WorkflowFunction[..., Any] | str | None") -> list[Incident]:
     """Returns the incidents of a workflow, or of all workflows, those with the most runs first."""
     request, found = pb.ListIncidentsRequest(wf_spec_name=_name_of(workflow or "")), list[Incident]()
-    while True:
-        page = await _call(client, "ListIncidents", request, pb.IncidentList)
-        found += map(_incident, page.results)
-        if not page.HasField("bookmark"):
-            break
-        request.bookmark = page.bookmark
+    with _requiring_incidents():
+        async for page in pages(client, "ListIncidents", request, pb.IncidentList):
+            found += map(_incident, page.results)
     if page.incomplete:
         log.warning("The cluster is still adding the runs from before its upgrade, so some incidents may be missing.")
     return sorted(found, key=lambda each: (-each.runs, each.workflow, each.id))
@@ -119,13 +113,10 @@ def _incident(found: pb.Incident) -> Incident:
 async def members(client: ApiClient, incident: Incident) -> AsyncIterator[pb.IncidentRun]:
     """Yields the runs that the incident has now, in the order in which they joined it."""
     request = pb.ListIncidentRunsRequest(wf_spec_name=incident.workflow, id=incident.id)
-    while True:
-        page = await _call(client, "ListIncidentRuns", request, pb.IncidentRunList)
-        for member in page.results:
-            yield member
-        if not page.HasField("bookmark"):
-            return
-        request.bookmark = page.bookmark
+    with _requiring_incidents():
+        async for page in pages(client, "ListIncidentRuns", request, pb.IncidentRunList):
+            for member in page.results:
+                yield member
 
 
 async def run_ids(client: ApiClient, incident: Incident, limit: int) -> list[str]:
@@ -154,7 +145,8 @@ async def abort(client: ApiClient, incident: Incident, reason: str, on_progress:
 
 async def _resolve(client: ApiClient, request: pb.ResolveIncidentRequest, on_progress: OnProgress | None) -> Resolution:
     """Starts the bulk job and follows it to its end."""
-    job = await _call(client, "ResolveIncident", request, BulkJob)
+    with _requiring_incidents():
+        job = await client.call("ResolveIncident", request, BulkJob)
     while True:
         resolution = _resolution(job)
         if on_progress is not None:
@@ -177,9 +169,9 @@ def _resolution(job: BulkJob) -> Resolution:
     )
 
 
-async def versions(client: ApiClient, workflow: str) -> list[WfSpecId]:
+async def require_versions(client: ApiClient, workflow: str) -> list[WfSpecId]:
     """Returns the versions of a workflow. Raises WorkflowError if it has none."""
-    found: list[WfSpecId] = await every_page(client, "SearchWfSpec", SearchWfSpecRequest(name=workflow), WfSpecIdList)
+    found = await versions(client, workflow)
     if not found:
         raise WorkflowError(f"no workflow named {workflow} is registered")
     return found
@@ -187,23 +179,20 @@ async def versions(client: ApiClient, workflow: str) -> list[WfSpecId]:
 
 async def step_counts(client: ApiClient, workflow: "WorkflowFunction[..., Any] | str") -> list[StepCount]:
     """Returns the steps that have runs, by version and then by source line."""
-    found = await versions(client, _name_of(workflow))
+    found = await require_versions(client, _name_of(workflow))
     return [count for version in found for count in await _step_counts(client, version)]
 
 
 async def _step_counts(client: ApiClient, spec: WfSpecId) -> list[StepCount]:
     request, sums = pb.CountStepsRequest(wf_spec_id=spec), dict[tuple[str, str], pb.StepCount]()
-    while True:
-        page = await _call(client, "CountSteps", request, pb.StepCountList)
-        for count in page.results:
-            total = sums.setdefault((count.thread_spec_name, count.node_name), pb.StepCount(step=count.step))
-            total.waiting += count.waiting
-            total.retrying += count.retrying
-            total.failed += count.failed
-        if not page.HasField("bookmark"):
-            break
-        request.bookmark = page.bookmark
-    version = f"{spec.major_version}.{spec.revision}"
+    with _requiring_incidents():
+        counts: list[pb.StepCount] = await every_page(client, "CountSteps", request, pb.StepCountList)
+    for count in counts:
+        total = sums.setdefault((count.thread_spec_name, count.node_name), pb.StepCount(step=count.step))
+        total.waiting += count.waiting
+        total.retrying += count.retrying
+        total.failed += count.failed
+    version = version_text(spec)
     ordered = sorted(sums.values(), key=lambda each: _source_order(each.step.place))
     return [
         StepCount(version, each.step.label, each.step.place, each.waiting, each.retrying, each.failed)
@@ -220,9 +209,11 @@ def _source_order(place: str) -> tuple[str, int, str]:
     return file, len(line), line
 
 
-async def _call(client: ApiClient, method: str, request: Message, answer: type[Answer]) -> Answer:
+@contextmanager
+def _requiring_incidents() -> Iterator[None]:
+    """Raises WorkflowError if a call in the block finds that the cluster is too old."""
     try:
-        return await client.call(method, request, answer)
+        yield
     except Unimplemented:
         raise WorkflowError(
             "incidents and counts per step need Konik 0.2.0 or later on every node. Upgrade the cluster; "

@@ -156,7 +156,7 @@ async def _incidents(client: Client, workflow: str | None) -> list[Incident]:
     """Raises WorkflowError for an unknown workflow, because an empty list would say that all is well."""
     found = await incidents.list_incidents(client, workflow)
     if workflow is not None and not found:
-        await incidents.versions(client, workflow)
+        await incidents.require_versions(client, workflow)
     return found
 
 

@@ -41,11 +41,6 @@ async def live_runs(client: ApiClient, name: str, version: WfSpecId | None = Non
     return min(count, COUNTED_RUNS_MAX)
 
 
-async def versions(client: ApiClient, name: str) -> list[WfSpecId]:
-    """Returns a workflow's versions, oldest first."""
-    return await every_page(client, "SearchWfSpec", SearchWfSpecRequest(name=name), WfSpecIdList)
-
-
 async def callers(client: ApiClient, children: Collection[str]) -> dict[str, list[WfSpecId]]:
     """Returns, for each workflow outside `children`, the fixed versions of them that its current version starts."""
     found: dict[str, list[WfSpecId]] = {}

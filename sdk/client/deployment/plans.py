@@ -11,7 +11,13 @@ from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment import effects, shared_types
-from konik.sdk.client.deployment.registration import fingerprints, latest_version, register_workflows, version_text
+from konik.sdk.client.deployment.registration import (
+    fingerprints,
+    latest_version,
+    register_workflows,
+    version_text,
+    versions,
+)
 from konik.sdk.client.deployment.tasks import TaskChange, task_change
 from konik.sdk.client.machine_version import require_programs, require_version
 from konik.sdk.client.schedules import list_schedules
@@ -152,16 +158,16 @@ async def _change(
 
 async def stored_versions(client: ApiClient, name: str, only: str | None = None) -> list[WfSpecId]:
     """Returns all versions of a workflow, oldest first, or only the named one. Raises DeployError if there is none."""
-    found = await effects.versions(client, name) if name else []
+    found = await versions(client, name) if name else []
     if not found:
         raise DeployError(f"there is no workflow {name!r}; `konik search wfSpec` lists them")
     return found if only is None else [_chosen(found, only)]
 
 
-def _chosen(versions: Sequence[WfSpecId], wanted: str) -> WfSpecId:
-    by_text = {version_text(id): id for id in versions}
+def _chosen(stored: Sequence[WfSpecId], wanted: str) -> WfSpecId:
+    by_text = {version_text(id): id for id in stored}
     if (id := by_text.get(re.sub("^v", "", wanted.strip()))) is None:
-        raise DeployError(f"{versions[0].name} has no version {wanted!r}; it has {', '.join(list(by_text)[-20:])}")
+        raise DeployError(f"{stored[0].name} has no version {wanted!r}; it has {', '.join(list(by_text)[-20:])}")
     return id
 
 

@@ -15,6 +15,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, PutWfSpecRequest
+from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
@@ -22,6 +23,7 @@ from konik.sdk.client.deployment.signatures import Signature, digest
 from konik.sdk.client.deployment.tasks import register_call, register_task
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.language.tasks import Task
+from konik.sdk.paging import every_page
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.values.typedefs import struct_definition, structs_in
 
@@ -134,6 +136,11 @@ def fingerprints(workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
             *(found[name].encode() for name in sorted(children)),
         )
     return found
+
+
+async def versions(client: ApiClient, name: str) -> list[WfSpecId]:
+    """Returns a workflow's versions, oldest first."""
+    return await every_page(client, "SearchWfSpec", SearchWfSpecRequest(name=name), WfSpecIdList)
 
 
 async def latest_version(client: ApiClient, name: str, fingerprint: str = "") -> WfSpec | None:
