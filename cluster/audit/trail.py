@@ -13,6 +13,7 @@ import structlog
 
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRecord, AuditRequest
 from konik.cluster.audit.archive import Archive, ArchivedRecord, blocks, place_of
+from konik.cluster.futures import resolve
 from konik.cluster.store.thread import Job, StateThread
 from konik.statemachine.entry import Accepted
 from konik.statemachine.security import audit
@@ -65,15 +66,11 @@ class AuditTrail:
         """Runs `work` on the state thread, so that disk reads and long searches do not block the event loop."""
         answer: asyncio.Future[Found] = asyncio.get_running_loop().create_future()
 
-        def done(found: Found) -> None:
-            if not answer.done():
-                answer.set_result(found)
-
         def failed(error: BaseException) -> None:
             if not answer.done():
                 answer.set_exception(error)
 
-        self._thread.submit(Job(run=work, done=done, failed=failed))
+        self._thread.submit(Job(run=work, done=partial(resolve, answer), failed=failed))
         return await answer
 
 

@@ -4,19 +4,18 @@ import asyncio
 from collections.abc import AsyncGenerator
 from functools import partial
 from time import monotonic
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from konik.cluster.callers.cancellations import Cancellations
 from konik.cluster.callers.capacity import Capacity
 from konik.cluster.callers.polls import Polls
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER, QUEUE_FULL, Done
 from konik.cluster.callers.query_scheduler import QueryScheduler
+from konik.cluster.futures import resolve
 from konik.cluster.node import Node
 from konik.cluster.peers.frames import REQUEST_BYTES_MAX
 from konik.statemachine.entry import ClientId, Result, refused
 from konik.statemachine.rejection import Code
-
-T = TypeVar("T")
 
 QUEUE_TIMEOUT = "the query timed out in this node's queue, behind too many others of the tenant; try again"
 STOPPING = "this node is stopping; call another one"
@@ -111,7 +110,7 @@ class Frontend:
 
     async def command(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Runs a command exactly once and returns its result. The command may run even if the caller is cancelled."""
-        until = monotonic() + (HOLD_SECONDS_MAX if deadline_s is None else min(deadline_s / 2, HOLD_SECONDS_MAX))
+        until = monotonic() + quota_wait_seconds(deadline_s)
         while True:
             result = await self._command(call, request, deadline_s)
             seconds = min(result.retry_ms / 1000, until - monotonic())
@@ -136,7 +135,7 @@ class Frontend:
     async def _command(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Like `command`, but does not wait for a quota."""
         answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-        number = self.submit(call, request, partial(_resolve, answer), deadline_s)
+        number = self.submit(call, request, partial(resolve, answer), deadline_s)
         try:
             return await answer
         except asyncio.CancelledError:
@@ -203,7 +202,7 @@ class Frontend:
                 late = await self._ready(None, is_current=is_current)
                 if late is None:
                     started = monotonic()
-                    then = partial(_resolve, changed, True)
+                    then = partial(resolve, changed, True)
                     result, number = self._reader.follow(
                         call.method,
                         call.tenant,
@@ -247,7 +246,7 @@ class Frontend:
     async def _change_at(self, place: bytes) -> None:
         """Waits for the next change of that key."""
         changed: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-        number = self._services.key_waiters.wait(place, partial(_resolve, changed, True))
+        number = self._services.key_waiters.wait(place, partial(resolve, changed, True))
         try:
             await changed
         finally:
@@ -275,7 +274,7 @@ class Frontend:
         """
         current: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         reads = self._services.reads
-        number = reads.when_current(partial(_resolve, current, True))
+        number = reads.when_current(partial(resolve, current, True))
         try:
             async with asyncio.timeout(seconds):
                 return await current
@@ -290,7 +289,6 @@ def _hold_seconds(deadline_s: float | None) -> float:
     return HOLD_SECONDS_MAX if deadline_s is None else min(deadline_s, HOLD_SECONDS_MAX)
 
 
-def _resolve(future: asyncio.Future[T], outcome: T) -> None:
-    """Sets the result, unless the caller was cancelled and has not withdrawn its call yet."""
-    if not future.done():
-        future.set_result(outcome)
+def quota_wait_seconds(deadline_s: float | None) -> float:
+    """Returns how long a worker's command may wait for a quota. Half of the deadline is left for running it."""
+    return HOLD_SECONDS_MAX if deadline_s is None else min(deadline_s / 2, HOLD_SECONDS_MAX)

@@ -11,8 +11,7 @@ from typing import Final
 
 import msgpack
 
-from konik.cluster.callers.frontend import SENT_BY_WORKERS, Call
-from konik.cluster.callers.proposer import HOLD_SECONDS_MAX
+from konik.cluster.callers.frontend import SENT_BY_WORKERS, Call, quota_wait_seconds
 from konik.cluster.callers.quotas import WINDOW_SECONDS
 from konik.cluster.partitions.interface import Partitions
 from konik.cluster.services import Services
@@ -60,7 +59,7 @@ class QuotaCharges:
 
     async def charge(self, call: Call, deadline_s: float | None) -> Result | None:
         """Counts a command, and returns a refusal if it exceeds a quota. It delays workers as a `Frontend` does."""
-        until = monotonic() + (HOLD_SECONDS_MAX if deadline_s is None else min(deadline_s / 2, HOLD_SECONDS_MAX))
+        until = monotonic() + quota_wait_seconds(deadline_s)
         while (refusal := await self._ask(call)) is not None and call.method in SENT_BY_WORKERS:
             if (seconds := min(refusal.retry_ms / 1000, until - monotonic())) <= 0:
                 break

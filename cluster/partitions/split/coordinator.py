@@ -6,6 +6,7 @@ It keeps no state, and each of its commands can be repeated or arrive late. A ne
 import asyncio
 from collections.abc import Awaitable, Callable, Generator
 from contextlib import suppress
+from functools import partial
 
 import structlog
 from google.protobuf.message import Message
@@ -13,6 +14,7 @@ from google.protobuf.message import Message
 from konik.api.pb.forks_pb2 import AdvanceSplit, BeginSplit, SplitRecord, SplitState
 from konik.api.pb.splits_pb2 import Split, SplitPartitionRequest
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
+from konik.cluster.futures import resolve
 from konik.cluster.node import Node
 from konik.cluster.partitions.interface import Partitions
 from konik.statemachine.entry import Result, ok, refused
@@ -71,12 +73,7 @@ class Coordinator:
 
     async def _submit(self, partition: int, method: str, request: Message) -> Result:
         answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-
-        def done(result: Result) -> None:
-            if not answer.done():
-                answer.set_result(result)
-
-        self._partitions[partition].submit_internal(method, request.SerializeToString(), done)
+        self._partitions[partition].submit_internal(method, request.SerializeToString(), partial(resolve, answer))
         try:
             return await asyncio.wait_for(answer, HOLD_SECONDS_MAX)
         except TimeoutError:
