@@ -146,7 +146,9 @@ class Splitting(Partitioned):
 
     def live(self, seconds: float) -> None:
         draw = self.world.random.choice
-        small = {"SPLIT_KEYS_PER_BATCH": draw((150, 1_000)), "SPLIT_SILENT_MS_MAX": draw((2_000, 60_000, 60_000))}
+        # A short life stores few keys, and a census can be interrupted only if it takes several batches.
+        batches = (15, 15, 150, 1_000) if self.is_short else (150, 1_000)
+        small = {"SPLIT_KEYS_PER_BATCH": draw(batches), "SPLIT_SILENT_MS_MAX": draw((2_000, 60_000, 60_000))}
         with (
             patch.multiple(limits, **small),
             patch.multiple(forker, CHECK_SECONDS=0.1, REPORT_SECONDS=0.5),
@@ -168,7 +170,7 @@ class Splitting(Partitioned):
 
     def suffer(self) -> None:
         super().suffer()
-        self.world.after(self.world.between(0, 0.5 if self.is_short else 2.0), self._ask_for_split)
+        self.world.after(self.world.between(0, 1.5 if self.is_short else 2.0), self._ask_for_split)
 
     def _ask_for_split(self) -> None:
         if self.is_faulty and self.counts["defined"] and len(self.groups) < PARTITIONS_MAX:
