@@ -6,6 +6,7 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from functools import partial
 from itertools import count
+from time import monotonic
 from typing import Any, Final, Protocol
 
 import structlog
@@ -30,6 +31,9 @@ REDIAL_SECONDS_MIN: Final = 0.05
 
 SILENT_TICKS_MAX: Final = 3
 """Silence is counted in ticks of a timer, so that a pause of this process does not look like one of the other."""
+
+UNUSED_SECONDS_MAX: Final = 2.0
+"""A spare link is closed when it has carried no request for this long. Its heartbeats would cost both ends CPU time."""
 
 log = structlog.get_logger()
 
@@ -59,8 +63,11 @@ class Endpoint(Protocol):
 class Observer(Protocol):
     """The receiver of what links learn about the cluster."""
 
-    def is_wanted(self, link: "LinkedPartition") -> bool:
-        """Whether to dial again. If not, the link is finished."""
+    def is_spare(self, link: "LinkedPartition") -> bool:
+        """Whether new requests do not need the link."""
+
+    def on_finished(self, link: "LinkedPartition") -> None:
+        """A spare link is closed, and will not be dialled again."""
 
     def on_status(self, link: "LinkedPartition") -> None:
         """The replica's status has changed, or the link was made or lost."""
@@ -154,7 +161,8 @@ class LinkedPartition:
             link = _Link(self)
             await self._hold(link)
             self._has_tried.set()
-            if not self.observer.is_wanted(self):
+            if self.observer.is_spare(self):
+                self.observer.on_finished(self)
                 return
             pause = REDIAL_SECONDS_MIN if link.was_up else min(2 * pause, self.endpoint.redial_seconds_max)
             await asyncio.sleep(pause * random.uniform(0.5, 1.0))
@@ -174,6 +182,10 @@ class LinkedPartition:
                 reads, silent = link.reads, silent + 1 if link.reads == reads else 0
                 if silent == SILENT_TICKS_MAX:
                     link.close(f"it has sent nothing for {seconds_max:g} s")
+                elif link.is_unused and self.observer.is_spare(self):
+                    link.close("it is no longer needed")
+                    await link.closed
+                    return
         finally:
             link.close("this process is stopping")
         if link.was_up:
@@ -202,9 +214,14 @@ class _Link(Connection):
         self._requests: dict[int, Done] = {}
         self._streams: dict[int, Stream] = {}
         self._is_welcome = self._is_congested = False
+        self._used_at = monotonic()
         self.was_up = False
         self.closed: asyncio.Future[str] = asyncio.get_running_loop().create_future()
         """Gets the reason."""
+
+    @property
+    def is_unused(self) -> bool:
+        return not (self._requests or self._streams) and monotonic() - self._used_at > UNUSED_SECONDS_MAX
 
     def request(self, done: Done, kind: int, fields: Message) -> int:
         """Sends a request. Returns its number, or 0 if it was refused at once."""
@@ -217,7 +234,7 @@ class _Link(Connection):
         except TooLarge as error:
             done(refused(Code.INVALID_ARGUMENT, f"the request is too large: {error}"))
             return 0
-        self._requests[number] = done
+        self._requests[number], self._used_at = done, monotonic()
         return number
 
     def cancel(self, number: int) -> None:

@@ -173,14 +173,14 @@ class ClusterPartitions:
         silent_s = max(SILENT_SECONDS_MIN, self.config.max_election_timeout_s)
         return TcpEndpoint(number, node, lambda: self.roster, self._tls, silent_s)
 
-    def is_wanted(self, link: LinkedPartition) -> bool:
-        """A link to another node is a fallback if this node has a replica, and is dialled again only on demand."""
+    def is_spare(self, link: LinkedPartition) -> bool:
+        """A link to another node is only a fallback while this node's replica serves. It is dialled again on demand."""
         own = self._own(link.number)
-        is_spare = own is not None and own is not link and own.status is not None and own.status.is_serving
-        if link.node in self.nodes(link.number) and not is_spare:
-            return True
+        is_fallback = own is not None and own is not link and own.status is not None and own.status.is_serving
+        return is_fallback or link.node not in self.nodes(link.number)
+
+    def on_finished(self, link: LinkedPartition) -> None:
         del self._links[link.number, link.node]
-        return False
 
     def on_status(self, link: LinkedPartition) -> None:
         if link.status is not None:

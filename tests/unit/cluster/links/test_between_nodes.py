@@ -12,7 +12,7 @@ from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.cluster.callers.frontend import Call
 from konik.cluster.config import load
 from konik.cluster.gateway.router import Router
-from konik.cluster.links import messages
+from konik.cluster.links import client, messages
 from konik.cluster.links.client import LinkedPartition
 from konik.cluster.links.endpoints import TcpEndpoint
 from konik.cluster.links.partitions import ClusterPartitions
@@ -107,6 +107,18 @@ async def test_a_link_leaves_the_connections_between_replicas_alone(nodes, gatew
     before = dict(nodes["b"].local.replica.transport._links)
     assert (await gateway.replica(0, "b").query(WHOAMI, b"", None)).code is Code.OK
     assert nodes["b"].local.replica.transport._links == before
+
+
+async def test_a_fallback_link_closes_when_it_is_unused_and_opens_again_on_demand(nodes, gateway, monkeypatch):
+    monkeypatch.setattr(client, "UNUSED_SECONDS_MAX", 0.0)
+    busy, unused = gateway.replica(0, "b"), gateway.replica(0, "c")
+    nodes["b"].local.operations["wait"] = lambda _: asyncio.Event().wait()
+    waiting = asyncio.create_task(busy.operate("wait", b""))
+    assert (await unused.query(WHOAMI, b"", None)).code is Code.OK
+    await until(lambda: gateway.replica(0, "c") is not unused)
+    assert unused.status is None and busy.status is not None and not waiting.done()
+    assert (await gateway.replica(0, "c").query(WHOAMI, b"", None)).code is Code.OK
+    waiting.cancel()
 
 
 async def test_a_removed_node_loses_its_links(nodes):
