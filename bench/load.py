@@ -61,6 +61,10 @@ class RawClient:
             self._channels[address] = open_channel(address, self._credentials)
         return self._channels[address]
 
+    async def connect(self, address: str) -> None:
+        """Waits until the node accepts calls. After a restart, they fail here until the channel's backoff has ended."""
+        await asyncio.wait_for(self._channel(address).channel_ready(), CALL_MAX_S)
+
     async def call(self, address: str, rpc: str, request: bytes, timeout_s: float = CALL_MAX_S) -> bytes:
         """Calls an RPC once. Raises AioRpcError."""
         answer: bytes = await self._begin(address, rpc, request, timeout_s)

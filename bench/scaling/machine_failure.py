@@ -4,6 +4,7 @@ The pause is the longest wait of any call, so it is that of the partition that r
 answers, which `konik bench failover` reports, would hide it behind the partitions that have kept their leaders.
 """
 
+import asyncio
 import os
 import signal
 import time
@@ -20,7 +21,10 @@ from konik.bench.scenarios import failover
 from konik.bench.workers import PollingWorker
 from konik.sdk.builder import Workflow
 
-RATE: Final = 100.0
+RATE: Final = 20.0
+"""Low enough for two cores to serve it with four partitions. A saturated machine would measure its own queues."""
+PROBES: Final = 8
+"""Runs that start at the kill. At RATE alone, a short pause of one partition could end before any call meets it."""
 CALLERS: Final = 4
 STREAMS: Final = 4
 
@@ -51,6 +55,8 @@ async def measure(cluster: Cluster, partitions: int, kills: int, show: Show) -> 
         pauses: list[float] = []
         for number in range(kills):
             show(f"kill {number + 1} of {kills}")
+            await settled(cluster, partitions)
+            await asyncio.gather(*map(wire.connect, addresses.values()))
             pauses.append(await _round(cluster, partitions, addresses, load))
         show("reading every run back")
         await settled(cluster, partitions)
@@ -75,6 +81,7 @@ async def _round(cluster: Cluster, partitions: int, addresses: dict[str, str], l
     for process in processes:
         if process.node == victim:
             os.kill(process.pid, signal.SIGKILL)
+    load.start_runs(PROBES)
     await load.watch(WATCH_S)
     await load.stop()
     return max(answered - max(sent, killed_at) for sent, answered in load.calls if answered > killed_at)

@@ -136,6 +136,11 @@ class Load:
         for number in range(self._settings.callers):
             self._commands.spawn(self._caller(number))
 
+    def start_runs(self, runs: int) -> None:
+        """Starts that many runs at once, in addition to those of the callers."""
+        for node in itertools.islice(itertools.cycle(self._nodes), runs):
+            self._commands.spawn(self._run(node))
+
     async def stop(self) -> None:
         """Stops the callers, and waits for all outstanding answers."""
         self._sending = False
