@@ -14,6 +14,7 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from functools import partial
+from itertools import islice
 from random import Random
 
 from tests.chaos import figures
@@ -21,7 +22,6 @@ from tests.chaos.disturbing import arguments, disturb
 from tests.chaos.faults import FAULTS, ClockStep, Fault, permitted
 from tests.chaos.machines import HASTY, Machines
 from tests.chaos.rounds import Round, Rounds
-from tests.chaos.splits import largest
 
 LETTERS_MAX = 2_000
 """Of one finding that are printed."""
@@ -60,11 +60,12 @@ async def _story(
     machines: Machines, kinds: Sequence[type[Fault]], seed: int, seconds: float, splits: int
 ) -> list[Round]:
     told, until = list[Round](), time.monotonic() + seconds
+    turns = _in_turns(kinds, Random(seed))
+    # An audit drives every partition to a new state checksum, so it covers as many faults as there are partitions.
+    faults = machines.partitions
     async with Rounds(machines, seed) as rounds:
-        for kind in _in_turns(kinds, Random(seed)):
-            if time.monotonic() > until or (told and told[-1].findings):
-                break
-            told.append(await rounds.round(kind, split=largest(machines) if len(told) < splits else None))
+        while time.monotonic() < until and not (told and told[-1].findings):
+            told.append(await rounds.round(*islice(turns, faults), splits=splits - faults * len(told)))
             print(f"{time.strftime('%H:%M:%S')} #{len(told)} {told[-1]}", flush=True)
             for finding in told[-1].findings:
                 print(f"    {finding[:LETTERS_MAX]}", flush=True)

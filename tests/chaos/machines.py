@@ -6,6 +6,7 @@ import tempfile
 from collections.abc import Mapping
 from contextlib import ExitStack
 from pathlib import Path
+from typing import cast
 
 from tests.chaos import disks
 from tests.chaos.disks import Disk
@@ -32,6 +33,8 @@ class Machines:
         self._keep, self._settings = keep, settings
         self.has_partitions = "partitions" in settings
         """Whether the nodes may have child processes."""
+        self.partitions = cast(int, settings.get("partitions", 1))
+        """How many partitions the cluster starts with."""
         self._stack = ExitStack()
 
     def __enter__(self) -> "Machines":

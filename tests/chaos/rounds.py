@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from math import inf
 from random import Random
 from typing import TypeVar
@@ -38,7 +38,7 @@ from tests.processes.published_client import PublishedClient
 from tests.processes.scribes import EVENT, Scribe
 
 CALM = "waits-for-go"
-"""A workflow that drives the cluster to its next mark."""
+"""A workflow that drives the cluster to its next state checksum."""
 
 CALM_SECONDS = 1.0
 """Under load, before the fault and again when it is over."""
@@ -87,11 +87,8 @@ class Round:
     findings: list[str] = field(default_factory=list)
 
     def __str__(self) -> str:
-        happened = "; ".join(map(str, [*self.strikes, *self.splits]))
-        return (
-            f"{happened}; {self.acknowledged} acknowledged, {self.lost} lost, "
-            f"{self.duplicated} twice, {len(self.findings)} findings"
-        )
+        audited = f"{self.acknowledged} acknowledged, {self.lost} lost, {self.duplicated} twice"
+        return "; ".join([*self.splits, f"{audited}, {len(self.findings)} findings"])
 
 
 class Rounds:
@@ -104,6 +101,8 @@ class Rounds:
         self._machines = machines
         self._of_faults, self._of_users = Random(f"faults {seed}"), Random(f"users {seed}")
         self._seconds_max, self._calm_seconds = seconds_max, calm_seconds
+        self._slowdown = machines.partitions + 1 if machines.has_partitions else 1
+        """The load is divided by the processes of a node, which share its cores. Overload would hide the faults."""
         self._addresses = [node.client for node in machines.cluster.nodes]
         self._bank, self._steps = Bank(self._of_users), Steps()
         self._threads = ThreadPoolExecutor(THREADS)
@@ -156,12 +155,15 @@ class Rounds:
         for name, program in ((TRANSFER, transfer), (LIST, append_only_list), (JOURNEY, journey)):
             await Workflow(name, program).register(self._client)
 
-    async def round(self, *kinds: type[Fault], split: int | None = None) -> Round:
-        """One fault after the other, then the audit. What the cluster does wrong is not raised: it is among the
-        findings. Each fault strikes while the partition `split` is being split."""
+    async def round(self, *kinds: type[Fault], splits: int = 0) -> Round:
+        """Injects one fault after the other, and then audits. Violations are not raised, but listed as findings.
+
+        The first `splits` faults each strike while the largest partition is being split.
+        """
         round = Round()
         histories: dict[str, list[Operation]] = {}
-        load = steady.Load(self._wire, STEADY_CALLERS, self._addresses)
+        callers = replace(STEADY_CALLERS, rate=STEADY_CALLERS.rate / self._slowdown)
+        load = steady.Load(self._wire, callers, self._addresses)
         poller = PollingWorker(self._wire, load.work, STEADY_CALLERS.streams)
         await poller.start(self._client)
         over = asyncio.Event()
@@ -175,8 +177,8 @@ class Rounds:
         scribes = self._write(histories, over)
         try:
             load.start()
-            for kind in kinds:
-                await self._strike(kind, load, round, split)
+            for number, kind in enumerate(kinds):
+                await self._strike(kind, load, round, splits=number < splits)
             over.set()
             await asyncio.gather(users, scribes)
             await load.stop()
@@ -202,25 +204,25 @@ class Rounds:
     def _use(
         self, workloads: Sequence[Workload], users: Sequence[User], over: asyncio.Event
     ) -> "asyncio.Future[list[None]]":
-        return asyncio.gather(
-            *(workload.keep_going(user, over, USERS_PAUSE_SECONDS) for workload in workloads for user in users)
-        )
+        pause = USERS_PAUSE_SECONDS * self._slowdown
+        return asyncio.gather(*(workload.keep_going(user, over, pause) for workload in workloads for user in users))
 
     def _write(self, histories: dict[str, list[Operation]], over: asyncio.Event) -> "asyncio.Future[list[None]]":
-        prefix = f"scribe-{secrets.token_hex(4)}"
+        prefix, pause = f"scribe-{secrets.token_hex(4)}", SCRIBES_PAUSE_SECONDS * self._slowdown
         return asyncio.gather(
             *(
-                Scribe(f"{prefix}-{number}", client, self._addresses, histories, SCRIBES_PAUSE_SECONDS).live(over)
+                Scribe(f"{prefix}-{number}", client, self._addresses, histories, pause).live(over)
                 for number, client in enumerate(self._scribes)
             )
         )
 
-    async def _strike(self, kind: type[Fault], load: steady.Load, round: Round, partition: int | None) -> None:
+    async def _strike(self, kind: type[Fault], load: steady.Load, round: Round, *, splits: bool) -> None:
         """From the calm before the fault to the calm after it."""
         cluster = self._machines.cluster
         fault = await self._choose(kind, load)
         seconds, term = min(fault.seconds, self._seconds_max), await self._in_thread(self._term)
-        split = None if partition is None else await self._in_thread(Split, self._machines, partition, self._of_faults)
+        errors = len(load.journal.unknown)
+        split = await self._in_thread(Split, self._machines, self._of_faults) if splits else None
         began = time.monotonic()
         await self._in_thread(fault.start)
         await load.watch(seconds)
@@ -238,12 +240,16 @@ class Rounds:
         longest = gap(load.journal.acknowledged_at, began, time.monotonic())
         terms = await self._in_thread(self._term) - term
         round.strikes.append(Strike(fault.name, seconds, longest, whole - healed, terms))
+        print(f"{time.strftime('%H:%M:%S')}   {round.strikes[-1]}", flush=True)
+        if self._machines.others(*fault.victims):
+            round.findings += [f"{fault.name}: a surviving node failed {it}" for it in load.journal.unknown[errors:]]
 
     def _term(self) -> int:
         return max(status.term for status in self._machines.cluster.statuses())
 
     async def _choose(self, kind: type[Fault], load: steady.Load) -> Fault:
         """Draws the fault when the callers have left its victims, under a leader that has stayed."""
+        await asyncio.gather(*map(self._wire.connect, self._addresses))
         while True:
             fault = await self._in_thread(kind, self._machines, self._of_faults)
             load.use([node.client for node in self._machines.others(*fault.victims)] or self._addresses)

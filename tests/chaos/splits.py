@@ -10,18 +10,18 @@ from tests.processes.server_processes import PORTS, eventually
 SECONDS_MAX = 180.0
 
 
-def largest(machines: Machines) -> int:
+def _largest(machines: Machines) -> int:
     """Returns the partition with the most slots."""
     listed = machines.cluster.leader().figures.partitions
     return max(listed, key=lambda each: each.slots).partition if listed else 0
 
 
 class Split:
-    """One `konik partition split`, on a node's own machine."""
+    """One `konik partition split` of the largest partition, on a node's own machine."""
 
-    def __init__(self, machines: Machines, partition: int, chance: Random) -> None:
+    def __init__(self, machines: Machines, chance: Random) -> None:
         """Returns when a node has started its copy or, in half of the cases, when one has forked."""
-        nodes = machines.cluster.nodes
+        nodes, partition = machines.cluster.nodes, _largest(machines)
         child = len(machines.cluster.leader().figures.partitions) or 1
         konik = (*machines.network.command(chance.choice(nodes).name), sys.executable, "-m", "konik.sdk.cli")
         arguments = ("partition", "split", str(partition), "--yes", "--server", f"127.0.0.1:{PORTS[0]}")

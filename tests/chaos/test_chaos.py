@@ -27,7 +27,7 @@ def test_disasters_of_every_kind_cost_time_and_nothing_else(machines: Machines) 
             return await rounds.round(*permitted())
 
     round = asyncio.run(story())
-    assert round.findings == [], "\n".join([str(round), *round.findings])
+    assert round.findings == [], "\n".join([*map(str, round.strikes), str(round), *round.findings])
     assert [strike.fault for strike in round.strikes] == [kind.name for kind in permitted()]
     assert round.acknowledged > 0
 

@@ -7,6 +7,7 @@ next. What was acknowledged must be found later. A caller ends at its first fail
 import threading
 import time
 from collections.abc import Iterable
+from functools import partial
 from itertools import count
 from typing import Any
 
@@ -21,6 +22,7 @@ from littlehorse.model import (
 )
 from littlehorse.workflow import WorkflowThread
 
+from konik.cluster.partitions.placement.planner import REPLICAS
 from tests.processes.published_client import PublishedClient, configuration
 from tests.processes.server_processes import Cluster, eventually
 
@@ -126,21 +128,27 @@ def runs(client: PublishedClient, workflow: str, status: LHStatus) -> set[str]:
 
 
 def assert_states_agree(cluster: Cluster, workflow: str) -> None:
-    """Drives the cluster until every node has hashed its state anew, and compares them at one entry.
+    """Drives the cluster until every replica has a new state checksum, and compares those of each partition.
 
     `workflow` waits for the event `go`.
     """
-    now = max(status.commit_index for status in cluster.statuses())
+    before = {number: max(it.commit_index for it in found.values()) for number, found in cluster.replicas().items()}
+
+    def are_new() -> bool:
+        return all(it.mark_index > before[number] for number, at in cluster.replicas().items() for it in at.values())
+
     with Callers(cluster.addresses, workflow, event=GO):
-        eventually(lambda: min(status.mark_index for status in cluster.statuses()) > now, "every node has a new mark")
-    marks = eventually(lambda: _marks_at_one_entry(cluster, now), "every node has its last mark at the same entry")
-    assert len(set(marks.values())) == 1, f"the states differ: {marks}"
+        eventually(are_new, "every replica has a new checksum", END_SECONDS_MAX * len(before))
+    for number, index in before.items():
+        sums = eventually(partial(_checksums, cluster, number, index), "the last checksums are of the same entry")
+        assert len(set(sums.values())) == 1, f"the states of partition {number} differ: {sums}"
 
 
-def _marks_at_one_entry(cluster: Cluster, after: int) -> dict[str, bytes] | None:
-    """The hash of each node's state, if all are of the same entry."""
-    statuses = cluster.statuses()
-    indexes = {status.mark_index for status in statuses}
-    if len(statuses) < len(cluster.nodes) or len(indexes) > 1 or min(indexes) <= after:
+def _checksums(cluster: Cluster, partition: int, after: int) -> dict[str, bytes] | None:
+    """Returns the state checksum of each replica, if all are of the same entry."""
+    replicas = cluster.replicas().get(partition, {})
+    indexes = {status.mark_index for status in replicas.values()}
+    expected = min(len(cluster.nodes), REPLICAS) if partition else len(cluster.nodes)
+    if len(replicas) < expected or len(indexes) > 1 or min(indexes) <= after:
         return None
-    return {status.node: status.mark_hash for status in statuses}
+    return {node: status.mark_hash for node, status in replicas.items()}

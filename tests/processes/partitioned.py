@@ -12,9 +12,17 @@ from pathlib import Path
 
 import psutil
 
-from konik.api.pb.cluster_pb2 import LEADER, NodeStatus
+from konik.api.pb.cluster_pb2 import LEADER
 from konik.cluster.partitions.layout import PORT_STEP
-from tests.processes.server_processes import PORTS_APART, STOP_SECONDS_MAX, Cluster, Node, eventually, free_ports
+from tests.processes.server_processes import (
+    PORTS_APART,
+    STOP_SECONDS_MAX,
+    Cluster,
+    Node,
+    eventually,
+    free_ports,
+    replicas_of,
+)
 
 PARTITIONS_MAX = 8
 """How many partitions have free ports."""
@@ -58,10 +66,6 @@ class PartitionedCluster(Cluster):
         super().kill()
         wait_for_exit(children)
 
-    def replicas(self) -> dict[int, dict[str, NodeStatus]]:
-        """Returns the status of each replica that answers, by partition and node."""
-        return _replicas(self.statuses())
-
     def leaders(self) -> dict[int, str]:
         """Returns the leader of each partition that has one."""
         found = {}
@@ -83,7 +87,7 @@ class PartitionedCluster(Cluster):
         statuses, running = self.statuses(), {node.name for node in self.running}
         if len(statuses) < len(running) or len({len(status.partitions) for status in statuses}) > 1:
             return False
-        replicas = _replicas(statuses)
+        replicas = replicas_of(statuses)
         for partition in statuses[0].partitions:
             found, expected = replicas[partition.partition], running.intersection(partition.nodes)
             leaders = {each.leader for each in found.values()}
@@ -94,17 +98,6 @@ class PartitionedCluster(Cluster):
                 if not (votes and found[name].applied_index):
                     return False
         return True
-
-
-def _replicas(statuses: Iterable[NodeStatus]) -> dict[int, dict[str, NodeStatus]]:
-    found: dict[int, dict[str, NodeStatus]] = {}
-    for status in statuses:
-        found.setdefault(0, {})[status.node] = status
-        for each in status.partitions:
-            replicas = found.setdefault(each.partition, {})
-            if each.HasField("replica"):
-                replicas[status.node] = each.replica
-    return found
 
 
 def children_of(node: Node) -> dict[int, psutil.Process]:

@@ -10,7 +10,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import count
 from pathlib import Path
 from typing import TypeVar
@@ -165,6 +165,17 @@ class Node:
         return self.log.read_text()[-characters:] if self.log.exists() else "(no log)"
 
 
+def replicas_of(statuses: Iterable[NodeStatus]) -> dict[int, dict[str, NodeStatus]]:
+    found: dict[int, dict[str, NodeStatus]] = {}
+    for status in statuses:
+        found.setdefault(0, {})[status.node] = status
+        for each in status.partitions:
+            replicas = found.setdefault(each.partition, {})
+            if each.HasField("replica"):
+                replicas[status.node] = each.replica
+    return found
+
+
 class Cluster:
     """Nodes that know each other. Use it as a context manager: no process outlives it."""
 
@@ -256,6 +267,10 @@ class Cluster:
             node.signal(signal.SIGKILL)
         for node in running:
             node.ended(STOP_SECONDS_MAX)
+
+    def replicas(self) -> dict[int, dict[str, NodeStatus]]:
+        """Returns the status of each replica that answers, by partition and node."""
+        return replicas_of(self.statuses())
 
     def statuses(self) -> list[NodeStatus]:
         """Of the nodes that answer."""
