@@ -223,8 +223,9 @@ class Services:
         )
         self.repair = Repair(self.applier, driver, clock, scheduler, when_checkpointed, self.polls.on_node_lost)
         send, repair, leads = driver.send, self.repair.begin, lambda: self.is_leader
+        election_seconds = driver.core.settings.min_timeout
         self.internal_errors = InternalErrors(
-            node, state, self.applier, clock, scheduler, send, self._voters, leads, repair
+            node, state, self.applier, clock, scheduler, send, self._voters, leads, repair, election_seconds
         )
         self.checksums = Checksums(
             node, state.begin_checksum, clock, scheduler, send, self._peers, self._voters, repair, _log_other_versions

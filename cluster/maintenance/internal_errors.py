@@ -23,7 +23,10 @@ ASK_SECONDS = 0.05
 """How often the voters are asked, because some may be unreachable or may not have applied the entry yet."""
 
 MAJORITY_SECONDS_MAX = 1.0
-"""How long to wait for a majority with the same outcome."""
+"""How long to wait for a majority with the same outcome.
+
+The time is counted in rounds of asking. After a pause of this process, the answers would otherwise come too late.
+"""
 
 
 class InternalErrors:
@@ -40,17 +43,23 @@ class InternalErrors:
         voters: Callable[[], Sequence[str]],
         leads: Callable[[], bool],
         on_wrong: Callable[[str], None],
+        election_seconds: float,
     ) -> None:
-        """`on_wrong(reason)` is called if this node's state is wrong and must be replaced."""
+        """`on_wrong(reason)` is called if this node's state is wrong and must be replaced.
+
+        A leader that is cut off steps down within `election_seconds`.
+        """
         self._node, self._view, self._applier = node, view, applier
         self._clock, self._scheduler, self._send = clock, scheduler, send
         self._voters, self._leads, self._on_wrong = voters, leads, on_wrong
-        self._since = 0.0
+        self._asked_seconds = self._led_seconds = 0.0
+        """How long this node has asked about the entry in doubt, and how long of that as the current leader."""
+        self._alone_seconds = max(MAJORITY_SECONDS_MAX, 2 * election_seconds)
         self._reports = ReplicaReports[bytes]()
 
     def on_doubt(self, index: int) -> None:
         """Starts asking the voters about entry `index`, which the applier holds back."""
-        self._since = self._clock.monotonic()
+        self._asked_seconds = self._led_seconds = 0.0
         self._scheduler.call_soon(partial(self._ask, index))
 
     def _ask(self, index: int) -> None:
@@ -62,6 +71,8 @@ class InternalErrors:
                     self._send(voter, frames.outcome(index, own, asks=True))
             self._scheduler.call_at(self._clock.monotonic() + ASK_SECONDS, partial(self._ask, index))
             self._resolve(index)
+            self._asked_seconds += ASK_SECONDS
+            self._led_seconds = self._led_seconds + ASK_SECONDS if self._leads() else 0.0
 
     def on_peer_outcome(self, peer: str, index: int, outcome: bytes, asks: bool) -> None:
         """Records the entry's outcome on `peer`, and replies with this node's outcome if `peer` asks for it."""
@@ -87,14 +98,15 @@ class InternalErrors:
         """Returns the correct outcome, or None while that cannot be decided.
 
         A follower that hears from no majority may be cut off from the cluster, and must not decide. A leader may
-        decide, because its followers may be waiting for it.
+        decide, because its followers may be waiting for it, but only after it has led for long enough to hear them.
         """
         voters = self._voters()
         agreed = self._reports.majority(index, voters)
-        if agreed is not None or self._clock.monotonic() < self._since + MAJORITY_SECONDS_MAX:
+        if agreed is not None or self._asked_seconds < MAJORITY_SECONDS_MAX:
             return agreed
         outcomes = self._reports.of(index, voters).values()
-        return max(outcomes, key=_success_order) if 2 * len(outcomes) > len(voters) or self._leads() else None
+        may_decide = 2 * len(outcomes) > len(voters) or (self._leads() and self._led_seconds >= self._alone_seconds)
+        return max(outcomes, key=_success_order) if may_decide else None
 
 
 def _success_order(outcome: bytes) -> bytes:

@@ -33,7 +33,7 @@ class Applier:
 class World:
     """The doubts of "a"."""
 
-    def __init__(self, clock: HandClock, voters: tuple[str, ...] = ("a", "b", "c")) -> None:
+    def __init__(self, clock: HandClock, voters: tuple[str, ...] = ("a", "b", "c"), election_seconds=0.3) -> None:
         self.clock, self.applier = clock, Applier()
         self.state: dict[bytes, bytes] = {}
         self.frames: list[tuple[str, Any]] = []
@@ -49,6 +49,7 @@ class World:
             lambda: voters,
             lambda: self.leads,
             self._is_wrong,
+            election_seconds,
         )
 
     def _is_wrong(self, why: str) -> None:
@@ -136,6 +137,34 @@ def test_who_hears_nobody_goes_on_only_if_it_leads(world: World, clock: HandCloc
     world.fail(3)
     clock.advance(2 * MAJORITY_SECONDS_MAX)
     assert world.applier.settled == ([ENTRY] if leads else [])
+
+
+def test_a_leader_that_was_paused_waits_for_the_answers_that_it_has_missed(world, clock):
+    world.leads = True
+    world.fail(3)
+    clock.now += 10 * MAJORITY_SECONDS_MAX
+    clock.advance()
+    assert world.applier.settled == []
+
+
+def test_a_new_leader_waits_for_the_peers_that_it_could_not_reach_before(world, clock):
+    world.fail(3)
+    clock.advance(10 * MAJORITY_SECONDS_MAX)
+    world.leads = True
+    clock.advance(MAJORITY_SECONDS_MAX / 2)
+    assert world.applier.settled == []
+    clock.advance(MAJORITY_SECONDS_MAX)
+    assert world.applier.settled == [ENTRY]
+
+
+def test_a_leader_does_not_decide_alone_before_it_would_notice_that_it_is_cut_off(clock):
+    world = World(clock, election_seconds=5.0)
+    world.leads = True
+    world.fail(3)
+    clock.advance(6.0)
+    assert world.applier.settled == []
+    clock.advance(6.0)
+    assert world.applier.settled == [ENTRY]
 
 
 def test_others_are_told_what_came_of_an_entry_once_it_is_applied(world: World) -> None:
