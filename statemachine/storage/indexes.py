@@ -34,6 +34,7 @@ from konik.statemachine.storage.index_keys import ANY, bounded_text, optional, u
 from konik.statemachine.storage.tables import (
     BULK_JOBS,
     CORRELATED_EVENTS,
+    DELETED_WF_SPECS,
     EXTERNAL_EVENTS,
     METRIC_WINDOWS,
     MIGRATION_PLANS,
@@ -79,6 +80,7 @@ _PRINCIPAL: Final = b"\x13"
 _PRINCIPAL_BY_TENANT: Final = b"\x14"
 _WF_RUN_BY_INPUT: Final = b"\x20"
 _WF_SPEC_BY_FINGERPRINT: Final = b"\x30"
+_WF_SPEC_WITH_MODULE: Final = b"\x31"
 
 _NO_TENANT: Final = ""
 """The tenant part for cluster-wide objects, which callers of every tenant can find."""
@@ -180,6 +182,11 @@ def wf_specs_of_task_def(tenant: str, task_def: str) -> bytes:
 def wf_specs_of_fingerprint(tenant: str, name: str, fingerprint: str) -> bytes:
     """It needs no backfill, because no WfSpec had a fingerprint before version 2."""
     return under(tenant, _WF_SPEC_BY_FINGERPRINT, name) + keys.rare_text(fingerprint)
+
+
+def wf_specs_with_module(tenant: str, is_deleted: bool | None = None) -> bytes:
+    """WfSpecs with Python's semantics, stored ones first. It needs no backfill, because version 1 has none."""
+    return keys.INDEX + keys.text(tenant) + _WF_SPEC_WITH_MODULE + (b"" if is_deleted is None else bytes([is_deleted]))
 
 
 def user_task_defs(tenant: str) -> bytes:
@@ -316,14 +323,19 @@ def _correlated_event_facts(context: IndexedContext, event: CorrelatedEvent) -> 
 
 
 def _wf_spec_facts(context: IndexedContext, spec: WfSpec) -> Facts:
-    return _version_of(spec.id), _task_defs(spec), spec.fingerprint
+    return _version_of(spec.id), _task_defs(spec), spec.fingerprint, bool(spec.module)
 
 
 def _wf_spec_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
-    (name, major, revision), task_defs, fingerprint = facts
+    (name, major, revision), task_defs, fingerprint, has_module = facts
     by_name = wf_specs(tenant) + keys.text(name) + keys.number(major) + keys.number(revision)
     by_code = [wf_specs_of_fingerprint(tenant, name, fingerprint)] if fingerprint else []
-    return by_name, *by_code, *(wf_specs_of_task_def(tenant, task_def) for task_def in task_defs)
+    with_module = [wf_specs_with_module(tenant, is_deleted=False)] if has_module else []
+    return by_name, *by_code, *with_module, *(wf_specs_of_task_def(tenant, task_def) for task_def in task_defs)
+
+
+def _wf_spec_text(spec: WfSpec) -> str:
+    return f"{spec.id.name}/{spec.id.major_version:05}/{spec.id.revision:05}"
 
 
 def _task_defs(spec: WfSpec) -> tuple[str, ...]:
@@ -487,6 +499,12 @@ INDEXED: Final[dict[Table[Any], Indexed[Any]]] = {
         facts=_wf_spec_facts,
         groups=_wf_spec_groups,
         created=lambda spec: spec.created_at,
-        id_text=lambda spec: f"{spec.id.name}/{spec.id.major_version:05}/{spec.id.revision:05}",
+        id_text=_wf_spec_text,
+    ),
+    DELETED_WF_SPECS: Indexed(
+        facts=lambda context, spec: () if spec.module else None,
+        groups=lambda tenant, facts: (wf_specs_with_module(tenant, is_deleted=True),),
+        created=lambda spec: spec.created_at,
+        id_text=_wf_spec_text,
     ),
 }

@@ -307,7 +307,7 @@ OWN_TABLES: dict[Table[Message], bytes] = {
 
 
 def objects(view: MemoryView, table: Table[M]) -> Iterator[tuple[bytes, M]]:
-    own = OWN_TABLES.get(table)
+    own = keys.DELETED_WF_SPEC if table is tables.DELETED_WF_SPECS else OWN_TABLES.get(table)
     for key, raw in _table(view, keys.WF_RUN if own is None else own):
         if own is not None or tables.PARTS.get(_part(key)) is table:
             yield key, table.parse(raw)

@@ -18,8 +18,10 @@ from konik.sdk import AlreadyExists, DeployError, FailedPrecondition, Workflow
 from konik.sdk.cli.differences import workflow_difference
 from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.worker.executors import run_blocking
+from konik.statemachine import limits
 from konik.testing import Cluster
 from konik.testing.api import EngineClient
+from tests.engine.invariants import check_indexes
 from tests.workflows.shop import NEW, OLD, edited, release
 
 STRUCTS = ("@dataclass", "@struct\n@dataclass"), ("Event, task", "Event, struct, task")
@@ -335,6 +337,37 @@ def test_the_runs_of_a_built_workflow_count_only_if_the_request_asks():
     with pytest.raises(FailedPrecondition, match="live runs of naps"):
         cluster.undeploy("naps")
     cluster.engine.call("DeleteWfSpec", DeleteWfSpecRequest(id=WfSpecId(name="naps")))
+
+
+def test_live_runs_are_found_among_more_built_versions_than_a_deletion_checks(old, monkeypatch):
+    monkeypatch.setattr(limits, "CHECKED_WF_SPECS_MAX", 2)
+    cluster = Cluster(*(Workflow(name, lambda thread: thread.sleep(60)) for name in "abcdef"))
+    cluster.deploy(old.buy)
+    waiting(cluster, old)
+    for is_undeployed in (False, True):
+        if is_undeployed:
+            cluster.undeploy(old.buy, force=True)
+        assert "live runs of shop-buy" in cluster.engine.refusal("DeleteTaskDef", NEEDED["DeleteTaskDef"]).message
+        check_indexes(cluster.engine.view)
+    cluster.deploy(old.buy)  # It takes the number of the deleted version.
+    check_indexes(cluster.engine.view)
+
+
+def test_built_versions_never_make_a_deletion_without_the_force_field_fail(monkeypatch):
+    monkeypatch.setattr(limits, "CHECKED_WF_SPECS_MAX", 2)
+    cluster = Cluster(*(Workflow(name, lambda thread: thread.sleep(60)) for name in "abcdef"))
+    for name in "abcdef":
+        cluster.engine.call("DeleteWfSpec", DeleteWfSpecRequest(id=WfSpecId(name=name)))
+
+
+@pytest.mark.parametrize("force", [None, False])
+def test_a_deletion_is_refused_if_it_cannot_check_every_version(old, new, monkeypatch, force):
+    monkeypatch.setattr(limits, "CHECKED_WF_SPECS_MAX", 3)
+    cluster = deployed(old, new)
+    request = DeleteTaskDefRequest(id=TaskDefId(name="shop-charge"), force=force)
+    assert "too many to check whether runs need TaskDef" in cluster.engine.refusal("DeleteTaskDef", request).message
+    request.force = True
+    cluster.engine.call("DeleteTaskDef", request)
 
 
 # Sources

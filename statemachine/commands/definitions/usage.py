@@ -55,20 +55,20 @@ def require_unused(reader: Reader, request: DeleteRequest, deleted: Definition) 
     """Raises FAILED_PRECONDITION if live runs need the definition, unless the request forces the deletion.
 
     Without the field `force`, only the runs of WfSpecs with a module count. With it, all runs do, and so do the current
-    versions of other WfSpecs, whose next runs would fail.
+    versions of other WfSpecs, whose next runs would fail. Too many versions to check are refused too.
     """
     if request.force or version.active(reader.txn) < GUARDED_SINCE:
         return
     is_strict, seen = request.HasField("force"), set[bytes]()
-    versions = list(islice(_versions(reader), limits.CHECKED_WF_SPECS_MAX + 1))
-    if is_strict and len(versions) > limits.CHECKED_WF_SPECS_MAX:
+    versions = list(islice(_versions(reader, is_strict), limits.CHECKED_WF_SPECS_MAX + 1))
+    if len(versions) > limits.CHECKED_WF_SPECS_MAX:
         raise failed_precondition(
             f"the tenant has more than {limits.CHECKED_WF_SPECS_MAX} WfSpec versions, too many to check whether runs "
             f"need {deleted}. Force the deletion"
         )
     for id in versions:
         key, run = wf_spec_key(reader.tenant, id), _live_run(reader, id)
-        if run and (is_strict or _spec(reader, key).module) and _needs(reader, key, deleted, seen):
+        if run and _needs(reader, key, deleted, seen):
             raise failed_precondition(
                 f"live runs of {id.name} {id.major_version}.{id.revision}, such as {run}, need {deleted}. "
                 "Let them finish, migrate or abort them, or force the deletion"
@@ -83,8 +83,12 @@ def require_unused(reader: Reader, request: DeleteRequest, deleted: Definition) 
             )
 
 
-def _versions(reader: Reader) -> Iterator[WfSpecId]:
-    """Yields the tenant's WfSpec versions, including deleted ones, whose runs continue."""
+def _versions(reader: Reader, is_strict: bool) -> Iterator[WfSpecId]:
+    """Yields the tenant's WfSpec versions whose runs count, including deleted ones, because their runs continue."""
+    if not is_strict:  # LittleHorse's clients cannot force a deletion, so their own versions must not reach the limit.
+        prefix = indexes.wf_specs_with_module(reader.tenant)
+        yield from (WfSpecId.FromString(raw) for _, raw in reader.scan(prefix, keys.after(prefix)))
+        return
     stored, gone = indexes.wf_specs(reader.tenant), keys.DELETED_WF_SPEC + keys.text(reader.tenant)
     yield from (WfSpecId.FromString(raw) for _, raw in reader.scan(stored, keys.after(stored)))
     yield from (DELETED_WF_SPECS.parse(raw).id for _, raw in reader.scan(gone, keys.after(gone)))
