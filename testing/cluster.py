@@ -75,7 +75,8 @@ class Cluster:
         self._work = self._worker.work
         clock = EngineClock(self.engine, self.skip)
         self._api = EngineClient(self.engine, clock=clock, raises_refused=True)
-        self._deployer = EngineClient(self.engine, clock=clock, adapt=self._adapt)
+        self._client = EngineClient(self.engine, clock=clock, adapt=self._adapt)
+        """For the SDK's functions that catch the SDK's errors. `_api` raises Refused instead."""
         self._registrar = Registrar(self.engine, self._worker, self._adapt)
         self._registrar.register_tasks(tasks)
         for each in workflows:
@@ -91,8 +92,8 @@ class Cluster:
         Live runs keep their versions, and their calls go to the new task functions, as after a restart of all workers.
         A task that is defined again also loses the function that `replace` has set.
         """
-        run_blocking(register_served(self._deployer, list(self._worker.tasks.values())))
-        run_blocking(self._deployer.deploy(*workflows, force=force))
+        run_blocking(register_served(self._client, list(self._worker.tasks.values())))
+        run_blocking(self._client.deploy(*workflows, force=force))
         for task in (task for each in workflows for task in each.tasks):
             self._worker.serve(task)
         self._work()
@@ -101,13 +102,13 @@ class Cluster:
         self, workflow: WorkflowFunction[..., Any] | str, to: str | None = None, *, force: bool = False
     ) -> None:
         """Makes an earlier version the current one again, like `Client.rollback`. The tasks keep their functions."""
-        run_blocking(self._deployer.rollback(workflow, to, force=force))
+        run_blocking(self._client.rollback(workflow, to, force=force))
 
     def undeploy(
         self, workflow: WorkflowFunction[..., Any] | str, version: str | None = None, *, force: bool = False
     ) -> None:
         """Deletes one or all versions of a workflow, unless runs need them, like `Client.undeploy`."""
-        run_blocking(self._deployer.undeploy(workflow, version, force=force))
+        run_blocking(self._client.undeploy(workflow, version, force=force))
 
     def replace(self, task: Task[Callable[P, R]], by: Callable[P, R]) -> None:
         """Replaces a task's function, for example with a mock, for all later calls."""
@@ -287,8 +288,11 @@ class Cluster:
         self._work()
 
     def incidents(self, workflow: WorkflowFunction[..., Any] | str | None = None) -> list[Incident]:
-        """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first."""
-        return run_blocking(incidents.list_incidents(self._api, workflow))
+        """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
+
+        Raises WorkflowError if the workflow is not registered and has no incidents.
+        """
+        return run_blocking(incidents.list_incidents(self._client, workflow))
 
     def incident_runs(self, incident: Incident, limit: int = 1_000) -> list[str]:
         """Returns the ids of the runs that the incident has now, oldest first."""

@@ -293,7 +293,10 @@ class Client(Connection):
         await complete_form(self, asked[0].id, form, user)
 
     async def incidents(self, workflow: "WorkflowFunction[..., Any] | str | None" = None) -> list[Incident]:
-        """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first."""
+        """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
+
+        Raises WorkflowError if the workflow is not registered and has no incidents.
+        """
         return await incidents.list_incidents(self, workflow)
 
     async def incident_runs(self, incident: Incident, limit: int = 1_000) -> list[str]:

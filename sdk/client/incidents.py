@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from konik.api.pb import incidents_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
 from konik.api.pb.ids_pb2 import WfSpecId
-from konik.sdk.client.deployment.registration import version_text, versions
+from konik.sdk.client.deployment.registration import latest_version, version_text, versions
 from konik.sdk.errors import Unimplemented, WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.paging import every_page, pages
@@ -83,11 +83,17 @@ OnProgress = Callable[[Resolution], object]
 
 
 async def list_incidents(client: ApiClient, workflow: "WorkflowFunction[..., Any] | str | None") -> list[Incident]:
-    """Returns the incidents of a workflow, or of all workflows, those with the most runs first."""
-    request, found = pb.ListIncidentsRequest(wf_spec_name=_name_of(workflow or "")), list[Incident]()
+    """Returns the incidents of a workflow, or of all workflows, those with the most runs first.
+
+    Raises WorkflowError for an unknown workflow, because an empty list would say that all is well.
+    """
+    name = _name_of(workflow or "")
+    request, found = pb.ListIncidentsRequest(wf_spec_name=name), list[Incident]()
     with _requiring_incidents():
         async for page in pages(client, "ListIncidents", request, pb.IncidentList):
             found += map(_incident, page.results)
+    if name and not found and await latest_version(client, name) is None:
+        raise _unknown(name)
     if page.incomplete:
         log.warning("The cluster is still adding the runs from before its upgrade, so some incidents may be missing.")
     return sorted(found, key=lambda each: (-each.runs, each.workflow, each.id))
@@ -169,17 +175,11 @@ def _resolution(job: BulkJob) -> Resolution:
     )
 
 
-async def require_versions(client: ApiClient, workflow: str) -> list[WfSpecId]:
-    """Returns the versions of a workflow. Raises WorkflowError if it has none."""
-    found = await versions(client, workflow)
-    if not found:
-        raise WorkflowError(f"no workflow named {workflow} is registered")
-    return found
-
-
 async def step_counts(client: ApiClient, workflow: "WorkflowFunction[..., Any] | str") -> list[StepCount]:
     """Returns the steps that have runs, by version and then by source line."""
-    found = await require_versions(client, _name_of(workflow))
+    name = _name_of(workflow)
+    if not (found := await versions(client, name)):
+        raise _unknown(name)
     return [count for version in found for count in await _step_counts(client, version)]
 
 
@@ -198,6 +198,10 @@ async def _step_counts(client: ApiClient, spec: WfSpecId) -> list[StepCount]:
         StepCount(version, each.step.label, each.step.place, each.waiting, each.retrying, each.failed)
         for each in ordered
     ]
+
+
+def _unknown(workflow: str) -> WorkflowError:
+    return WorkflowError(f"no workflow named {workflow} is registered; `konik search wfSpec` lists those that are")
 
 
 def _name_of(workflow: "WorkflowFunction[..., Any] | str") -> str:

@@ -222,7 +222,10 @@ class SyncClient:
         self.wait_for(self._client.answer(run if isinstance(run, str) else run.id, form, user))
 
     def incidents(self, workflow: WorkflowFunction[..., Any] | str | None = None) -> list[Incident]:
-        """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first."""
+        """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
+
+        Raises WorkflowError if the workflow is not registered and has no incidents.
+        """
         return self.wait_for(self._client.incidents(workflow))
 
     def incident_runs(self, incident: Incident, limit: int = 1_000) -> list[str]:

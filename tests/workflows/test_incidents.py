@@ -6,7 +6,8 @@ from typing import Annotated
 import pytest
 
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
-from konik.sdk import Event, Failure, StepCount, TaskFailed, Var, parallel, sleep, task, undo, workflow
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, PutPrincipalRequest
+from konik.sdk import Event, Failure, StepCount, TaskFailed, Var, WorkflowError, parallel, sleep, task, undo, workflow
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
@@ -278,3 +279,27 @@ def test_a_parent_whose_failed_child_was_deleted_is_rescued_only_by_skipping():
     assert done.succeeded == 0 and "its child workflow was deleted" in str(done.refusals)
     assert cluster.rescue_incident(incident, skip=True).succeeded == 1
     assert run.result is None
+
+
+def test_the_incidents_of_an_unknown_workflow_are_an_error():
+    cluster = Cluster(buy)
+    assert cluster.incidents(buy) == cluster.incidents("buy") == cluster.incidents() == []
+    for unknown, name in (("typo", "typo"), (book, "book")):
+        with pytest.raises(WorkflowError, match=f"no workflow named {name} is registered"):
+            cluster.incidents(unknown)
+
+
+def test_a_deleted_workflow_keeps_its_incidents():
+    cluster = Cluster(buy)
+    cluster.start(buy, 1)
+    cluster.undeploy(buy)
+    assert [each.runs for each in cluster.incidents(buy)] == [1]
+
+
+def test_the_permission_for_one_workflow_suffices_to_learn_that_it_has_no_incidents():
+    cluster = Cluster(buy)
+    reader = PutPrincipalRequest(id="reader")
+    reader.per_tenant_acls["default"].acls.add(resources=[ACL_WORKFLOW], allowed_actions=[READ], name="buy")
+    cluster.engine.call("PutPrincipal", reader)
+    cluster.engine.principal = "reader"
+    assert cluster.incidents(buy) == []

@@ -60,7 +60,7 @@ def list_incidents(
     """List the incidents, those with the most runs first."""
 
     def read() -> list[Incident]:
-        return ask_cluster(server, certificates, lambda client: _incidents(client, workflow))
+        return ask_cluster(server, certificates, lambda client: incidents.list_incidents(client, workflow))
 
     if watched:
         watch(time.sleep, lambda: _incident_table(read()))
@@ -152,17 +152,9 @@ def steps(
     print_all(output, map(asdict, counts), lambda: _step_table(counts))
 
 
-async def _incidents(client: Client, workflow: str | None) -> list[Incident]:
-    """Raises WorkflowError for an unknown workflow, because an empty list would say that all is well."""
-    found = await incidents.list_incidents(client, workflow)
-    if workflow is not None and not found:
-        await incidents.require_versions(client, workflow)
-    return found
-
-
 async def _find(client: Client, id: str, workflow: str | None) -> Incident:
     prefix = id.strip().lower()
-    found = [each for each in await _incidents(client, workflow) if prefix and each.id.startswith(prefix)]
+    found = [each for each in await incidents.list_incidents(client, workflow) if prefix and each.id.startswith(prefix)]
     if not found:
         raise UsageError(f"there is no incident {id!r}; `konik incidents` lists the current ones")
     if len(found) > 1:
