@@ -12,6 +12,7 @@ from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, ScheduleWfRequest,
 from konik.api.pb.schedules_pb2 import OVERLAP_SKIP, Firing, ScheduleOptions, ScheduleState
 from konik.sdk import Event, from_value, workflow
 from konik.statemachine.partitions import outbox, slots
+from konik.statemachine.registry import METHODS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import schedule_state_key
 from tests.engine.partitions.harness import Partitioned
@@ -186,6 +187,23 @@ def test_a_paused_run_keeps_only_an_event_that_came_in_time(is_in_time: bool) ->
     shop.runs.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=WfRunId(id=shop.id)))
     shop.settle()
     assert shop.result == [7] * is_in_time
+
+
+@pytest.mark.parametrize(("release", "left"), [("ResumeWfRun", [8]), ("TerminateWfRun", [7])])
+def test_later_events_wait_until_a_paused_run_takes_or_returns_its_event(release: str, left: list[int]) -> None:
+    shop = Shop(QUEUE)
+    paused = WfRunId(id=shop.id)
+    shop.start("impatient")
+    shop.runs.call("StopWfRun", StopWfRunRequest(wf_run_id=paused))
+    shop.cluster.deliver()
+    shop.put(7, 8)
+    shop.id = shop.cluster.run_id(RUNS, "other")
+    shop.start("impatient")
+    shop.settle()
+    assert status_of(shop.runs, shop.id) == "RUNNING"
+    shop.runs.call(release, METHODS[release].request(wf_run_id=paused))
+    shop.settle()
+    assert shop.result == left
 
 
 def test_a_child_workflow_runs_in_the_partition_of_its_parent() -> None:
