@@ -100,10 +100,8 @@ def _on_retention_expired(context: Context, wf_run_id: WfRunId, ended_ms: int) -
 
 def _is_awaited(child: Run) -> bool:
     """Whether the parent has yet to read the outcome of its finished child, for example because it is paused."""
-    trigger = child.wf_run.parent_trigger
-    if not trigger.HasField("waiting_node_run"):
-        return False
-    waiting = child.context.load(NODE_RUNS, node_run_key(child.context.tenant, trigger.waiting_node_run))
+    parent, id = wf_runs.awaiting_parent(child), child.wf_run.parent_trigger.waiting_node_run
+    waiting = None if parent is None else parent.find_node_run(id.thread_run_number, id.position)
     return waiting is not None and waiting.status not in TERMINAL
 
 

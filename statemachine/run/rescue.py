@@ -1,7 +1,6 @@
 """Rescues threads in the LittleHorse engine. `python/control/rescue.py` does the same for Python runs."""
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
-from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.wf_run_pb2 import ThreadHaltReason, ThreadRun
 from konik.statemachine import version
 from konik.statemachine.rejection import Rejection, failed_precondition
@@ -81,13 +80,10 @@ def _rescue_parent(run: Run, thread: ThreadRun) -> None:
 
 def rescue_waiting_parent(run: Run) -> None:
     """Also rescues the thread of the parent WfRun that waited for this WfRun and failed with it."""
-    if not run.wf_run.parent_trigger.HasField("waiting_node_run"):
-        return
-    waiting = run.wf_run.parent_trigger.waiting_node_run
-    parent_id: WfRunId = waiting.wf_run_id
-    parent = wf_runs.find(run.context, parent_id)
+    parent = wf_runs.awaiting_parent(run)
     if parent is None or parent.plan.is_python:
         return
+    waiting = run.wf_run.parent_trigger.waiting_node_run
     waited = parent.find_node_run(waiting.thread_run_number, waiting.position)
     if waited is not None and waited.failures and waited.failures[-1].was_properly_handled:
         raise failed_precondition("the WfRun that waited for this one has handled its failure")

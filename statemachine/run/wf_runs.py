@@ -10,7 +10,7 @@ from konik.api.pb.internal_pb2 import ScheduledRunReport, Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_run_pb2 import InactiveThreadRun, ThreadRun, WfRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.incidents import reviews
@@ -29,7 +29,7 @@ from konik.statemachine.storage.tables import (
     wf_spec_key,
 )
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import set_timestamp
+from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 TERMINAL: frozenset[LHStatus] = frozenset((COMPLETED, ERROR, EXCEPTION))
 FAILED: frozenset[LHStatus] = frozenset((ERROR, EXCEPTION))
@@ -265,6 +265,25 @@ def wake_parent(context: Context, id: WfRunId, child: WfRun | None) -> None:
         wake(context, id.parent_wf_run_id)
     elif child is not None and child.parent_trigger.HasField("waiting_node_run"):
         wake_thread(context, child.parent_trigger.waiting_node_run)
+
+
+def awaiting_parent(child: Run) -> Run | None:
+    """Returns the WfRun that waits, or has waited, for this child. None if there is none, or if it was deleted.
+
+    A child outlives its parent, and its `parent_trigger` then also matches a later WfRun with the parent's id.
+    """
+    if not child.wf_run.parent_trigger.HasField("waiting_node_run"):
+        return None
+    context, id = child.context, child.wf_run.parent_trigger.waiting_node_run
+    parent = find(context, id.wf_run_id)
+    if parent is None or version.active(context.txn) == version.FIRST:
+        return parent
+    if (waiting := parent.find_node_run(id.thread_run_number, id.position)) is not None:
+        awaited = keys.wf_run(context.tenant, waiting.wait_for_child_wf.child_wf_run_id)
+        return parent if awaited == child.prefix else None
+    # Either `steps_kept` has deleted the NodeRun, or a later WfRun has not reached that position.
+    lead_ms = milliseconds(child.wf_run.start_time) - milliseconds(parent.wf_run.start_time)
+    return parent if lead_ms > 0 or (lead_ms == 0 and parent.plan.spec.retention_policy.steps_kept) else None
 
 
 REPORT_TO_SCHEDULE = messages.MessageKind("ReportScheduledRun", ScheduledRunReport)

@@ -80,7 +80,7 @@ def _rescue_chain(origin: At, *, skip: bool) -> None:
 
 def _rescue_python_ancestors(run: Run) -> None:
     """`rescuing` works its way up through parent runs until it meets a Python run. This continues from there."""
-    while run.wf_run.status == RUNNING and (parent := _awaiting_parent(run)) is not None:
+    while run.wf_run.status == RUNNING and (parent := wf_runs.awaiting_parent(run)) is not None:
         if parent.plan.is_python:
             waiting = at_node(run.context, run.wf_run.parent_trigger.waiting_node_run)
             if waiting is None:
@@ -89,13 +89,6 @@ def _rescue_python_ancestors(run: Run) -> None:
                 _rescue_chain(waiting, skip=False)
             return
         run = parent
-
-
-def _awaiting_parent(run: Run) -> Run | None:
-    trigger = run.wf_run.parent_trigger
-    return (
-        wf_runs.find(run.context, trigger.waiting_node_run.wf_run_id) if trigger.HasField("waiting_node_run") else None
-    )
 
 
 def _refusal(at: At, reason: str) -> Rejection:
@@ -124,7 +117,7 @@ def _waiting_for(at: At) -> At | None:
         if thread.type != CHILD:
             raise _refusal(at, "it is an interrupt handler")
         id = group.node_run_of(run, thread).id
-    elif (parent := _awaiting_parent(run)) is not None and parent.plan.is_python:
+    elif (parent := wf_runs.awaiting_parent(run)) is not None and parent.plan.is_python:
         id = run.wf_run.parent_trigger.waiting_node_run
     else:
         return None
