@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from konik.cluster.config import Config
 from konik.cluster.metrics.measurements import Measurements
 from konik.cluster.operations import requests
-from konik.cluster.operations.holdings import ask_held
+from konik.cluster.operations.holdings import ask_held, held_replicas
 from konik.cluster.operations.replica import READY_SECONDS_MAX
 from konik.cluster.partitions.interface import Partitions
 from konik.statemachine.rejection import Rejection
@@ -59,7 +59,11 @@ class Monitoring:
         """
         answers = await self._ask(requests.READINESS, READY_SECONDS_MAX + ANSWER_SECONDS_MAX)
         reasons = self._problems(answers)
-        self._has_caught_up |= not reasons
+        if not self._has_caught_up:
+            # Partition 0 may have caught up while it was asked, and with it the table that names the other replicas.
+            held = (replica.number for replica in held_replicas(self._partitions, self.config.node))
+            reasons += [f"partition {number}: it is new on this node" for number in held if number not in answers]
+            self._has_caught_up = not reasons
         return Readiness(self._has_caught_up and len(reasons) < len(answers), reasons)
 
     async def until_caught_up(self) -> None:

@@ -60,3 +60,18 @@ async def test_a_frozen_replica_does_not_hold_up_a_probe(node, monitoring, monke
     monkeypatch.setattr(module, "ANSWER_SECONDS_MAX", 0)
     node.replicas[1].is_current = lambda seconds: asyncio.Event().wait()
     assert (await monitoring.readiness()).reasons == ["partition 1: its process does not answer"]
+
+
+async def test_a_node_without_data_waits_for_the_replicas_that_it_learns_of_during_a_probe(tmp_path):
+    node = FakeNode(tmp_path)
+
+    async def catch_up(seconds):
+        if len(node.replicas) == 1:
+            node.place(["n1", "n2"])
+            node.replicas[1].current = False
+        return True
+
+    node.replicas[0].is_current = catch_up
+    monitoring = Monitoring(node, node.config)
+    assert await monitoring.readiness() == (False, ["partition 1: it is new on this node"])
+    assert await monitoring.readiness() == (False, ["partition 1: no leader, or behind it"])
