@@ -52,13 +52,14 @@ def link_socket(config: Config, number: int) -> Path:
 
 
 def make_sockets_directory(config: Config) -> None:
-    """Creates the directory of the Unix sockets.
+    """Creates the directory of the Unix sockets, before any process of the node listens.
 
     A partition trusts the principal that a link names, so only the node's user may enter the directory.
 
     Raises:
-        ConfigurationError: the directory exists and belongs to another user.
+        ConfigurationError: the directory belongs to another user, and cannot be deleted.
     """
+    delete_sockets(config)  # A killed node leaves it behind, and its next pod may run under another user id.
     directory = _sockets_directory(config)
     directory.mkdir(mode=0o700, exist_ok=True)
     found = directory.lstat()

@@ -1,3 +1,5 @@
+import os
+
 import pytest
 
 from konik.cluster.config import ConfigurationError, load
@@ -47,3 +49,14 @@ def test_a_long_data_directory_still_has_a_short_socket(tmp_path):
     one, other = (layout.link_socket(settings(tmp_path / (letter * 120)), 63) for letter in "xy")
     assert one != other
     assert len(bytes(one)) <= layout.SOCKET_PATH_BYTES_MAX
+
+
+def test_the_sockets_of_a_node_that_was_killed_under_another_user_id_are_replaced(tmp_path):
+    config = settings(tmp_path)
+    layout.make_sockets_directory(config)
+    (socket := layout.link_socket(config, 0)).touch()
+    if os.geteuid() == 0:
+        os.chown(socket.parent, 10001, -1)
+    layout.make_sockets_directory(config)
+    assert socket.parent.stat().st_uid == os.geteuid() and not socket.exists()
+    layout.delete_sockets(config)
