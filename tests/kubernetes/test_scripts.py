@@ -6,6 +6,7 @@ import runpy
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -101,3 +102,19 @@ def test_surplus_members_are_removed_or_else_scaling_down_is_refused(script, tmp
         asyncio.run(script["scale_down"]([staying.name], {node.name: node.client for node in cluster.nodes}))
         assert [member.node for member in staying.status().members] == [staying.name]
         asyncio.run(script["scale_down"]([staying.name], without_access))
+
+
+def test_surplus_members_are_emptied_together_and_the_leader_is_removed_last(script):
+    steps = []
+
+    async def cluster_status(client):
+        return SimpleNamespace(leader="d", members=[SimpleNamespace(node=node) for node in "abcd"])
+
+    async def remove_member(client, node, timeout_s):
+        steps.append(f"{node} starts")
+        await asyncio.sleep(0)
+        steps.append(f"{node} ends")
+
+    script.update(cluster_status=cluster_status, remove_member=remove_member)
+    asyncio.run(script["scale_down"](["a"], {"a": NOBODY}))
+    assert steps == ["b starts", "c starts", "b ends", "c ends", "d starts", "d ends"]

@@ -27,6 +27,8 @@ except ImportError:  # the image of release 0.1.0
 
 HTTP_PORT = 1822
 ALWAYS_RESOLVES = "kubernetes.default:443"
+REMOVE_SECONDS_MAX = 240.0
+"""Less than Helm's default timeout, so that Helm shows the reason."""
 
 
 class Unsafe(Exception):
@@ -39,17 +41,25 @@ async def scale_down(staying: Sequence[str], pods: Mapping[str, str]) -> None:
         return
     try:
         client = Client(**(from_environment() | {"servers": ",".join(pods.values())}))
-        members = (await cluster_status(client)).members
+        status = await cluster_status(client)
     except (KonikError, OSError) as error:
         _check_by_metrics(staying, pods, error)
         return
+    surplus = {member.node for member in status.members} - set(staying)
     async with client:
-        for node in sorted({member.node for member in members} - set(staying), reverse=True):
-            print(f"removing {node} from the cluster", flush=True)
-            try:
-                await remove_member(client, node)
-            except KonikError as error:
-                raise Unsafe(f"{node} is still a member and could not be removed: {error}") from error
+        # Concurrently, so that no replica moves to a node that is removed next. The leader is removed last, because it
+        # could otherwise hand over to a node that is leaving.
+        await asyncio.gather(*(_remove(client, node) for node in sorted(surplus - {status.leader})))
+        if status.leader in surplus:
+            await _remove(client, status.leader)
+
+
+async def _remove(client: Client, node: str) -> None:
+    print(f"removing {node} from the cluster", flush=True)
+    try:
+        await remove_member(client, node, REMOVE_SECONDS_MAX)
+    except KonikError as error:
+        raise Unsafe(f"{node} is still a member and could not be removed: {error}") from error
 
 
 def _check_by_metrics(staying: Sequence[str], pods: Mapping[str, str], error: Exception) -> None:
