@@ -135,10 +135,10 @@ failovers: setup ## Measure five ways to lose the leader: TIMES=50; WRITE=--writ
 steady: setup ## Count elections under full load: MINUTES=30; WRITE=--write puts the table there, too
 	$(V)/python -m tests.chaos.steady --minutes $(or $(MINUTES),30) $(WRITE)
 
-kubernetes: setup ## Test the chart on the cluster of KUBECONFIG, with IMAGE=REPOSITORY:TAG, BEFORE=…; WRITE=--write as above
-	$(V)/python -m tests.kubernetes.journey --image "$(IMAGE)" $(if $(BEFORE),--before "$(BEFORE)") $(WRITE)
+kubernetes: setup ## Test the chart on the cluster of KUBECONFIG, with IMAGE=REPOSITORY:TAG, BEFORE=…, EVENTS=…; WRITE=--write as above
+	$(V)/python -m tests.kubernetes.journey --image "$(IMAGE)" $(if $(BEFORE),--before "$(BEFORE)") $(if $(EVENTS),--events $(EVENTS)) $(WRITE)
 
-machines: setup ## Run the events of `kubernetes` on separate systemd machines; WRITE=--write as above
+machines: setup ## Run the events of `kubernetes`, without the split, on separate systemd machines; WRITE=--write as above
 	$(V)/python -m tests.operations.journey $(WRITE)
 
 starvation: setup ## Give nodes on Kubernetes a fifth of a core each: IMAGE as above; MINUTES=10; WRITE=--write as above

@@ -5,12 +5,12 @@ import subprocess
 import tarfile
 import threading
 import time
-from contextlib import suppress
 from importlib.util import find_spec
+from math import inf
 from pathlib import Path
 from typing import Any
 
-from tests.kubernetes.pods import NAME, NAMESPACE, PYTHON, SECONDS_MAX, is_ready, kubectl, name, nodes
+from tests.kubernetes.pods import NAME, NAMESPACE, PYTHON, SECONDS_MAX, is_ready, kubectl, name
 from tests.operations.clients import PROGRAM, Clients
 
 PUBLISHED_CLIENT = (
@@ -26,7 +26,6 @@ PUBLISHED_CLIENT = (
 )
 """What it needs beyond what is in the image. It is copied, so that the pod needs no registry."""
 
-LOOK_SECONDS = 0.3
 AROUND_SECONDS = 1.5
 """By how much a pod may have gone before it was seen to be."""
 
@@ -34,30 +33,41 @@ SERVERS = [f"{NAME}-{number}.{NAME}-nodes.{NAMESPACE}.svc.cluster.local:2023" fo
 
 
 class Watch:
-    """Remembers when each node was not ready."""
+    """Remembers when each node was not ready. It follows a watch, because polling takes CPU time from the nodes."""
 
     def __init__(self) -> None:
-        self._gone: list[tuple[str, float]] = []
-        self._stop = threading.Event()
-        self._thread = threading.Thread(target=self._look, daemon=True)
+        self._gone: list[tuple[str, float, float]] = []
+        self._gone_since: dict[str, float] = {}
+        command = ["kubectl", "--namespace", NAMESPACE, "get", "pods", "--watch", "--output-watch-events", "-o=json"]
+        self._process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+        self._thread = threading.Thread(target=self._follow, daemon=True)
         self._thread.start()
 
-    def _look(self) -> None:
-        while not self._stop.wait(LOOK_SECONDS):
-            with suppress(RuntimeError):
-                ready = {name(pod) for pod in nodes() if is_ready(pod)}
-                self._gone += [
-                    (f"{NAME}-{number}", time.time()) for number in range(3) if f"{NAME}-{number}" not in ready
-                ]
+    def _follow(self) -> None:
+        assert self._process.stdout is not None
+        for event in map(json.loads, self._process.stdout):
+            node = name(event["object"])
+            if event["type"] == "DELETED" or not is_ready(event["object"]):
+                self._gone_since.setdefault(node, time.time())
+            elif node in self._gone_since:
+                self._gone.append((node, self._gone_since[node], time.time()))
+                del self._gone_since[node]
 
     def was_gone(self, server: str, since: float, until: float) -> bool:
         """As `WasGone`."""
+        if not self._thread.is_alive():
+            raise RuntimeError("`kubectl get pods --watch` has ended, so it is unknown which errors count")
         node = server.partition(".")[0]
-        return any(node == gone and since - AROUND_SECONDS <= at <= until + AROUND_SECONDS for gone, at in self._gone)
+        periods = [(node, self._gone_since.get(node, inf), inf), *self._gone]
+        return any(
+            node == gone and since - AROUND_SECONDS <= end and begin <= until + AROUND_SECONDS
+            for gone, begin, end in periods
+        )
 
     def stop(self) -> None:
-        self._stop.set()
+        self._process.terminate()
         self._thread.join()
+        self._process.wait()
 
 
 def in_a_pod(image: str) -> Clients:

@@ -4,7 +4,8 @@
 
 BEFORE=… names the image of the last release. It is installed first, with that release's chart from git history. Needs
 kubectl, helm, and images that the cluster can pull. Works in a namespace of its own, and deletes it afterwards.
-Exit code 1 if a run is lost, or a client sees an error although its server was up.
+EVENTS="scale split" runs only those events, in that order; --help lists them. `reinstall` and `restore` come last.
+Exit code 1 if a run is lost or duplicated, or a client sees an error although its server was up.
 """
 
 import argparse
@@ -13,6 +14,7 @@ import os
 import re
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 from tests.chaos import figures
@@ -30,6 +32,8 @@ from tests.kubernetes.pods import (
     name,
     namespace,
     nodes,
+    restarts,
+    status,
     uids,
     wait_until,
 )
@@ -45,6 +49,20 @@ BACKUPS = {
     "metadata": {"name": "backups"},
     "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
 }
+PARTITIONS = 4
+"""How many the steps in the chart's README create."""
+UNDER_LOAD = {
+    "upgrade": ("upgrade_one", "go_back", "upgrade"),
+    "kill": ("kill_the_leader",),
+    "evict": ("evict",),
+    "roll-out": ("roll_out",),
+    "scale": ("scale",),
+    "split": ("split_once", "restart", "split_again", "rebalance"),
+    "lose-volume": ("lose_a_volume",),
+    "shrink": ("shrink",),
+}
+"""The methods of `Release` for each event that happens while the clients call."""
+EVENTS = (*UNDER_LOAD, "reinstall", "restore")
 
 
 class Release:
@@ -55,6 +73,7 @@ class Release:
         self._image = image
         self._chart = (history.ROOT if before is None else history.release().source) / CHART
         self._backup = ""
+        self._nodes, self._partitions = 3, 1
         self._values = [*_of(before or image), "resources.requests.cpu=50m"]
 
     def install(self) -> None:
@@ -73,8 +92,7 @@ class Release:
         """the leader's pod killed"""
         before, gone = uids(), leader()
         kubectl("delete", "pod", gone, "--grace-period=0", "--force")
-        wait_until(lambda: len(uids() & before) == 2, "it is gone")
-        all_ready(3)
+        self._wait_until_back(before)
 
     def evict(self) -> None:
         """the leader's pod evicted, and a second one refused meanwhile"""
@@ -88,15 +106,19 @@ class Release:
             assert "disruption budget" in str(refusal), refusal
         else:
             raise AssertionError("two pods were evicted at once")
-        wait_until(lambda: len(uids() & before) == 2, "it is gone")
-        all_ready(3)
+        self._wait_until_back(before)
+
+    def _wait_until_back(self, before: frozenset[str]) -> None:
+        """Waits until one of the pods `before` is gone, and its successor is ready."""
+        wait_until(lambda: len(uids() & before) == self._nodes - 1, "it is gone")
+        all_ready(self._nodes)
 
     def roll_out(self) -> None:
         """every pod replaced, one after the other, under another user id"""
         before = uids()
         ids = [f"podSecurityContext.{field}={ARBITRARY_ID}" for field in ("runAsUser", "fsGroup")]
         self.change("upgrade", *ids)
-        all_ready(3, but=before)
+        all_ready(self._nodes, but=before)
 
     def upgrade_one(self) -> None:
         """one pod upgraded from the last release"""
@@ -122,29 +144,66 @@ class Release:
     def scale(self) -> None:
         """from three nodes to five"""
         self.change("upgrade", "replicaCount=5")
+        self._nodes = 5
         all_ready(5)
+
+    def split_once(self) -> None:
+        """from one partition to two"""
+        _type_step(0)
+        self._values.append(f"partitions={PARTITIONS}")
+
+    def restart(self) -> None:
+        """every pod restarted after that split"""
+        before = uids()
+        _type_step(1)
+        all_ready(self._nodes, but=before)
+
+    def split_again(self) -> None:
+        """from two partitions to four"""
+        _type_step(2)
+        self._partitions = PARTITIONS
+
+    def rebalance(self) -> None:
+        """the replicas rebalanced"""
+        print(_type_step(3), flush=True)
+        self.check_replicas()
+        logs = "".join(kubectl("logs", name(node)) for node in nodes())
+        assert restarts() == 0 and "a partition's process has ended" not in logs, described()
+
+    def check_replicas(self) -> None:
+        """Asserts that partition 0 runs on all nodes, and each other one on three, and that all nodes hold some."""
+        found, names = status(), [f"{NAME}-{number}" for number in range(self._nodes)]
+        assert [member["node"] for member in found["members"]] == names, found
+        if self._partitions > 1:
+            first, *others = (
+                [replica["node"] for replica in partition["replicas"] if replica["role"] != "unreachable"]
+                for partition in found["partitions"]
+            )
+            assert first == names and list(map(len, others)) == [3] * (self._partitions - 1), found
+            assert set().union(*others) == set(names), found
 
     def lose_a_volume(self) -> None:
         """a volume lost with its pod"""
         before = uids()
         kubectl("delete", "persistentvolumeclaim", f"data-{NAME}-0", "--wait=false")
         kubectl("delete", "pod", f"{NAME}-0", "--grace-period=0", "--force")
-        wait_until(lambda: len(uids() & before) == 4, "it is gone")
-        all_ready(5)
+        self._wait_until_back(before)
+        self.check_replicas()
 
     def shrink(self) -> None:
         """from five nodes to three"""
         self.change("upgrade", "replicaCount=3")
         wait_until(lambda: len(nodes()) == 3, "two pods are gone")
+        self._nodes = 3
         all_ready(3)
-        members = json.loads(kubectl("exec", f"{NAME}-0", "--", "konik", "status", "-o", "json"))["members"]
-        assert [member["node"] for member in members] == [f"{NAME}-{number}" for number in range(3)]
+        self.check_replicas()
 
     def back_up(self) -> None:
         """Takes a backup and lists it, with the commands in the chart's README."""
         kubectl("apply", "--filename", "-", given=json.dumps(BACKUPS))
         self.change("upgrade", "backup.schedule=@yearly", "backup.volume.persistentVolumeClaim.claimName=backups")
-        taken, listed = (re.findall(r"^konik-\w+\.backup", said, re.MULTILINE) for said in _type_section("Backups"))
+        outputs = map(_type, _shell_blocks("Backups"))
+        taken, listed = (re.findall(r"^konik-\w+\.backup", said, re.MULTILINE) for said in outputs)
         assert len(taken) == 1 and listed == taken, (taken, listed)
         self._backup = taken[0]
 
@@ -161,14 +220,25 @@ class Release:
         self.change("install", "clusterId=restored")
         before = uids()
         self.change("upgrade", "restore.name=")
-        all_ready(3, but=before)
+        all_ready(self._nodes, but=before)
+        self.check_replicas()
 
 
-def _type_section(heading: str) -> list[str]:
-    """Runs the shell blocks in a section of the chart's README, and returns the output of each."""
+def _shell_blocks(heading: str) -> list[str]:
+    """Returns the shell blocks in a section of the chart's README, for the journey's namespace."""
     section = (history.ROOT / CHART / "README.md").read_text().partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
-    blocks = re.findall(r"```sh\n(.*?)```", section.replace("-n konik", f"-n {NAMESPACE}"), re.DOTALL)
-    return [subprocess.check_output(["sh", "-ec", block], text=True, timeout=SECONDS_MAX) for block in blocks]
+    return re.findall(r"```sh\n(.*?)```", section.replace("-n konik", f"-n {NAMESPACE}"), re.DOTALL)
+
+
+def _type(block: str) -> str:
+    """Runs a shell block, and returns its output."""
+    command = ["sh", "-ec", block]
+    return subprocess.check_output(command, cwd=history.ROOT, stdin=subprocess.DEVNULL, text=True, timeout=SECONDS_MAX)
+
+
+def _type_step(number: int) -> str:
+    """Runs one of the steps that take a cluster from one partition to four, and returns its output."""
+    return _type(_shell_blocks("Partitions")[number])
 
 
 def _hold_back(pods: int) -> None:
@@ -202,7 +272,7 @@ def _evict(pod: str) -> None:
     kubectl("create", "--raw", path, "--filename", "-", given=json.dumps(eviction))
 
 
-def travel(image: str, before: str | None) -> tuple[list[str], bool]:
+def travel(image: str, before: str | None, events: Sequence[str]) -> tuple[list[str], bool]:
     """Goes all the way; the table of it, and whether all was well. Raises if a pod does not come back."""
     release, table = Release(image, before), Table(**{CLIENT: "longest run, worker outside"})
     table.without_calls("installed", release.install)
@@ -211,34 +281,44 @@ def travel(image: str, before: str | None) -> tuple[list[str], bool]:
     try:
         outside.wait_for_a_run()
         assert outside.unreachable_members() == []
-        upgrades = () if before is None else (release.upgrade_one, release.go_back, release.upgrade)
-        failures = release.kill_the_leader, release.evict, release.roll_out
-        for event in (*upgrades, *failures, release.scale, release.lose_a_volume, release.shrink):
-            table.under_calls(event, clients, watch.was_gone, outside.wait_for_a_run)
+        for event in events:
+            for method in UNDER_LOAD.get(event, ()):
+                table.under_calls(getattr(release, method), clients, watch.was_gone, outside.wait_for_a_run)
+        clients.ask("stop")
+        duplicates = outside.duplicates()
     finally:
         outside.stop()
         watch.stop()
-    clients.ask("stop")
-    release.uninstall()
-    table.without_calls("uninstalled, and installed again on its volumes", release.install)
-    table.without_calls("backed up", release.back_up)
-    table.without_calls("restored into a new cluster on empty volumes", release.restore)
-    return table.rows, table.end(clients)
+    if "reinstall" in events:
+        release.uninstall()
+        table.without_calls("uninstalled, and installed again on its volumes", release.install)
+    if "restore" in events:
+        table.without_calls("backed up", release.back_up)
+        table.without_calls("restored into a new cluster on empty volumes", release.restore)
+    is_well = table.end(clients)
+    duplicated = f"{len(duplicates)} WfRuns, TaskRuns or attempts were duplicated."
+    return [*table.rows, duplicated, *duplicates], is_well and not duplicates
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--image", required=True, help="REPOSITORY:TAG")
     parser.add_argument("--before", metavar="IMAGE", help="of the last release, to upgrade from")
+    parser.add_argument("--events", nargs="+", choices=EVENTS, help="by default all, in this order")
     parser.add_argument("--write", action="store_true", help="the table goes into docs/reliability.md")
     arguments = parser.parse_args()
     if not os.environ.get("KUBECONFIG"):
         parser.error("KUBECONFIG names no cluster")
+    events = arguments.events or [event for event in EVENTS if event != "upgrade" or arguments.before]
+    if "upgrade" in events[1:] or (events[0] == "upgrade") != bool(arguments.before):
+        parser.error("--before and the event `upgrade` need each other, and that event must be the first")
+    if arguments.events and arguments.write:
+        parser.error("--write needs the whole journey: omit --events")
     with namespace():
-        rows, is_well = travel(arguments.image, arguments.before)
-    print(*rows, sep="\n")
-    if arguments.write:
-        figures.write("make kubernetes", rows)
+        rows, is_well = travel(arguments.image, arguments.before, events)
+        print(*rows, sep="\n", flush=True)
+        if arguments.write:
+            figures.write("make kubernetes", rows)
     sys.exit(0 if is_well else 1)
 
 

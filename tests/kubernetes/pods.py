@@ -85,9 +85,18 @@ def described() -> str:
 
 
 def leader() -> str:
-    """The node that leads, by what it tells Prometheus."""
-    ask = "import urllib.request as r; print(r.urlopen('http://localhost:1822/metrics').read().decode())"
-    for node in map(name, nodes()):
-        if f'konik_role{{node="{node}"}} 2.0' in kubectl("exec", node, "--", PYTHON, "-c", ask):
-            return node
-    raise RuntimeError("nobody leads")
+    """Returns the node that leads partition 0."""
+    if not (found := status()["leader"]):
+        raise RuntimeError("the cluster has no leader")
+    return str(found)
+
+
+def status() -> dict[str, Any]:
+    """Returns the JSON output of `konik status`."""
+    found: dict[str, Any] = json.loads(kubectl("exec", f"{NAME}-0", "--", "konik", "status", "-o", "json"))
+    return found
+
+
+def restarts() -> int:
+    """Returns how often Kubernetes has restarted the containers of the current pods."""
+    return sum(each["restartCount"] for pod in nodes() for each in pod["status"]["containerStatuses"])

@@ -12,7 +12,7 @@ import time
 from tests.chaos import figures
 from tests.kubernetes.clients import in_a_pod
 from tests.kubernetes.journey import Release
-from tests.kubernetes.pods import PYTHON, all_ready, kubectl, name, namespace, nodes
+from tests.kubernetes.pods import PYTHON, all_ready, kubectl, name, namespace, nodes, restarts
 
 TERMS_MAX = 3
 """Elections in ten minutes that nobody needed."""
@@ -25,10 +25,6 @@ def term() -> int:
     told = [kubectl("exec", node, "--", PYTHON, "-c", ask) for node in map(name, nodes())]
     lines = [line for text in told for line in text.splitlines() if line.startswith("konik_term{")]
     return max(int(float(line.split()[-1])) for line in lines)
-
-
-def restarts() -> int:
-    return sum(each["restartCount"] for pod in nodes() for each in pod["status"]["containerStatuses"])
 
 
 def starve(image: str, minutes: float) -> tuple[list[str], bool]:

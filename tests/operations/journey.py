@@ -2,8 +2,8 @@
 
     make machines
 
-The same events as those of `make kubernetes`, on nodes that `konik init` and the systemd unit set up. Needs root. Exit
-code 1 if something is lost, or a client sees an error whose server was there; 2 if this machine does not permit it.
+The events of `make kubernetes` with one partition, on nodes that `konik init` and the systemd unit set up. Needs root.
+Exit code 1 if something is lost, or a client sees an error whose server was up; 2 if this machine does not permit it.
 """
 
 import argparse

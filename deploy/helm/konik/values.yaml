@@ -3,7 +3,7 @@
 # The number of nodes: 1, 3 or 5. `helm upgrade` can raise or lower it.
 replicaCount: 3
 
-# The number of partitions of a new cluster. Changing it later has no effect: use `konik partition split`.
+# The number of partitions of a new cluster. Raising it later adds none: see "Partitions" in README.md.
 partitions: 1
 # The label of a node's pod that names its zone, such as topology.kubernetes.io/zone where Kubernetes copies that to pods.
 # With five nodes, the three replicas of a partition are then placed in different zones.
