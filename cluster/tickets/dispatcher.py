@@ -42,6 +42,7 @@ class DispatchedStream:
 
     def ask(self, request: PollTaskRequest) -> None:
         if self._is_closed:
+            self.outstanding += 1  # The handler keeps asking until this reaches its limit.
             return
         self._allowance.add_poll()
         demand = self._current

@@ -257,3 +257,11 @@ def test_the_gateway_limits_the_waiting_polls(monkeypatch: pytest.MonkeyPatch) -
         stream.ask(poll())
     stream.close()
     gateway.stream(9)
+
+
+def test_a_closed_stream_counts_further_polls_but_places_no_ticket(gateway: Gateway) -> None:
+    """A Work stream asks until `outstanding` reaches its limit, also after a half-close. It may want 2**32 tasks."""
+    stream = gateway.stream()
+    stream.close()
+    stream.ask(poll())
+    assert (stream.outstanding, gateway.tickets) == (1, [0, 0, 0])
