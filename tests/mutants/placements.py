@@ -23,6 +23,13 @@ MUTANTS = (
         DIRECTORIES + "test_a_partition_that_has_just_split_off_is_kept",
     ),
     Mutant(
+        "a dead draining replica leaves before a live one that the majority needs",
+        "konik.cluster.partitions.placement.duties",
+        "moves.unblocked(placement, table.draining,",
+        "moves.unblocked(placement, (),",
+        "sim/partitions/test_removals.py::test_a_dead_node_can_be_removed_while_the_removal_of_a_live_one_waits_for_it",
+    ),
+    Mutant(
         "a replica is replaced only by one that votes",
         "konik.cluster.partitions.placement.moves",
         "placement.joining in committed.voters",

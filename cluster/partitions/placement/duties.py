@@ -7,7 +7,6 @@ The simulation runs this module too, so it must not use files, sockets or asynci
 """
 
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
 from math import inf
 from typing import Final
@@ -85,7 +84,7 @@ class PlacementDuties:
         elif self._number == DEFINITIONS:
             self._plan(own.table)
         else:
-            self._follow(own.table.placements[self._number])
+            self._follow(own.table)
 
     @property
     def _leads(self) -> bool:
@@ -151,10 +150,10 @@ class PlacementDuties:
         else:
             self._change(InitialisePartition(partition=number, table=latest.table), number)
 
-    def _follow(self, placement: Placement) -> None:
+    def _follow(self, table: RoutingTable) -> None:
         """Takes the next step towards the placement. A replica that has lost its directory is replaced here too."""
         members, driver = self._services.members, self._services.driver
-        membership = driver.core.membership
+        placement, membership = table.placements[self._number], driver.core.membership
         if members.is_settled() and (after := moves.advanced(placement, membership)) is not None:
             self._change(PlacePartition(partition=self._number, before=placement, after=after))
         wanted = {*placement.nodes, placement.joining}
@@ -163,8 +162,14 @@ class PlacementDuties:
             if name == self._config.node:
                 driver.transfer()
                 continue
-            with suppress(Rejection):  # Too few of the other replicas are healthy now.
+            try:
                 members.remove(name)
+            except Rejection:  # Too few of the other replicas are healthy now.
+                if (after := moves.unblocked(placement, table.draining, self._is_healthy)) is not None:
+                    self._change(PlacePartition(partition=self._number, before=placement, after=after))
+
+    def _is_healthy(self, name: str) -> bool:
+        return name == self._config.node or self._services.members.is_up_to_date(name)
 
     # -- leadership -------------------------------------------------------------------------------------------------
 

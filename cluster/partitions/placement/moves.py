@@ -8,6 +8,8 @@
 The table records each step before the next one starts, so any later leader continues the move.
 """
 
+from collections.abc import Callable, Iterable
+
 from konik.api.pb.routing_pb2 import Placement, PlacePartition, RoutingTable
 from konik.cluster.partitions.placement import planner
 from konik.cluster.raft.membership import Membership
@@ -42,3 +44,15 @@ def advanced(placement: Placement, committed: Membership) -> Placement | None:
     if placement.leaving and not placement.joining and placement.leaving not in committed.names:
         return Placement(nodes=placement.nodes)
     return None
+
+
+def unblocked(placement: Placement, draining: Iterable[str], is_healthy: Callable[[str], bool]) -> Placement | None:
+    """Returns a placement in which an unhealthy draining replica leaves instead of a healthy one, or None.
+
+    The healthy replica cannot leave while the majority needs it, and no other move starts until it has left. A dead
+    node could otherwise never be removed.
+    """
+    unhealthy = min((name for name in draining if name in placement.nodes and not is_healthy(name)), default=None)
+    if unhealthy is None or placement.joining or not is_healthy(placement.leaving):
+        return None
+    return Placement(nodes=sorted({*placement.nodes, placement.leaving} - {unhealthy}), leaving=unhealthy)

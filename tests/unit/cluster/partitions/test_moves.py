@@ -57,3 +57,11 @@ def test_leadership_that_was_moved_away_from_a_running_process_returns_only_much
     assert not handover.is_due(b"process", 0)
     assert not handover.is_due(b"process", RETURN_SECONDS - 1)
     assert handover.is_due(b"process", RETURN_SECONDS)
+
+
+def test_only_an_unhealthy_draining_replica_takes_the_turn_of_a_healthy_one():
+    blocked = on("ac", leaving="b")
+    assert moves.unblocked(blocked, "bc", set("ab").__contains__) == on("ab", leaving="c")
+    assert moves.unblocked(blocked, "b", set("ab").__contains__) is None
+    assert moves.unblocked(blocked, "bc", set("abc").__contains__) is None
+    assert moves.unblocked(blocked, "bc", set("a").__contains__) is None
