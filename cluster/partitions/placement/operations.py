@@ -3,6 +3,7 @@
 These run on a replica of partition 0. They only record the wish in the routing table, and its leader does the moves.
 """
 
+import asyncio
 from typing import Final
 
 from google.protobuf.message import Message
@@ -36,7 +37,8 @@ async def rebalance(local: LocalPartition, request: RebalanceRequest) -> Rebalan
         await _run(local, SetRebalancing(rebalancing=True))
     elif request.action == RebalanceRequest.STOP and table.rebalancing:
         await _run(local, SetRebalancing(rebalancing=False))
-    return _describe(local.routing.table)
+    # The plan of a large cluster can take longer than an election timeout, and the leader must keep sending heartbeats.
+    return await asyncio.to_thread(_describe, local.routing.table)
 
 
 def _describe(table: RoutingTable) -> RebalancePlan:

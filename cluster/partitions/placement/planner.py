@@ -84,7 +84,8 @@ class _Spread:
     """The replicas of all partitions while moves are planned. Only the nodes in `zones` may keep or get replicas."""
 
     def __init__(self, zones: Mapping[str, str], placements: Sequence[list[str]]) -> None:
-        self._zones = zones
+        self._zones = {name: zone or (name,) for name, zone in zones.items()}
+        """A node with an unknown zone counts as a zone of its own."""
         self.placements = placements
         self._load = Counter(name for nodes in placements for name in nodes)
 
@@ -105,14 +106,18 @@ class _Spread:
             staying = [name for name in nodes if name in self._zones]
             leaving = min(set(nodes) - set(staying), default="")
             if len(staying) < wanted:
-                return Move(number, leaving, self._best_addition(staying))
+                return Move(number, leaving, self._best_addition(staying, self._lightest_first(staying)))
             if leaving or len(staying) > wanted:
                 return Move(number, leaving or self._best_removal(staying), "")
         return None
 
-    def _best_addition(self, nodes: Sequence[str]) -> str:
-        others = (name for name in self._zones if name not in nodes)
-        return min(others, key=lambda name: (-self._zone_count([*nodes, name]), self._load[name], name))
+    def _lightest_first(self, without: Collection[str] = ()) -> list[str]:
+        return sorted(self._zones.keys() - without, key=lambda name: (self._load[name], name))
+
+    def _best_addition(self, staying: Collection[str], candidates: Sequence[str]) -> str:
+        """Returns the first candidate in another zone than the staying nodes or, failing that, the first one."""
+        taken = {self._zones[name] for name in staying}
+        return next((name for name in candidates if self._zones[name] not in taken), candidates[0])
 
     def _best_removal(self, nodes: Sequence[str]) -> str:
         return max(nodes, key=lambda name: (self._zone_count(set(nodes) - {name}), self._load[name], name))
@@ -123,16 +128,16 @@ class _Spread:
         Each move raises the number of zones, or keeps it and lowers the sum of the squared loads, so the moves end.
         """
         best, best_gain = None, (0, 1)  # A move between loads that differ by 1 would only swap them.
+        lightest_first = self._lightest_first()
         for number, nodes in enumerate(self.placements):
-            zones = self._zone_count(nodes)
-            for leaving in sorted(nodes):
-                for joining in sorted(self._zones.keys() - nodes):
-                    gained_zones = self._zone_count({*nodes, joining} - {leaving}) - zones
-                    gain = gained_zones, self._load[leaving] - self._load[joining]
-                    if gain > best_gain:
-                        best, best_gain = Move(number, leaving, joining), gain
+            zones, candidates = self._zone_count(nodes), [name for name in lightest_first if name not in nodes]
+            for leaving in sorted(nodes) if candidates else ():
+                staying = set(nodes) - {leaving}
+                joining = self._best_addition(staying, candidates)
+                gain = self._zone_count([*staying, joining]) - zones, self._load[leaving] - self._load[joining]
+                if gain > best_gain:
+                    best, best_gain = Move(number, leaving, joining), gain
         return best
 
     def _zone_count(self, nodes: Collection[str]) -> int:
-        """Returns how many zones the nodes are in. A node with an unknown zone counts as a zone of its own."""
-        return len({self._zones[name] or (name,) for name in nodes})
+        return len({self._zones[name] for name in nodes})
