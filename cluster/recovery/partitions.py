@@ -18,7 +18,7 @@ from konik.cluster.config import Config
 from konik.cluster.partitions import layout
 from konik.cluster.raft.messages import Entry
 from konik.cluster.recovery.recover import RecoveryRefused, Survivor, survivor
-from konik.statemachine.partitions.routing import DEFINITIONS
+from konik.statemachine.partitions.routing import DEFINITIONS, SINGLE
 
 
 @contextmanager
@@ -41,7 +41,7 @@ class SurvivingNode:
         self._others: Sequence[Survivor] = ()
         self.ahead: list[int] = []
         """The partitions that have changes of definitions which partition 0 has lost."""
-        if len(replicas) > 1 or first.may_have_table:
+        if len(replicas) > 1 or (first.may_have_table and first.final.routing is not SINGLE):
             self._table = _recovered_table(config, replicas)
             self._others = [replicas[number] for number in range(1, len(self._table.placements))]
             latest = first.final.definitions

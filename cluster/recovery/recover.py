@@ -40,9 +40,10 @@ from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.cluster.store.store import Store
 from konik.statemachine import version
 from konik.statemachine.partitions import routing
+from konik.statemachine.partitions.split import plans
 from konik.statemachine.timing import entry_time
 
-INITIALISE = "konik.InitialisePartition"
+_LEADING_TO_A_TABLE = ("konik.InitialisePartition", "konik.BeginSplit")
 
 
 class RecoveryRefused(Exception):
@@ -97,7 +98,7 @@ class Survivor:
         self._state = config.data_dir / STATE_DIRECTORY
         identity, stored = journal.identity, journal.load()
         self._checkpoint, time_ms, self.may_have_table = _read_state(self._state, identity, config)
-        """`may_have_table` is False if neither the state nor the log has a routing table."""
+        """`may_have_table` is False if neither the state nor the log has a routing table or a split."""
         found = self._checkpoint
         self._log, self._replaced = recover(stored.entries, found.index, found.term)
         self._term = max(stored.hard_state.term, self._log[-1].term)
@@ -111,7 +112,7 @@ class Survivor:
                 read = entries.unpack(entry.data)
                 version.check(read.version, version.THIS.known, f"entry {entry.index}")
                 time_ms = read.time_ms
-                self.may_have_table |= any(command.method == INITIALISE for command in read.commands)
+                self.may_have_table |= any(command.method in _LEADING_TO_A_TABLE for command in read.commands)
         last = self._log[-1]
         committed = found.index if self._replaced else max(stored.hard_state.commit, found.index)
         self.remains = SurvivorSummary(
@@ -194,7 +195,7 @@ class Survivor:
 
 
 def _read_state(state: Path, identity: Identity, new: Config) -> tuple[Checkpoint, int, bool]:
-    """Verifies every record, and returns the state's checkpoint, its time, and whether it has a routing table."""
+    """Verifies every record, and returns the state's checkpoint, its time, and `may_have_table`."""
     if not (state / DATA_FILE).is_file():
         raise StoreError(f"{state} holds no state: this node has never run, or its state was lost")
     image = Image(state, MAP_BYTES)
@@ -212,7 +213,7 @@ def _read_state(state: Path, identity: Identity, new: Config) -> tuple[Checkpoin
         if store.recount() != found.hash:
             raise StoreError(f"{state} has a wrong checksum")
         version.check(version.active(store), version.THIS.known, "the state")
-        return found, entry_time.now_ms(store), routing.current(store) is not routing.SINGLE
+        return found, entry_time.now_ms(store), routing.current(store) is not routing.SINGLE or plans.in_progress(store)
     finally:
         image.close()
 

@@ -5,6 +5,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import NamedTuple
 
+from konik.api.pb.splits_pb2 import Split
 from konik.cluster import entries
 from konik.cluster.raft.membership import is_membership
 from konik.cluster.raft.messages import Entry
@@ -15,10 +16,12 @@ from konik.statemachine.entry import Accepted
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import definitions, routing
 from konik.statemachine.partitions.routing import Routing
+from konik.statemachine.partitions.split import records
+from konik.statemachine.timing import entry_time
 
 
 class Replayed(NamedTuple):
-    """The state after a replica's last entry."""
+    """The state after a replica's last entry, in which a split that has forked is past its start."""
 
     changes: Mapping[bytes, bytes | None]
     """The differences from the checkpoint on disk."""
@@ -43,6 +46,7 @@ def replay(state: Path, tail: Iterable[Entry]) -> Replayed:
             elif not is_membership(entry.data):
                 for output in machine.apply(entry.index, entries.unpack(entry.data)):
                     accepted += [effect for effect in output.effects if isinstance(effect, Accepted)]
+        _finish_starting(store)
         fold = store.begin_checksum()
         for _ in fold:
             pass
@@ -55,3 +59,13 @@ def replay(state: Path, tail: Iterable[Entry]) -> Replayed:
             routing.current(store),
             definitions.latest(store),
         )
+
+
+def _finish_starting(store: Store) -> None:
+    """Lets the parent of a split start cleaning. That is safe, because a recovery needs the child's replica too.
+
+    Partition 0 would tell the parent to, but its longer log may have recorded the end of the split already.
+    """
+    if (split := records.load(store)) is not None and split.phase == Split.STARTING:
+        split.phase, split.due_ms = Split.CLEANING, entry_time.now_ms(store)
+        records.save(store, split)

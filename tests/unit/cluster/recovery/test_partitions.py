@@ -7,6 +7,7 @@ from pathlib import Path
 
 import lmdb
 import pytest
+import pytest_asyncio
 
 from konik.api.pb.cluster_pb2 import AuditRequest, BackupDescription, BeginBackup
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
@@ -19,6 +20,7 @@ from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.node import LOG_DIRECTORY, STATE_DIRECTORY, has_data_directory
 from konik.cluster.operations.administration import Administration
 from konik.cluster.partitions import layout
+from konik.cluster.partitions.split import forker
 from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.backup import Backups
 from konik.cluster.recovery.backup_file import BackupRefused
@@ -30,6 +32,7 @@ from konik.sdk import Workflow
 from konik.statemachine.partitions import backups, routing, slots
 from konik.statemachine.partitions.split import records
 from konik.statemachine.rejection import Code, Rejection
+from tests.unit.cluster.partitions import forking
 from tests.unit.cluster.recovery.backup_making import NEW, OLD, configuration
 from tests.unit.cluster.recovery.partition_making import COUNT, running
 
@@ -268,3 +271,30 @@ def test_a_directory_of_another_partition_is_refused(survivor):
     shutil.copytree(survivor.data_dir / "partitions/1", survivor.data_dir / "partitions/2")
     with pytest.raises(RecoveryRefused, match="partitions/2 does not hold partition 2"):
         surviving_node(survivor).__enter__()
+
+
+@pytest_asyncio.fixture
+async def forked(tmp_path, unused_tcp_port, monkeypatch):
+    """The settings with which a node is recovered that has stopped right after the fork of its first split."""
+    monkeypatch.setattr(forker, "CHECK_SECONDS", 0.01)
+    async with forking.Parent(forking.settings(tmp_path / "data", unused_tcp_port), pytest.fail) as parent:
+        await parent.begin()
+        await parent.run_until(parent.has_child)
+    return configuration(tmp_path / "data")
+
+
+@pytest.mark.asyncio
+async def test_a_fork_in_the_log_needs_the_new_partition_too(forked):
+    shutil.rmtree(layout.data_directory(forked, 1))
+    with pytest.raises(RecoveryRefused, match="n1 has no replica of partition 1"):
+        surviving_node(forked).__enter__()
+
+
+@pytest.mark.asyncio
+async def test_a_recovered_parent_does_not_wait_to_be_told_that_its_child_serves(forked):
+    """Partition 0 may have recorded the end of the split already, and would then never tell it."""
+    with surviving_node(forked) as node:
+        node.found_cluster()
+    with stored(forked, 0) as store:
+        split = records.load(store)
+        assert split.phase == Split.CLEANING and split.due_ms and store.recount() == store.checkpoint.hash
