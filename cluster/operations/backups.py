@@ -22,9 +22,8 @@ from konik.cluster.config import Config
 from konik.cluster.operations import requests
 from konik.cluster.operations.requests import ask, received
 from konik.cluster.partitions.interface import Partition, Partitions
+from konik.cluster.partitions.placement.submission import submit
 from konik.cluster.recovery import backup_file
-from konik.statemachine.entry import Result
-from konik.statemachine.partitions.backups import BEGIN
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys
 
@@ -65,16 +64,9 @@ async def of_all(partitions: Partitions, config: Config) -> AsyncGenerator[Backu
 
 
 async def _begin(replica: Partition, number: int) -> None:
-    answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-
-    def done(result: Result) -> None:
-        if not answer.done():
-            answer.set_result(result)
-
-    replica.submit_internal(BEGIN, BeginBackup(number=number).SerializeToString(), done)
     try:
         async with asyncio.timeout(HOLD_SECONDS_MAX):
-            result = await answer
+            result = await submit(replica, BeginBackup(number=number))
     except TimeoutError:
         raise Rejection(Code.UNAVAILABLE, NO_LEADER) from None
     if result.code is not Code.OK:

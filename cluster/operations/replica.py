@@ -15,7 +15,6 @@ from konik.cluster.partitions.placement import operations as placements
 from konik.cluster.recovery.backup import Backup, Backups
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.partitions import backups, definitions
-from konik.statemachine.partitions.routing import DEFINITIONS
 from konik.statemachine.partitions.split import plans
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
@@ -60,8 +59,7 @@ class _Operations:
 
     async def status(self, _: bytes) -> Result:
         status, record = self._node.status(), plans.latest(self._node.store)
-        # A partition that has split off from partition 0 has an outdated copy of the record.
-        if self._local.number == DEFINITIONS and record is not None and record.progress.phase != Split.DONE:
+        if record is not None and record.progress.phase != Split.DONE:
             status.split.CopyFrom(record.progress)
         return ok(status.SerializeToString())
 
