@@ -1,7 +1,7 @@
-"""A child process that runs one replica, and is restarted whenever it exits.
+"""A child process that runs one replica, and is restarted whenever it exits or hangs.
 
-The child's standard input is a socket to the supervisor. It carries the settings, and its closing tells either side
-that the other has died. Unlike a parent-death signal, this works on every platform.
+The child's standard input is a socket to the supervisor. It carries the settings and the child's heartbeats, and its
+closing tells either side that the other has died. Unlike a parent-death signal, this works on every platform.
 """
 
 import asyncio
@@ -17,6 +17,7 @@ from typing import Final
 
 import structlog
 
+from konik.api.supervisor import watchdog
 from konik.cluster.config import Config
 
 COMMAND: Final = (sys.executable, "-P", "-m", "konik.api.supervisor.partition")
@@ -90,7 +91,9 @@ class Child:
             ours.setblocking(False)
             with suppress(ConnectionError):
                 await loop.sock_sendall(ours, encode_settings(config))
-                await loop.sock_recv(ours, 1)
+                if await watchdog.hangs(ours, process.pid):
+                    log.error("killing a partition's process that hangs", partition=self._number, pid=process.pid)
+                    process.kill()
             return await asyncio.to_thread(process.wait)
 
 

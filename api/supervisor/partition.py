@@ -3,9 +3,11 @@
 Only the supervisor starts it; see `child.py`. The node's name is an argument so that `ps` shows it.
 """
 
+import asyncio
 import json
 import os
 import signal
+import socket
 import sys
 import threading
 from typing import Final
@@ -15,6 +17,7 @@ import structlog
 import uvloop
 
 from konik.api import runtime
+from konik.api.supervisor import watchdog
 from konik.api.supervisor.replica import HostedReplica
 from konik.api.telemetry import logs
 from konik.cluster.config import Config, ConfigurationError, load
@@ -47,7 +50,7 @@ def main() -> int:
     threading.Thread(target=_exit_with_supervisor, name="supervisor", daemon=True).start()
     config = load(**json.loads(settings))
     logs.configure(config, partition=number)
-    return uvloop.run(_serve(config, number))
+    return uvloop.run(_serve_with_heartbeats(config, number))
 
 
 def _exit_with_supervisor() -> None:
@@ -56,6 +59,15 @@ def _exit_with_supervisor() -> None:
         os.read(sys.stdin.fileno(), 1)
     finally:
         os._exit(os.EX_UNAVAILABLE)
+
+
+async def _serve_with_heartbeats(config: Config, number: int) -> int:
+    with socket.socket(fileno=os.dup(sys.stdin.fileno())) as supervisor:
+        heartbeats = asyncio.create_task(watchdog.send_heartbeats(supervisor))
+        try:
+            return await _serve(config, number)
+        finally:
+            heartbeats.cancel()
 
 
 async def _serve(config: Config, number: int) -> int:
