@@ -107,6 +107,12 @@ OVERVIEW = [
         "Rises while the receiving partition has no leader, or is overloaded.",
     ),
     Panel("Replicas that answer", "percentunit", {"{{node}}": f"avg by (node) ({now('replica_up')})"}),
+    Panel(
+        "Phase of the running split",
+        "none",
+        {"phase": f"max({now('split_phase')})"},
+        "0 no split is running, 1 preparing, 2 starting, 3 cleaning.",
+    ),
 ]
 
 INTERNALS = [

@@ -38,6 +38,7 @@ FIGURES: Final[dict[str, str]] = {
     "outbox_messages": "Messages to other partitions that are not acknowledged yet.",
     "outbox_bytes": "The size of the messages to other partitions that are not acknowledged yet.",
     "definition_updates_waiting": "Changes of definitions that partition 0 has not copied to all partitions yet.",
+    "split_phase": "0 no split is running, 1 preparing, 2 starting, 3 cleaning. Always 0 except in partition 0.",
     "leader_changes_total": "How often another node has become leader, as seen here.",
     "log_entries": "Entries in the log.",
     "log_bytes": "The size of the entries in the log.",

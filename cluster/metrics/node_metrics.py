@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
+from konik.api.pb.splits_pb2 import Split
 from konik.cluster.config import Config
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.metrics.histogram import Histogram
@@ -17,6 +18,7 @@ from konik.cluster.store.checkpoint import Checkpointer
 from konik.cluster.store.log_compaction import LogCompactor
 from konik.cluster.store.store import Store
 from konik.statemachine.partitions import definitions, outbox
+from konik.statemachine.partitions.split import plans
 from konik.statemachine.storage import counts
 
 LAST_BACKUP = "last-backup"
@@ -24,6 +26,9 @@ LAST_BACKUP = "last-backup"
 
 QUEUES_MAX = 50
 """Only the longest queues are exported, so that users' TaskDef names cannot flood a monitoring system."""
+
+SPLIT_PHASES = {Split.PREPARING: 1, Split.STARTING: 2, Split.CLEANING: 3}
+"""The value of `split_phase` in each phase of a running split. Otherwise it is 0."""
 
 
 class Labelled(NamedTuple):
@@ -51,7 +56,7 @@ class NodeMetrics:
         occupancy, journal = self.store.occupancy(), self.journal.statistics
         checkpoints, data = self.checkpointer.statistics, self.config.data_dir
         waiting, updates = outbox.SPOOL.summary(self.store), definitions.LOG.summary(self.store)
-        disk = shutil.disk_usage(data)
+        disk, split = shutil.disk_usage(data), plans.latest(self.store)
         return {
             "role": STATES[core.role],
             "term": core.term,
@@ -76,6 +81,7 @@ class NodeMetrics:
             "outbox_messages": waiting.records,
             "outbox_bytes": waiting.size_bytes,
             "definition_updates_waiting": updates.records,
+            "split_phase": 0 if split is None else SPLIT_PHASES.get(split.progress.phase, 0),
             "leader_changes_total": services.leader_changes,
             "log_entries": core.log.last - core.log.base,
             "log_bytes": core.log.bytes,

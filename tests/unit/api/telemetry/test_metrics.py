@@ -4,6 +4,9 @@ import pytest
 from prometheus_client import generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
+from konik.api.pb.forks_pb2 import BeginSplit
+from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
+from konik.api.pb.splits_pb2 import Split
 from konik.api.pki.expiry import Expiry
 from konik.api.telemetry.metrics import FIGURES, Calls, NodeCollector, registry
 from konik.cluster.config import load
@@ -11,6 +14,7 @@ from konik.cluster.data_directory import make_data_directory
 from konik.cluster.metrics.histogram import Histogram
 from konik.cluster.metrics.measurements import Measurements
 from konik.cluster.node import Node
+from tests.unit.cluster.partitions import forking
 
 
 def collector(figures):
@@ -45,6 +49,18 @@ async def test_every_figure_of_a_node_is_described_and_none_that_it_does_not_hav
         assert node.metrics().keys() | labelled.keys() | {"partitions", "replica_up"} == FIGURES.keys()
     finally:
         await node.close()
+
+
+@pytest.mark.asyncio
+async def test_the_phase_of_a_split_is_shown_while_it_runs(tmp_path, unused_tcp_port):
+    async with forking.Parent(forking.settings(tmp_path / "data", unused_tcp_port), pytest.fail) as parent:
+        shown = [parent.node.metrics()["split_phase"]]
+        await parent.call("PutTaskDef", PutTaskDefRequest(name="waits-for-the-leader"))
+        await parent.internal("konik.BeginSplit", BeginSplit(voters=["n1"]))
+        for phase in (Split.PREPARING, Split.STARTING, Split.CLEANING, Split.DONE):
+            await parent.internal("konik.RecordSplit", Split(id=1, phase=phase))
+            shown.append(parent.node.metrics()["split_phase"])
+    assert shown == [0, 1, 2, 3, 0]
 
 
 def test_a_distribution_is_exported_as_a_histogram():
