@@ -1,9 +1,11 @@
 """Runs an internal command as a coroutine."""
 
 import asyncio
+from functools import partial
 
 from google.protobuf.message import Message
 
+from konik.cluster.futures import resolve
 from konik.cluster.partitions.interface import Partition
 from konik.statemachine.entry import Result
 
@@ -16,10 +18,6 @@ def method_of(request: Message) -> str:
 async def submit(partition: Partition, request: Message) -> Result:
     """Runs the request's internal command, and returns its result."""
     answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-
-    def on_result(result: Result) -> None:
-        if not answer.done():
-            answer.set_result(result)
-
-    partition.submit_internal(method_of(request), request.SerializeToString(deterministic=True), on_result)
+    raw = request.SerializeToString(deterministic=True)
+    partition.submit_internal(method_of(request), raw, partial(resolve, answer))
     return await answer
