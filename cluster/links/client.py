@@ -13,6 +13,7 @@ import structlog
 
 from konik.cluster.callers.frontend import Call
 from konik.cluster.callers.proposer import QUEUE_FULL, Done
+from konik.cluster.futures import resolve
 from konik.cluster.links import messages, streams
 from konik.cluster.links.connection import Connection, TooLarge
 from konik.cluster.links.messages import Message
@@ -146,7 +147,7 @@ class LinkedPartition:
         if (link := self._link) is None:
             return self.not_sent
         answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-        number = link.request(partial(_resolve, answer), kind, fields)
+        number = link.request(partial(resolve, answer), kind, fields)
         try:
             return await answer
         except asyncio.CancelledError:
@@ -302,8 +303,3 @@ class _Link(Connection):
             stream.on_end(self._partition.lost)
         for done in requests.values():
             done(self._partition.lost)
-
-
-def _resolve(answer: asyncio.Future[Result], result: Result) -> None:
-    if not answer.done():  # The caller may have been cancelled, and not have withdrawn its request yet.
-        answer.set_result(result)
