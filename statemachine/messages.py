@@ -5,6 +5,9 @@ with its event. To affect another home it sends a message (`Context.send`). The 
 separate transaction after the sender has committed, so a failure of the receiver cannot undo the sender's changes.
 Delivery happens in the same entry, unless that entry has reached `limits.SENT_PER_ENTRY_MAX`, or the home is in
 another partition (`partitions/outbox.py`).
+
+Messages from one partition to another keep their order. Within a partition, a new message overtakes deferred ones,
+because one long chain of messages would otherwise delay every WfRun.
 """
 
 from collections.abc import Callable

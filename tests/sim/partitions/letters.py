@@ -8,6 +8,7 @@ stored there under its position. The writer's home counts what it has sent.
 from collections import ChainMap
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from itertools import combinations
 from typing import TYPE_CHECKING, Final
 
 from google.protobuf.empty_pb2 import Empty
@@ -51,6 +52,7 @@ def _send(context: Context, letter: ExternalEvent) -> Empty:
 def _receive(context: Context, letter: ExternalEvent) -> None:
     position = sum(1 for _ in _events(context.txn, letter.id.wf_run_id.id))
     letter.id.guid = f"{position:05}/{letter.id.guid}"
+    letter.content.bool = context.command is not None and context.command.method == SEND
     context.save(EXTERNAL_EVENTS, external_event_key(context.tenant, letter.id), letter)
 
 
@@ -62,6 +64,12 @@ def _events(state: View, wf_run: str) -> Iterable[tuple[bytes, bytes]]:
 def received(state: View, address: str) -> list[str]:
     """Returns the guids with which the letters were sent, in the order of their arrival."""
     return [EXTERNAL_EVENTS.parse(raw).id.guid.partition("/")[2] for _, raw in _events(state, address)]
+
+
+def _received_at_once(state: View, address: str) -> set[str]:
+    """Returns the guids of the letters that the sending command has delivered itself, within one partition."""
+    found = (EXTERNAL_EVENTS.parse(raw) for _, raw in _events(state, address))
+    return {letter.id.guid.partition("/")[2] for letter in found if letter.content.bool}
 
 
 def sent(state: View) -> frozenset[str]:
@@ -123,9 +131,15 @@ class Writer:
         return not self._is_busy
 
     def check(self) -> None:
-        """At rest, each address has this writer's letters once and in order."""
+        """At rest, each address has this writer's letters once, and in the order that `messages.py` promises."""
         for address, sent in self._sent.items():
             state = self._cluster.home(address).state
             arrived = [guid for guid in received(state, address) if guid.startswith(f"{self._name}/")]
-            if arrived != sent:
+            at_once = _received_at_once(state, address)
+            is_in_order = all(
+                later in at_once and earlier not in at_once
+                for earlier, later in combinations(sent, 2)
+                if {earlier, later} <= set(arrived) and arrived.index(later) < arrived.index(earlier)
+            )
+            if sorted(arrived) != sorted(sent) or not is_in_order:
                 raise Violation(f"{address} was sent {sent} and has received {arrived}")
