@@ -1,7 +1,7 @@
 """Incidents, the bulk jobs that resolve them, and the number of runs at each step of a workflow."""
 
 import logging
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Generator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -88,13 +88,14 @@ async def list_incidents(client: ApiClient, workflow: "WorkflowFunction[..., Any
     Raises WorkflowError for an unknown workflow, because an empty list would say that all is well.
     """
     name = _name_of(workflow or "")
-    request, found = pb.ListIncidentsRequest(wf_spec_name=name), list[Incident]()
+    request, found, is_incomplete = pb.ListIncidentsRequest(wf_spec_name=name), list[Incident](), False
     with _requiring_incidents():
         async for page in pages(client, "ListIncidents", request, pb.IncidentList):
             found += map(_incident, page.results)
+            is_incomplete |= page.incomplete
     if name and not found and await latest_version(client, name) is None:
         raise _unknown(name)
-    if page.incomplete:
+    if is_incomplete:
         log.warning("The cluster is still adding the runs from before its upgrade, so some incidents may be missing.")
     return sorted(found, key=lambda each: (-each.runs, each.workflow, each.id))
 
@@ -214,7 +215,7 @@ def _source_order(place: str) -> tuple[str, int, str]:
 
 
 @contextmanager
-def _requiring_incidents() -> Iterator[None]:
+def _requiring_incidents() -> Generator[None]:
     """Raises WorkflowError if a call in the block finds that the cluster is too old."""
     try:
         yield

@@ -147,6 +147,10 @@ class FakeServing:
     def polls(self) -> "FakeServing":
         return self
 
+    @property
+    def reader(self) -> "FakeServing":
+        return self
+
     def open(self, tenant: str, ready: Callable[[], None]) -> FakeStream:
         self.streams.append(FakeStream(tenant, ready))
         self.opened.set()

@@ -20,6 +20,7 @@ from konik.cluster.network import Peer
 from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
+from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
 from konik.cluster.services import SILENT_SECONDS_MAX, Services, SessionEnded
 from konik.cluster.store.errors import CorruptState, StoreError
@@ -72,6 +73,7 @@ class FakeDriver:
             membership=Membership.of("a", "b"),
             membership_since=0,
             peers=("b",),
+            settings=Settings(),
         )
         self.trouble: str | None = None
         self.connected = True

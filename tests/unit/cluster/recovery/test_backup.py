@@ -197,7 +197,7 @@ async def test_a_node_that_has_no_room_for_a_copy_gives_none_and_goes_on(
 
     with monkeypatch.context() as patch:
         patch.setattr(Image, "copy", full)
-        with pytest.raises(Rejection, match="check that its data_dir has space"):
+        with pytest.raises(Rejection, match="its data_dir has as much free space"):
             async with Backups(node).take():
                 pass
     await taken(node, tmp_path / "backup")
