@@ -205,6 +205,17 @@ FUEL_PER_PHASE_MAX = 3_000_000
 FUEL_PER_RESTED_MS = 4_000
 """A tenant that has exceeded its share pauses one millisecond for each such amount of fuel."""
 
+LONG_TURN_FUEL_MIN = 50_000
+LONG_TURN_WEIGHT = 8
+"""While tenants share a partition, a thread's turn of at least that much fuel (about 10 ms) counts this many times.
+
+An ordinary rest lasts about as long as the work before it, which would leave the other tenants too little. Short turns
+count once, or a busy tenant's backlog could drain more slowly than its threads arrive.
+"""
+
+SHARED_MS = 10_000
+"""A partition counts as shared for this long after a command of another tenant than the one before."""
+
 GROUP_THREADS_MAX = 100_000
 
 THREAD_DEPTH_MAX = 32

@@ -17,7 +17,7 @@ from typing import TypeVar
 from google.protobuf.message import Message
 
 from konik.api.pb.internal_pb2 import Timer
-from konik.statemachine import commands, dedup, limits, messages, metrics, nodes, queries, version
+from konik.statemachine import commands, dedup, limits, messages, metrics, nodes, queries, tenant_activity, version
 from konik.statemachine.budget import FuelBudget
 from konik.statemachine.context import Context, Counted, Plans, Reader, Sent
 from konik.statemachine.entry import Accepted, Batch, Command, Effect, Process, Result, TransactionOutput, ok, rejected
@@ -157,6 +157,8 @@ class Machine:
         self._view.put(entry_time.KEY, keys.long(entry.time_ms))
         for floor in entry.floors:
             dedup.raise_floor(self._view, floor)
+        if entry.version > version.FIRST:
+            tenant_activity.note(self._view, entry.commands, entry.time_ms)
         progress = _Progress(index, entry.time_ms)
         self._budget.begin_phase()
         yield from self._fire_timers(progress)

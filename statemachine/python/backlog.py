@@ -11,7 +11,7 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Timer
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, tenant_activity
 from konik.statemachine.context import Context
 from konik.statemachine.python import wakeups
 from konik.statemachine.run import wf_runs
@@ -34,6 +34,12 @@ def defer(run: Run, number: int) -> None:
     place = _queue(context) + keys.long(context.index) + keys.number(context.next_number())
     context.txn.put(place, thread.SerializeToString(deterministic=True))
     _rest(context)
+
+
+def weigh_turn(context: Context, fuel: int) -> None:
+    """Charges a long turn several times over if other tenants had to wait for it. It was charged once already."""
+    if fuel >= limits.LONG_TURN_FUEL_MIN and tenant_activity.is_shared(context.txn, entry_time.now_ms(context.txn)):
+        context.fuel += (limits.LONG_TURN_WEIGHT - 1) * fuel
 
 
 def rest_if_overspent(context: Context) -> None:

@@ -43,8 +43,9 @@ def wake(run: Run, number: int) -> None:
     while agenda:
         number = agenda.popleft()
         if backlog.has_fuel(context):
-            context.fuel += limits.FUEL_PER_WAKEUP
+            context.fuel = before = context.fuel + limits.FUEL_PER_WAKEUP
             following = _turn(run, run.thread(number))
+            backlog.weigh_turn(context, context.fuel - before)
             agenda.extendleft(reversed([each for each in following if each not in agenda]))
         else:
             backlog.defer(run, number)

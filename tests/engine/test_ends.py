@@ -170,7 +170,7 @@ def left_of(cluster: Cluster) -> list[bytes]:
 
 
 def new_cluster() -> list[bytes]:
-    """The keys of one in which there is a tenant, and has been work in the background."""
+    """Returns the keys of a cluster that has a second tenant, and has done work for both and in the background."""
     cluster = Cluster()
     cluster.call("PutTenant", PutTenantRequest(id=OTHER))
-    return sorted([*left_of(cluster), keys.META + b"turn"])
+    return sorted([*left_of(cluster), keys.META + b"turn", keys.META + b"activity"])

@@ -52,6 +52,24 @@ def test_an_endless_loop_yields_and_rests_and_can_be_terminated(engine, nodes, m
     assert engine.state() == "EXCEPTION"
 
 
+def test_a_long_computation_is_followed_by_a_longer_rest_only_while_another_tenant_is_active(engine):
+    def rest_ms(id):
+        engine.start(id, "spin")
+        took = engine.machine.next_due_ms() - engine.now_ms
+        engine.wait(took / 1000)
+        return took
+
+    engine.call("PutTenant", PutTenantRequest(id="other"))
+    engine.register(program(SPIN), name="spin")
+    alone = rest_ms("alone")
+    engine.tenant = "other"
+    engine.launch(program(note("hello")))
+    engine.tenant = "default"
+    assert rest_ms("shared") / alone == pytest.approx(limits.LONG_TURN_WEIGHT, rel=0.05)
+    engine.wait(limits.SHARED_MS / 1000)
+    assert rest_ms("alone-again") == alone
+
+
 def test_a_resting_tenants_threads_wait_their_turn_and_other_tenants_do_not(engine):
     engine.call("PutTenant", PutTenantRequest(id="other"))
     engine.launch(*LOOPS["events"])
