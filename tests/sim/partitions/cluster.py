@@ -1,8 +1,8 @@
 """Several partitions of whole nodes in one simulated world, with clients that reach them as a gateway does.
 
 Each partition has the faults of `tests/sim/nodes.py`. In addition, whole machines crash, and links lose, repeat and
-reorder batches. When the faults end, every run must complete, every message must have taken effect once and in order,
-every history must be linearisable, and all partitions must have the same definitions.
+reorder batches. When the faults end, every run must complete, every message must have taken effect once and in its
+promised order, every history must be linearisable, and all partitions must have the same definitions.
 """
 
 from collections import Counter
