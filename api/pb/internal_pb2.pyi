@@ -188,24 +188,40 @@ class CorrelationWait(_message.Message):
     def __init__(self, external_event_def: _Optional[str] = ..., key: _Optional[str] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ...) -> None: ...
 
 class EventQueue(_message.Message):
-    __slots__ = ("first", "end", "offered_guid", "expiry_ms")
+    __slots__ = ("first", "end", "offered_guid", "expiry_ms", "handover")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     OFFERED_GUID_FIELD_NUMBER: _ClassVar[int]
     EXPIRY_MS_FIELD_NUMBER: _ClassVar[int]
+    HANDOVER_FIELD_NUMBER: _ClassVar[int]
     first: int
     end: int
     offered_guid: str
     expiry_ms: int
-    def __init__(self, first: _Optional[int] = ..., end: _Optional[int] = ..., offered_guid: _Optional[str] = ..., expiry_ms: _Optional[int] = ...) -> None: ...
+    handover: EventHandover
+    def __init__(self, first: _Optional[int] = ..., end: _Optional[int] = ..., offered_guid: _Optional[str] = ..., expiry_ms: _Optional[int] = ..., handover: _Optional[_Union[EventHandover, _Mapping]] = ...) -> None: ...
+
+class EventHandover(_message.Message):
+    __slots__ = ("id", "unanswered", "taken", "next_waiter")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    UNANSWERED_FIELD_NUMBER: _ClassVar[int]
+    TAKEN_FIELD_NUMBER: _ClassVar[int]
+    NEXT_WAITER_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    unanswered: int
+    taken: bool
+    next_waiter: bytes
+    def __init__(self, id: _Optional[str] = ..., unanswered: _Optional[int] = ..., taken: bool = ..., next_waiter: _Optional[bytes] = ...) -> None: ...
 
 class EventOffer(_message.Message):
-    __slots__ = ("id", "event")
+    __slots__ = ("id", "event", "handover_id")
     ID_FIELD_NUMBER: _ClassVar[int]
     EVENT_FIELD_NUMBER: _ClassVar[int]
+    HANDOVER_ID_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     event: _external_event_pb2.ExternalEvent
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., event: _Optional[_Union[_external_event_pb2.ExternalEvent, _Mapping]] = ...) -> None: ...
+    handover_id: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., event: _Optional[_Union[_external_event_pb2.ExternalEvent, _Mapping]] = ..., handover_id: _Optional[str] = ...) -> None: ...
 
 class EventOfferAnswer(_message.Message):
     __slots__ = ("id", "guid", "taken")

@@ -116,9 +116,16 @@ _MESSAGES = (
     Mutant(
         "an event from another partition goes only to a wait for its key",
         "konik.statemachine.run.events.correlation",
-        " and queues.has_key(node_run, sent.id)",
+        " and queues.accepts(run, node_run, offer)",
         "",
         WORKFLOWS + "test_an_event_on_its_way_does_not_reach_a_later_run_that_waits_for_another_key",
+    ),
+    Mutant(
+        "a correlated event that no wait has taken returns to its key",
+        "konik.statemachine.run.events.queues",
+        "    if not is_taken:\n",
+        "    if False:\n",
+        "engine/partitions/test_ended_waits.py::test_an_event_that_returns_goes_before_a_newer_one",
     ),
     Mutant(
         "a queue drops its expired events before it closes a wait",

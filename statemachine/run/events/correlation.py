@@ -2,21 +2,23 @@
 
 The event and its waiters are in the key's home, and a NodeRun is in its WfRun's home. A transaction writes in only one
 home, so the two exchange messages: the WfRun reports when a NodeRun starts or stops waiting, and gets the event.
-Events whose definition has a queue take the path in `queues`.
+Events whose definition has a queue take the path in `queues`. With several partitions, an event that its first
+correlation deletes takes the path in `handovers`.
 """
 
 from itertools import islice
 
 from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
-from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, NodeRunId
-from konik.api.pb.internal_pb2 import CorrelationWait, EventOffer
+from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId
+from konik.api.pb.internal_pb2 import CorrelationWait, EventOffer, EventQueue
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import routing
+from konik.statemachine.python import scheduler
 from konik.statemachine.run import dispatch, wf_runs
-from konik.statemachine.run.events import external_events, queues, remote_waits
+from konik.statemachine.run.events import external_events, handovers, queues, remote_waits
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
@@ -61,8 +63,8 @@ def _on_closing(context: Context, request: WaitClosing) -> None:
     wait = request.wait
     id = CorrelatedEventId(key=wait.key, external_event_def_id=ExternalEventDefId(name=wait.external_event_def))
     waiter, queue = _waiter_key(context, wait), queues.find(context, id)
-    if context.txn.get(waiter) is not None and queue is not None and not queue.offered_guid:
-        # The queue is still dropping expired events, and may have one for this wait after them.
+    if context.txn.get(waiter) is not None and queue is not None and not queues.awaits_answer(queue):
+        # The queue is still dropping expired events or sending offers, and may have an event for this wait.
         queues.advance(context, id, queue)
         context.send(remote_waits.CLOSE, request)
         return
@@ -81,13 +83,9 @@ def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = Fa
     name, event_key = event.id.external_event_def_id.name, correlated_event_key(context.tenant, event.id)
     prefix = correlation_waiters_prefix(context.tenant, name, event.id.key)
     waiting = list(islice(context.txn.scan(prefix, keys.after(prefix)), limits.FORWARDED_PER_TRANSACTION_MAX))
-    size = event.ByteSize()
-    for waiter, node_run_id in waiting:
-        context.txn.delete(waiter)
-        forwarded = external_events.addressed_copy(context, event, NodeRunId.FromString(node_run_id))
-        size += forwarded.id.ByteSize() + _FIELD_BYTES_MAX
-        if size <= limits.OBJECT_BYTES_MAX and len(event.external_events) < limits.FORWARDED_LISTED_MAX:
-            event.external_events.append(forwarded.id)
+    if not is_continuation and _is_handed_over(context, event, has_waiters=bool(waiting)):
+        return
+    for forwarded in external_events.copies_for(context, event, waiting):
         if context.routing is routing.SINGLE:
             context.send(_on_forwarded, forwarded)
         else:
@@ -101,8 +99,19 @@ def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = Fa
         context.save(CORRELATED_EVENTS, event_key, event)
 
 
-_FIELD_BYTES_MAX = 8
-"""An upper bound for the tag and length that protobuf adds to an embedded message."""
+def _is_handed_over(context: Context, event: CorrelatedEvent, *, has_waiters: bool) -> bool:
+    """Starts a handover of the event, or queues it behind a running one. Returns False if it needs neither."""
+    if not remote_waits.are_possible(context):
+        return False
+    if queues.find(context, event.id) is not None:
+        queues.append(context, event, limit=1)
+        return True
+    config = external_events.config_of(context, event.id.external_event_def_id.name)
+    # An event that lists copies was already received, so it must not come back.
+    if not has_waiters or event.external_events or not handovers.applies(context, config):
+        return False
+    queues.hand_over(context, event, EventQueue(end=1))
+    return True
 
 
 @messages.on("GoOnForwardingCorrelatedEvent", CorrelatedEventId)
@@ -135,8 +144,49 @@ def _on_forwarded(context: Context, event: ExternalEvent) -> None:
     otherwise=lambda context, sent, reason: _on_undeliverable(context, sent.event, reason),
 )
 def _on_forwarded_with_key(context: Context, sent: EventOffer) -> None:
-    """Between partitions, the WfRun may have been replaced meanwhile by one that waits for another key."""
-    event, run = sent.event, wf_runs.find(context, sent.event.id.wf_run_id)
+    """Between partitions, the wait may have ended meanwhile. The key keeps such an event, so a copy can be dropped."""
+    if _waiting_run(context, sent) is not None:
+        _on_forwarded.receive(context, sent.event)
+
+
+def _on_handover_failed(context: Context, offer: EventOffer, reason: str) -> None:
+    """Delivers the event in separate transactions, so that it fails this WfRun instead of each later waiter too."""
+    del reason
+    is_waiting = _waiting_run(context, offer) is not None
+    handovers.answer(context, offer, taken=is_waiting)
+    if is_waiting:
+        context.send(_on_forwarded, offer.event)
+
+
+@handovers.OFFER.on_receipt(otherwise=_on_handover_failed)
+def _on_handover(context: Context, offer: EventOffer) -> None:
+    """Threads move within this transaction, because one event can end the wait whose offer is next in its batch."""
+    _catch_up(context, offer.event)
+    run = _waiting_run(context, offer)
+    handovers.answer(context, offer, taken=run is not None)
+    if run is not None and run.plan.is_python:
+        external_events.store(context, offer.event, expires=False)
+        scheduler.on_event(run, offer.event)
+        scheduler.wake(run, offer.event.thread_run_number)
+    elif run is not None:
+        _on_forwarded.receive(context, offer.event)
+
+
+def _catch_up(context: Context, event: ExternalEvent) -> None:
+    """Passes an abort that is still on its way down to the thread that the event is for."""
+    run = wf_runs.find(context, event.id.wf_run_id)
+    if run is None or not run.plan.is_python:
+        return
+    lineage, number = [], event.thread_run_number
+    while number and (thread := run.active_thread(number)) is not None:
+        lineage.append(number)
+        number = thread.parent_thread_id
+    for number in reversed(lineage):
+        scheduler.wake(run, number)
+
+
+def _waiting_run(context: Context, offer: EventOffer) -> wf_runs.Run | None:
+    """Returns the WfRun that the event is for, if its NodeRun still waits for it."""
+    event, run = offer.event, wf_runs.find(context, offer.event.id.wf_run_id)
     node_run = None if run is None else run.find_node_run(event.thread_run_number, event.node_run_position)
-    if node_run is not None and queues.has_key(node_run, sent.id):
-        _on_forwarded.receive(context, event)
+    return run if run is not None and node_run is not None and queues.accepts(run, node_run, offer) else None

@@ -6,8 +6,8 @@ from konik.api.pb.external_event_pb2 import CorrelatedEvent, CorrelatedEventConf
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import CorrelationWait, Timer
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.limits import TIME_MS_MAX
 from konik.statemachine.run.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
@@ -22,6 +22,9 @@ from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 _SEQUENCE_BYTES = 20
 """The length of the key suffix that sorts unclaimed events by arrival: time, log index and a counter."""
+
+_FIELD_BYTES_MAX = 8
+"""An upper bound for the tag and length that protobuf adds to an embedded message."""
 
 
 def wait_request(node_run: NodeRun) -> CorrelationWait:
@@ -43,6 +46,18 @@ def addressed_copy(context: Context, event: CorrelatedEvent, to: NodeRunId) -> E
     return copy
 
 
+def copies_for(context: Context, event: CorrelatedEvent, waiters: list[tuple[bytes, bytes]]) -> list[ExternalEvent]:
+    """Unregisters these stored waiters, and returns a copy for each. `event` lists the copies as far as they fit."""
+    copies, size = [], event.ByteSize()
+    for waiter, node_run_id in waiters:
+        context.txn.delete(waiter)
+        copies.append(copy := addressed_copy(context, event, NodeRunId.FromString(node_run_id)))
+        size += copy.id.ByteSize() + _FIELD_BYTES_MAX
+        if size <= limits.OBJECT_BYTES_MAX and len(event.external_events) < limits.FORWARDED_LISTED_MAX:
+            event.external_events.append(copy.id)
+    return copies
+
+
 def store(context: Context, event: ExternalEvent, *, expires: bool = True) -> None:
     """Stores a new event. It stays until its retention expires or its WfRun is deleted, and can be claimed once."""
     set_timestamp(event.created_at, context.now_ms)
@@ -56,7 +71,7 @@ def store(context: Context, event: ExternalEvent, *, expires: bool = True) -> No
         timers.start(context, due, event_key, Timer(event_retention=event.id, subject_created_ms=context.now_ms))
 
 
-def claim(run: Run, node_run: NodeRun, latest_ms: int = TIME_MS_MAX) -> ExternalEvent | None:
+def claim(run: Run, node_run: NodeRun, latest_ms: int = limits.TIME_MS_MAX) -> ExternalEvent | None:
     """Claims the earliest unclaimed event that this NodeRun may take, if it arrived by `latest_ms`."""
     txn, id = run.context.txn, node_run.id
     name = node_run.external_event.external_event_def_id.name

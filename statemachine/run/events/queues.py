@@ -5,6 +5,7 @@ on its way. The queue therefore only offers its earliest event, and keeps it unt
 was not taken is offered to the next waiter, and no later event can overtake it.
 
 The earliest event is stored as the key's CorrelatedEvent, so that the reads and searches for those find it.
+A key without a declared queue has one during a handover, and for an event that comes back from it (`handovers`).
 """
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
@@ -15,7 +16,7 @@ from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.run import dispatch, wf_runs
-from konik.statemachine.run.events import external_events
+from konik.statemachine.run.events import external_events, handovers, remote_waits
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
@@ -70,7 +71,7 @@ def append(context: Context, event: CorrelatedEvent, limit: int) -> int:
 
 def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     """Drops the earliest event if it has expired, and otherwise offers it to a waiter or starts its expiry timer."""
-    if queue.offered_guid:
+    if queue.offered_guid or (queue.HasField("handover") and not _advance_handover(context, id, queue)):
         return
     name, head_key = id.external_event_def_id.name, correlated_event_key(context.tenant, id)
     head, config = context.load(CORRELATED_EVENTS, head_key), external_events.config_of(context, name)
@@ -82,8 +83,11 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     if expiry_ms and expiry_ms <= context.now_ms:
         pop(context, id, queue)
     elif (waiter := context.txn.first(waiters, keys.after(waiters))) is not None:
-        context.txn.delete(waiter[0])
-        _offer(context, queue, head, NodeRunId.FromString(waiter[1]))
+        if handovers.applies(context, config):
+            hand_over(context, head, queue)
+        else:
+            context.txn.delete(waiter[0])
+            _offer(context, queue, head, NodeRunId.FromString(waiter[1]))
     elif expiry_ms != queue.expiry_ms:
         _stop_timer(context, id, queue)
         if expiry_ms:
@@ -93,8 +97,16 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
 
 
 def pop(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
-    """Removes the earliest event. The next one takes its place, and is offered in a later transaction."""
+    """Removes the earliest event. The next one takes its place, and is offered in a later transaction.
+
+    An event that is being handed over is removed too, so that it cannot come back after a client's deletion.
+    """
     queue_key, head_key = event_queue_key(context.tenant, id), correlated_event_key(context.tenant, id)
+    if queue.HasField("handover"):
+        handovers.end(context, id, queue)
+        if queue.first == queue.end:
+            context.remove(EVENT_QUEUES, queue_key)
+            return
     _stop_timer(context, id, queue)
     queue.first, queue.offered_guid = queue.first + 1, ""
     if queue.first == queue.end:
@@ -108,6 +120,57 @@ def pop(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     context.save(CORRELATED_EVENTS, head_key, following)
     context.save(EVENT_QUEUES, queue_key, queue)
     context.send(_on_advance, id)
+
+
+def awaits_answer(queue: EventQueue) -> bool:
+    """Returns whether the queue can offer nothing until a NodeRun has answered."""
+    return bool(queue.offered_guid) or (queue.HasField("handover") and not queue.handover.next_waiter)
+
+
+def hand_over(context: Context, head: CorrelatedEvent, queue: EventQueue) -> None:
+    """Removes the earliest event, and offers it to all waiters."""
+    pop(context, head.id, queue)
+    handovers.begin(context, head, queue)
+    if queue.handover.next_waiter:
+        context.send(_on_advance, head.id)
+
+
+def _advance_handover(context: Context, id: CorrelatedEventId, queue: EventQueue) -> bool:
+    """Continues the handover, and ends it if it is decided. Returns whether the queue has an event to offer now."""
+    if queue.handover.next_waiter:
+        handovers.offer_batch(context, id, queue)
+        if queue.handover.next_waiter:
+            context.send(_on_advance, id)
+    if not handovers.is_decided(queue):
+        return False
+    is_taken = queue.handover.taken
+    event = handovers.end(context, id, queue)
+    if not is_taken:
+        _put_back(context, event, queue)
+    has_events = queue.first < queue.end
+    context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue if has_events else None)
+    return has_events
+
+
+def _put_back(context: Context, event: CorrelatedEvent, queue: EventQueue) -> None:
+    """Makes the event the earliest again. An event that was put meanwhile follows it."""
+    head_key = correlated_event_key(context.tenant, event.id)
+    if (newer := context.load(CORRELATED_EVENTS, head_key)) is not None:
+        context.save(QUEUED_EVENTS, event_queue_key(context.tenant, event.id) + keys.long(queue.first), newer)
+    event.ClearField("external_events")
+    context.save(CORRELATED_EVENTS, head_key, event)
+    queue.first -= 1
+
+
+@handovers.ANSWER.on_receipt()
+def _on_handover_answer(context: Context, answer: EventOfferAnswer) -> None:
+    queue = find(context, answer.id)
+    if queue is None or queue.handover.id != answer.guid:
+        return  # Another NodeRun has taken the event, or a client has deleted it.
+    queue.handover.unanswered -= 1
+    queue.handover.taken |= answer.taken
+    context.save(EVENT_QUEUES, event_queue_key(context.tenant, answer.id), queue)
+    advance(context, answer.id, queue)
 
 
 def _stop_timer(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
@@ -165,7 +228,7 @@ def _on_undeliverable(context: Context, offer: EventOffer, reason: str) -> None:
 def _on_offer(context: Context, offer: EventOffer) -> None:
     event, run = offer.event, wf_runs.find(context, offer.event.id.wf_run_id)
     node_run = None if run is None else run.find_node_run(event.thread_run_number, event.node_run_position)
-    if run is None or node_run is None or not _accepts(node_run, offer.id):
+    if run is None or node_run is None or not accepts(run, node_run, offer):
         _decline(context, offer)
         return
     external_events.store(context, event, expires=False)
@@ -177,17 +240,22 @@ def _on_offer(context: Context, offer: EventOffer) -> None:
         context.send(_on_answer, EventOfferAnswer(id=offer.id, guid=event.id.guid, taken=True))
 
 
-def _accepts(node_run: NodeRun, id: CorrelatedEventId) -> bool:
+def accepts(run: wf_runs.Run, node_run: NodeRun, offer: EventOffer) -> bool:
     """Returns whether the NodeRun still waits for this key. Its WfRun may be a later one with the same id."""
     waiting = node_run.external_event
-    is_over = node_run.status in wf_runs.TERMINAL or node_run.HasField("cancellation") or waiting.timed_out
-    return has_key(node_run, id) and not is_over and not waiting.offered_guid
-
-
-def has_key(node_run: NodeRun, id: CorrelatedEventId) -> bool:
-    """Returns whether the NodeRun is a wait for this key."""
-    waiting = node_run.external_event
-    return (waiting.external_event_def_id, waiting.correlation_key) == (id.external_event_def_id, id.key)
+    if (waiting.external_event_def_id, waiting.correlation_key) != (offer.id.external_event_def_id, offer.id.key):
+        return False
+    if node_run.status in wf_runs.TERMINAL or node_run.HasField("cancellation") or waiting.timed_out:
+        return False
+    if remote_waits.are_possible(run.context):
+        # A migration leaves the NodeRun HALTED, like a pause, but its thread has moved on.
+        thread = run.active_thread(node_run.id.thread_run_number)
+        if thread is None or thread.current_node_position != node_run.id.position:
+            return False
+        # A later WfRun with the same id may have a copy that was meant for the earlier one.
+        if external_events.has_backlog(run.context, offer.event, 1):
+            return False
+    return not waiting.offered_guid
 
 
 def answer_offer(context: Context, node_run: NodeRun) -> None:

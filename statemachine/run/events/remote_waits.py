@@ -24,6 +24,11 @@ CLOSE: Final = messages.MessageKind("CloseWait", WaitClosing)
 CLOSED: Final = messages.MessageKind("WaitIsClosed", WaitClosed)
 
 
+def are_possible(context: Context) -> bool:
+    """Returns whether the cluster has several partitions."""
+    return len(context.routing.partitions) > 1
+
+
 def is_open(context: Context, node_run: NodeRun) -> bool:
     """Whether the NodeRun waits for a key in another partition, which may still send it an event."""
     waiting = node_run.external_event

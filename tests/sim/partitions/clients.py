@@ -1,4 +1,4 @@
-"""Clients whose work crosses partitions: they use event queues, and they change definitions."""
+"""Clients whose work crosses partitions: they use correlation keys and event queues, and they change definitions."""
 
 from collections import Counter
 from functools import partial
@@ -10,9 +10,10 @@ from littlehorse.workflow import Workflow, WorkflowThread
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventDefRequest
 from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
-from konik.api.pb.ids_pb2 import TaskDefId, VariableId, WfRunId
+from konik.api.pb.ids_pb2 import CorrelatedEventId, TaskDefId, VariableId, WfRunId
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, PutTaskDefRequest, PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.runs_pb2 import TerminateWfRunRequest
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.entry import Result
@@ -26,18 +27,25 @@ if TYPE_CHECKING:
 
 QUEUED: Final = "queued"
 """The name of the ExternalEventDef with a queue, and of the WfSpec that takes one event from it."""
+SINGLE: Final = "single"
+"""The same for an event without a queue, which its first correlation deletes."""
 KEYS: Final = ("left", "middle", "right")
 
 
 def definitions() -> list[tuple[str, Message]]:
+    return [
+        *_taking(QUEUED, CorrelatedEventConfig(queue_limit=1_000)),
+        *_taking(SINGLE, CorrelatedEventConfig(delete_after_first_correlation=True)),
+    ]
+
+
+def _taking(name: str, config: CorrelatedEventConfig) -> list[tuple[str, Message]]:
     def take(thread: WorkflowThread) -> None:
         key, item = thread.declare_str("key").required(), thread.declare_int("item")
-        item.assign(thread.wait_for_event(QUEUED, correlation_id=key))
+        item.assign(thread.wait_for_event(name, correlation_id=key))
 
-    event_def = PutExternalEventDefRequest(
-        name=QUEUED, correlated_event_config=CorrelatedEventConfig(queue_limit=1_000)
-    )
-    wf_spec = PutWfSpecRequest.FromString(Workflow(QUEUED, take).compile().SerializeToString())
+    event_def = PutExternalEventDefRequest(name=name, correlated_event_config=config)
+    wf_spec = PutWfSpecRequest.FromString(Workflow(name, take).compile().SerializeToString())
     return [("PutExternalEventDef", event_def), ("PutWfSpec", wf_spec)]
 
 
@@ -88,6 +96,50 @@ class QueueUser:
 
 def _taker(number: int) -> str:
     return f"taker-{number}"
+
+
+class Quitter:
+    """Terminates a WfRun that waits for a key, then puts an event for that key, and starts a WfRun that needs it."""
+
+    def __init__(self, cluster: "Partitioned", pause: float) -> None:
+        self._cluster, self._pause = cluster, pause
+        self._count = 0
+
+    def begin(self) -> None:
+        cluster, world = self._cluster, self._cluster.world
+        if not cluster.is_faulty:
+            return
+        key = f"key-{self._count}"
+        self._count += 1
+        cluster.counts["abandoned waits"] += 1
+        quitter, heir = (RunWfRequest(wf_spec_name=SINGLE, id=f"{role}-{key}") for role in ("quitter", "heir"))
+        quitter.variables["key"].str = heir.variables["key"].str = key
+        self._call_in_turn(
+            ("RunWf", quitter),
+            ("TerminateWfRun", TerminateWfRunRequest(wf_run_id=WfRunId(id=quitter.id))),
+            ("PutCorrelatedEvent", PutCorrelatedEventRequest(key=key, external_event_def_id={"name": SINGLE})),
+            ("RunWf", heir),
+        )
+        world.after(world.between(0, 2) * self._pause, self.begin)
+
+    def _call_in_turn(self, *calls: tuple[str, Message]) -> None:
+        if calls:
+            self._cluster.call(*calls[0], lambda _: self._call_in_turn(*calls[1:]))
+
+    def is_done(self) -> bool:
+        """Each heir has got its event. If one was lost, the cluster never comes to rest."""
+        for id in (f"heir-key-{number}" for number in range(self._count)):
+            found = query(self._cluster.home(id).machine, "GetWfRun", WfRunId(id=id))
+            if found.code is not Code.OK or WfRun.FromString(found.body).status != COMPLETED:
+                return False
+        return True
+
+    def check(self) -> None:
+        """No key still has the event that its heir has taken."""
+        for number in range(self._count):
+            id = CorrelatedEventId(key=f"key-{number}", external_event_def_id={"name": SINGLE})
+            if any(query(group.machine, "GetCorrelatedEvent", id).code is Code.OK for group in self._cluster.groups):
+                raise Violation(f"{id.key} still has the event that a run has taken")
 
 
 class Registrar:

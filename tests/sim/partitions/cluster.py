@@ -103,6 +103,7 @@ class Partitioned:
             clients.Registrar(self, draw((0.1, 1.0))),
             background.Backfiller(self, 2.0),
             background.Cleaner(self),
+            clients.Quitter(self, 0.5),
         )
         self._clients += [client for client in optional if world.chance(0.6)]
 
