@@ -17,7 +17,7 @@ from konik.cluster.services import Services
 from konik.cluster.store.checkpoint import Checkpointer
 from konik.cluster.store.log_compaction import LogCompactor
 from konik.cluster.store.store import Store
-from konik.statemachine.partitions import definitions, outbox
+from konik.statemachine.partitions import definitions, outbox, routing
 from konik.statemachine.partitions.split import plans
 from konik.statemachine.storage import counts
 
@@ -56,6 +56,8 @@ class NodeMetrics:
         occupancy, journal = self.store.occupancy(), self.journal.statistics
         checkpoints, data = self.checkpointer.statistics, self.config.data_dir
         waiting, updates = outbox.SPOOL.summary(self.store), definitions.LOG.summary(self.store)
+        # A partition that has split off from partition 0 holds a copy of its log of updates, but never sends them.
+        sends_updates = routing.own_number(self.store) == routing.DEFINITIONS
         disk, split = shutil.disk_usage(data), plans.latest(self.store)
         return {
             "role": STATES[core.role],
@@ -80,7 +82,7 @@ class NodeMetrics:
             "poll_streams": services.polls.streams,
             "outbox_messages": waiting.records,
             "outbox_bytes": waiting.size_bytes,
-            "definition_updates_waiting": updates.records,
+            "definition_updates_waiting": updates.records if sends_updates else 0,
             "split_phase": 0 if split is None else SPLIT_PHASES.get(split.progress.phase, 0),
             "leader_changes_total": services.leader_changes,
             "log_entries": core.log.last - core.log.base,

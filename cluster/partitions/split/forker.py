@@ -108,11 +108,14 @@ class Forker:
         self._report = ReportCopy()
         self._reported = b""
         self._report_due = 0.0
+        self._last_at_start = 0
+        """The index of the last entry that was in the log when this process started."""
         self._is_closed = False
         node.services.on_forked = self._on_forked
         node.checkpointer.mirror = self._on_checkpoint
 
     def start(self) -> None:
+        self._last_at_start = self._services.driver.core.log.last
         self._on_timer()
 
     def close(self) -> None:
@@ -139,10 +142,14 @@ class Forker:
             self._submit(self._publish, self._on_publish_failed)
         elif self._directory is not None and (split is None or split.plan.child != self._directory.child):
             self._abandon(self._directory)
-        elif split is not None and split.cursor == census.END and not self._report.error:
+        elif split is not None and split.cursor == census.END and not self._report.error and not self._is_replaying():
             self._is_busy = True
             # The checkpoint also keeps a restart from replaying the end of an earlier split, and discarding this copy.
             self._node.fresh_checkpoints.when_taken(partial(self._copy, split.plan.child, self._report))
+
+    def _is_replaying(self) -> bool:
+        """Whether entries from before the restart are not applied yet. They may hold the fork, or a rollback."""
+        return self._services.applier.applied < min(self._last_at_start, self._services.driver.core.log.last)
 
     def _is_asked(self, split: SplitState) -> bool:
         return any(founder.node == self._config.node for founder in split.founders)
@@ -182,14 +189,14 @@ class Forker:
     def _await_standbys(self, split: SplitState, report: ReportCopy, directory: ForkDirectory) -> None:
         """Reports that the replica is ready if it has reached the child's processes, or that it has given up."""
         child, now = directory.child, self._clock.monotonic()
-        peers = (self._peer_address(founder.node, child) for founder in split.founders)
-        missing = self._unreachable(child, [peer for peer in peers if peer is not None])
+        nodes = {peer: each.node for each in split.founders if (peer := self._peer_address(each.node, child))}
+        missing = self._unreachable(child, list(nodes))
         self._standby_deadline = min(self._standby_deadline, now + STANDBY_SECONDS_MAX)
         if not missing:
             report.directory = directory.id
         elif now >= self._standby_deadline:
-            listed = ", ".join(map(str, missing))
-            report.error = f"its process does not answer at {listed}, where the port may be in use or blocked"
+            silent = " and ".join(f"the new process on {nodes[peer]} does not answer at {peer}" for peer in missing)
+            report.error = f"{silent}, where the port may be in use or blocked"
 
     def _on_forked(self, forked: Forked) -> None:
         """Takes the child's state. The store holds the parent's state at the end of the fork's entry."""

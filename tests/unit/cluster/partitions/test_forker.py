@@ -7,17 +7,19 @@ import subprocess
 import sys
 from collections.abc import AsyncIterator
 from contextlib import closing
+from dataclasses import replace
 from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 import pytest_asyncio
 
+from konik.api.pb.courier_pb2 import SpoolSummary
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.config import Config
-from konik.cluster.config.address import Address
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.partitions import layout
@@ -27,7 +29,10 @@ from konik.cluster.store.image import TABLES
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.thread import Job
 from konik.statemachine.entry import Forked
+from konik.statemachine.partitions import routing
 from konik.statemachine.partitions.split import records
+from konik.statemachine.storage import keys
+from konik.testing.engine import MemoryView
 from tests.unit.cluster.partitions import forking
 from tests.unit.cluster.partitions.forking import Parent
 
@@ -125,11 +130,46 @@ async def test_a_split_rolls_back_if_a_process_of_the_child_cannot_be_reached(
     parent: Parent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(forker, "STANDBY_SECONDS_MAX", 0.1)
-    parent.unreachable.append(Address("node-2", 2011))
+    address = layout.peer_address(parent.config.me.peer, 1)
+    parent.unreachable.append(address)
     await parent.begin()
     await parent.run_until(lambda: phase(parent) != Split.PREPARING)
     split = records.load(parent.node.store)
-    assert split is not None and split.phase == Split.ROLLED_BACK and "node-2:2011" in split.reason
+    assert split is not None and split.phase == Split.ROLLED_BACK
+    assert f"the new process on n1 does not answer at {address}" in split.reason
+
+
+async def test_a_split_rolls_back_if_the_directory_of_the_child_exists(parent: Parent) -> None:
+    layout.data_directory(parent.config, 1).mkdir(parents=True)
+    await parent.begin()
+    await parent.run_until(lambda: phase(parent) != Split.PREPARING)
+    split = records.load(parent.node.store)
+    assert split is not None and split.phase == Split.ROLLED_BACK and "exists already" in split.reason
+
+
+async def test_a_restart_does_not_copy_the_state_for_a_split_that_has_forked(
+    config: Config, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with Parent(config, pytest.fail) as parent:
+        await parent.begin()
+        await parent.run_until(parent.has_child)
+    restarted, log = Parent(config, pytest.fail), Mock()
+    assert phase(restarted) == Split.PREPARING, "the last checkpoint must be from before the fork"
+    monkeypatch.setattr(forker, "log", log)
+    monkeypatch.setattr(restarted.node.fresh_checkpoints, "when_taken", when_taken := Mock())
+    async with restarted:
+        await restarted.run_until(lambda: phase(restarted) != Split.PREPARING)
+    assert not when_taken.called and not log.method_calls
+
+
+async def test_only_partition_0_reports_definitions_that_wait(parent: Parent) -> None:
+    """A partition that splits off from partition 0 inherits its log of updates, but never sends them."""
+    view = MemoryView()
+    view.put(keys.META + b"spool" + keys.DEFINITION_UPDATE, SpoolSummary(records=1).SerializeToString())
+    metrics = replace(parent.node.metrics, store=Mock(get=view.get, occupancy=parent.node.store.occupancy))
+    assert metrics()["definition_updates_waiting"] == 1
+    view.put(routing.NUMBER_KEY, keys.number(2))
+    assert metrics()["definition_updates_waiting"] == 0
 
 
 async def test_a_founder_that_missed_the_fork_starts_empty_and_cannot_campaign(config: Config) -> None:
