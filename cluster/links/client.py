@@ -36,11 +36,19 @@ SILENT_TICKS_MAX: Final = 3
 UNUSED_SECONDS_MAX: Final = 2.0
 """A spare link is closed when it has carried no request for this long. Its heartbeats would cost both ends CPU time."""
 
+QUIET_SECONDS: Final = 10.0
+"""How long attempts must keep failing before a warning is logged. They fail briefly in a healthy cluster: while the
+other process starts or stops, or waits for the fork of a split."""
+
 log = structlog.get_logger()
 
 
 class Unreachable(Exception):
     """A link cannot be made now, and the log should say why."""
+
+
+class NotInRoster(Exception):
+    """The node is not a member, as far as this process knows. Its routing table or its roster is out of date."""
 
 
 class Endpoint(Protocol):
@@ -55,7 +63,7 @@ class Endpoint(Protocol):
         """The limit of the exponential backoff between two attempts."""
 
     async def connect(self, connection: Connection) -> None:
-        """Connects the protocol to the replica. Raises OSError or Unreachable."""
+        """Connects the protocol to the replica. Raises OSError, Unreachable or NotInRoster."""
 
     def objection(self, connection: Connection, hello: Hello | None) -> str | None:
         """Returns why the server with that Hello must not be trusted, or None."""
@@ -96,6 +104,8 @@ class LinkedPartition:
         """Set while `status` is."""
         self._has_tried = asyncio.Event()
         self._errors = ConnectionErrors()
+        self._failing_since: float | None = None
+        """The monotonic time of the first in an unbroken series of failed attempts that deserve a warning."""
         self._dialling = asyncio.create_task(self._keep_dialling(), name=f"link to partition {number} on {node}")
 
     def close(self) -> None:
@@ -172,8 +182,9 @@ class LinkedPartition:
         """Dials once, and returns when the link is closed."""
         try:
             await self.endpoint.connect(link)
-        except (ConnectionRefusedError, FileNotFoundError):
-            return  # The process is not running, which its supervisor reports.
+        except (ConnectionRefusedError, FileNotFoundError, NotInRoster):
+            self._failing_since = None
+            return  # A process that is not running is reported by its supervisor.
         except (OSError, Unreachable) as error:
             self._warn(str(error) or "no answer")
             return
@@ -195,11 +206,15 @@ class LinkedPartition:
             self._warn(link.closed.result())
 
     def _warn(self, reason: str) -> None:
-        self._errors.warn(self.node, f"there is no link to partition {self.number} on {self.node}: {reason}")
+        if self._failing_since is None:
+            self._failing_since = monotonic()
+        if monotonic() - self._failing_since >= QUIET_SECONDS:
+            self._errors.warn(self.node, f"there is no link to partition {self.number} on {self.node}: {reason}")
 
     def on_status(self, link: "_Link", status: ReplicaStatus | None) -> None:
         if self._link is None:
             self._errors.on_connected(self.node)
+            self._failing_since = None
         self._link, self.status = None if status is None else link, status
         self._has_tried.set()
         self.observer.on_status(self)

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import ClassVar
 
 from konik.cluster.links import messages
-from konik.cluster.links.client import Unreachable
+from konik.cluster.links.client import NotInRoster, Unreachable
 from konik.cluster.links.connection import Connection
 from konik.cluster.links.roster import Roster
 from konik.cluster.network import Hello, LinkHello
@@ -52,7 +52,9 @@ class TcpEndpoint:
 
     async def connect(self, connection: Connection) -> None:
         roster = self.roster()
-        if roster is None or self.node not in roster.peers:
+        if roster is None or (self.node not in roster.peers and self.node not in roster.membership.names):
+            raise NotInRoster(self.node)
+        if self.node not in roster.peers:
             raise Unreachable(f"this node does not know the address of {self.node}")
         address = layout.peer_address(roster.peers[self.node], self.number)
         if self.tls is None:

@@ -75,15 +75,15 @@ class LinkServer:
         for session in list(self._sessions):
             session.finish()
 
-    def _on_remote_link(self, hello: LinkHello, names: frozenset[str] | None) -> asyncio.Protocol | str:
-        """Returns the protocol that takes over the connection, or the reason for refusing it."""
+    def _on_remote_link(self, hello: LinkHello, names: frozenset[str] | None) -> asyncio.Protocol | str | None:
+        """Returns the connection's new protocol, the reason for refusing it, or None if it is too early."""
         node = hello.hello.node
         if hello.version != messages.VERSION:
             return f"{node} speaks link protocol {hello.version}, this node {messages.VERSION}"
         if hello.partition != self.partition.number:
             return f"{node} expects partition {hello.partition} at the peer address of {self.partition.number}"
         if (roster := self._cluster.roster) is None:
-            return f"the link from {node} must wait until partition 0 has started on this node"
+            return None  # Partition 0 has not started on this node yet.
         return roster.objection(hello.hello, names) or _Session(self, hello, names)
 
     def on_open(self, session: "_Session") -> None:

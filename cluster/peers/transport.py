@@ -96,9 +96,9 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         """The latest accepted Hello of each peer, connected or not."""
         self.on_applicant: Callable[[Hello], None] = lambda hello: None
         """Called with the Hello of each node of this cluster that is refused because it is not a member."""
-        self.on_link: Callable[[LinkHello, frozenset[str] | None], asyncio.Protocol | str] | None = None
+        self.on_link: Callable[[LinkHello, frozenset[str] | None], asyncio.Protocol | str | None] | None = None
         """Gets a LinkHello and the names in its sender's certificate. Returns the protocol that takes the connection
-        over, or the reason for refusing it."""
+        over, the reason for refusing it, or None while this process cannot check links yet."""
         self._membership = Membership.of(hello.node, *peers)
         self._hello, self._listen, self._wire = hello, listen, wire
         self._founders, self._tls = founders, tls
@@ -284,8 +284,11 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             self._accept(link, hello)
 
     def on_link_hello(self, link: Link, hello: LinkHello) -> None:
-        taker = self.on_link(hello, link.names) if self.on_link else "this node accepts no links now"
-        if isinstance(taker, str):
+        taker = self.on_link(hello, link.names) if self.on_link else None
+        if taker is None:  # The other end dials again, and warns if this lasts.
+            log.debug("a link was refused, because this process is starting or stopping", peer=hello.hello.node)
+            link.close("this node accepts no links now")
+        elif isinstance(taker, str):
             self.connection_errors.warn(hello.hello.node if hello.hello.node in self.nodes else "a link", taker)
             link.close("this node has refused it")
         else:

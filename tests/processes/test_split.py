@@ -87,6 +87,7 @@ async def test_one_partition_becomes_three_without_an_error_or_a_lost_run(tmp_pa
                 assert done.stdout == f"partition {parent + 1} has taken slots {moved} of partition {parent}\n", done
         assert [each.slots for each in cluster.nodes[0].figures.partitions] == [2048, 1024, 1024]
         assert not any(node.logged("unexpected error") or node.logged("must stop") for node in cluster.nodes)
+        assert not any(node.logged("there is no link") for node in cluster.nodes)
 
 
 @pytest.mark.asyncio

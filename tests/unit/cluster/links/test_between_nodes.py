@@ -11,6 +11,7 @@ from konik.api.pb.event_requests_pb2 import DeleteExternalEventDefRequest, PutEx
 from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.cluster.callers.frontend import Call
 from konik.cluster.config import load
+from konik.cluster.data_directory import make_data_directory
 from konik.cluster.gateway.router import Router
 from konik.cluster.links import client, messages
 from konik.cluster.links.client import LinkedPartition
@@ -18,7 +19,7 @@ from konik.cluster.links.endpoints import TcpEndpoint
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
 from konik.cluster.network import LinkHello
-from konik.cluster.node import Node, make_data_directory
+from konik.cluster.node import Node
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.peers.tls import TlsFiles
@@ -119,6 +120,15 @@ async def test_a_fallback_link_closes_when_it_is_unused_and_opens_again_on_deman
     assert unused.status is None and busy.status is not None and not waiting.done()
     assert (await gateway.replica(0, "c").query(WHOAMI, b"", None)).code is Code.OK
     waiting.cancel()
+
+
+async def test_a_replica_that_is_starting_or_stopping_refuses_links_without_a_warning(nodes, gateway, log):
+    nodes["b"].links._cluster = SimpleNamespace(roster=None)
+    nodes["c"].links.close()
+    log.reset_mock()
+    for link in (gateway.replica(0, "b"), gateway.replica(0, "c")):
+        assert await link.query(WHOAMI, b"", None) is link.not_sent
+    assert not log.warning.called
 
 
 async def test_a_removed_node_loses_its_links(nodes):

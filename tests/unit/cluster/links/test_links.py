@@ -3,6 +3,7 @@
 import asyncio
 import stat
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import msgpack
 import pytest
@@ -10,9 +11,10 @@ import pytest_asyncio
 
 from konik.cluster.callers.frontend import Call
 from konik.cluster.callers.proposer import QUEUE_FULL
-from konik.cluster.links import connection, messages
-from konik.cluster.links.endpoints import UnixEndpoint
+from konik.cluster.links import client, connection, messages
+from konik.cluster.links.endpoints import TcpEndpoint, UnixEndpoint
 from konik.cluster.links.streams import INTERNAL
+from konik.cluster.raft.membership import Membership
 from konik.statemachine.entry import DONE, ClientId, Result, ok, refused
 from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code, not_found
@@ -202,7 +204,9 @@ async def test_a_server_of_another_partition_is_not_used(machine):
         (msgpack.packb((messages.WELCOME, 99, 1, None)), "it speaks link protocol 99"),
     ],
 )
-async def test_a_server_with_another_protocol_causes_one_plain_warning(machine, greeting, reason, log):
+async def test_a_server_with_another_protocol_causes_one_plain_warning(machine, greeting, reason, log, monkeypatch):
+    monkeypatch.setattr(client, "QUIET_SECONDS", 0.0)
+
     def greet(reader, writer):
         writer.write(greeting)
         writer.close()
@@ -213,6 +217,36 @@ async def test_a_server_with_another_protocol_causes_one_plain_warning(machine, 
     machine.socket(1).unlink(missing_ok=True)
     [(level, (message,), _)] = log.method_calls
     assert level == "warning" and reason in message
+
+
+async def test_a_link_warns_only_when_it_has_kept_failing(machine, log, monkeypatch):
+    """The process of a split's child answers like this until the fork."""
+
+    def greet(reader, writer):
+        writer.write(b"konik partition 1 waits for its fork")
+        writer.close()
+
+    now = 100.0
+    monkeypatch.setattr(client, "monotonic", lambda: now)
+    monkeypatch.setattr(machine.partitions, "is_spare", lambda link: False)
+    async with await asyncio.start_unix_server(greet, machine.socket(1)):
+        link = machine.partitions.replica(1, "a")
+        assert await link.query(CALL, b"", None) is link.not_sent
+        was_quiet = not log.method_calls
+        now += client.QUIET_SECONDS
+        await until(lambda: log.warning.called)
+    machine.socket(1).unlink(missing_ok=True)
+    assert was_quiet
+
+
+async def test_a_link_to_a_removed_node_does_not_warn(machine, log, monkeypatch):
+    """After a restart, the routing table is that of the last checkpoint, and may be older than the membership."""
+    monkeypatch.setattr(client, "QUIET_SECONDS", 0.0)
+    roster = SimpleNamespace(membership=Membership.of("a"), peers={})
+    link = client.LinkedPartition(1, "b", TcpEndpoint(1, "b", lambda: roster, None, 30), Mock())
+    assert await link.query(CALL, b"", None) is link.not_sent
+    link.close()
+    assert not log.method_calls
 
 
 @pytest.mark.parametrize(
