@@ -21,17 +21,7 @@ from konik.cluster.callers.contention import TenantShares
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.config import Config
 from konik.cluster.config.address import Address
-from konik.cluster.data_directory import (
-    AUDIT_DIRECTORY,
-    LOG_DIRECTORY,
-    RESTORED_DIRECTORY,
-    STATE_DIRECTORY,
-    BootstrapMode,
-    founders,
-    has_data_directory,
-    make_data_directory,
-    refuse_an_audit_trail,
-)
+from konik.cluster.data_directory import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.driver import Driver, core_from_disk
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.memory import Memory
@@ -59,20 +49,6 @@ from konik.statemachine import version
 from konik.statemachine.dedup import NONCE_BYTES
 from konik.statemachine.entry import Process
 from konik.statemachine.rejection import failed_precondition, invalid
-
-# Some packages still import the names of `data_directory.py` from here.
-__all__ = [
-    "AUDIT_DIRECTORY",
-    "LOG_DIRECTORY",
-    "RESTORED_DIRECTORY",
-    "STATE_DIRECTORY",
-    "BootstrapMode",
-    "founders",
-    "has_data_directory",
-    "make_data_directory",
-    "refuse_an_audit_trail",
-    "Node",
-]
 
 TRANSFER_SECONDS_MAX = 0.5
 """How long a stopping leader waits for its successor."""

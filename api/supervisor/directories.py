@@ -9,8 +9,8 @@ from typing import Final
 
 from konik.cluster.audit import retired
 from konik.cluster.config import Config, ConfigurationError
+from konik.cluster.data_directory import AUDIT_DIRECTORY, BootstrapMode, make_data_directory
 from konik.cluster.files import sync_directory
-from konik.cluster.node import AUDIT_DIRECTORY, BootstrapMode, make_data_directory
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.split.directory import is_pending
 from konik.statemachine.partitions.routing import Routing, holders

@@ -23,11 +23,11 @@ from konik.cluster import entries
 from konik.cluster.audit.archive import Archive
 from konik.cluster.audit.trail import archived
 from konik.cluster.config import Config, ConfigurationError
+from konik.cluster.data_directory import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.entries import UnreadableEntry
 from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import LINEAGE_TERMS, LmdbJournal
 from konik.cluster.journal.records import CorruptLog
-from konik.cluster.node import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.raft.invariant import BrokenInvariant
 from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import Member, Membership, is_membership, unpack

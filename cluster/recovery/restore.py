@@ -22,11 +22,17 @@ from typing import BinaryIO, NamedTuple
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.routing_pb2 import Placement, RoutingTable
 from konik.cluster.config import Config, ConfigurationError
+from konik.cluster.data_directory import (
+    LOG_DIRECTORY,
+    RESTORED_DIRECTORY,
+    STATE_DIRECTORY,
+    founders,
+    refuse_an_audit_trail,
+)
 from konik.cluster.files import sync_directory
 from konik.cluster.format0.backup import migrate_restored_state
 from konik.cluster.journal.identity import DirectoryRefused, Identity, WrongDirectory
 from konik.cluster.journal.journal import LINEAGE_TERMS, bootstrap
-from konik.cluster.node import LOG_DIRECTORY, RESTORED_DIRECTORY, STATE_DIRECTORY, founders, refuse_an_audit_trail
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement.planner import first_placements
 from konik.cluster.raft.messages import Entry

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.splits_pb2 import Split
-from konik.cluster.node import STATE_DIRECTORY
+from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.sdk import Client
 from konik.sdk.admin import splits
 from konik.statemachine.partitions import slots

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from konik.cluster.node import has_data_directory
+from konik.cluster.data_directory import has_data_directory
 from tests.processes.server_processes import Cluster
 from tests.releases.history import release
 from tests.unit.cluster.recovery.backup_making import backup_of, state

@@ -8,8 +8,8 @@ from konik.api.supervisor.supervisor import needs_gateway
 from konik.cluster.audit import retired
 from konik.cluster.audit.archive import Archive, ArchivedRecord
 from konik.cluster.config import ConfigurationError, load
+from konik.cluster.data_directory import AUDIT_DIRECTORY, BootstrapMode, has_data_directory
 from konik.cluster.journal.identity import DirectoryRefused
-from konik.cluster.node import AUDIT_DIRECTORY, BootstrapMode, has_data_directory
 from konik.cluster.operations import audit
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement import founding

@@ -13,7 +13,8 @@ from konik.api.pb.routing_pb2 import InitialisePartition
 from konik.cluster.callers.frontend import Call
 from konik.cluster.config import Config
 from konik.cluster.config.address import Address
-from konik.cluster.node import Node, make_data_directory
+from konik.cluster.data_directory import make_data_directory
+from konik.cluster.node import Node
 from konik.cluster.operations import replica as operations
 from konik.cluster.operations.administration import Administration
 from konik.cluster.partitions import layout

@@ -5,8 +5,8 @@ from pathlib import Path
 
 from konik.cluster import entries
 from konik.cluster.config import Config, load
+from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, make_data_directory
 from konik.cluster.journal.journal import LmdbJournal
-from konik.cluster.node import LOG_DIRECTORY, STATE_DIRECTORY, make_data_directory
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
 from konik.cluster.store.image import Checkpoint

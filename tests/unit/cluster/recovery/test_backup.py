@@ -19,7 +19,8 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster.callers.frontend import Call, Frontend
 from konik.cluster.callers.polls import PollStream
 from konik.cluster.config import Config
-from konik.cluster.node import STATE_DIRECTORY, Node, make_data_directory
+from konik.cluster.data_directory import STATE_DIRECTORY, make_data_directory
+from konik.cluster.node import Node
 from konik.cluster.recovery import backup as module
 from konik.cluster.recovery.backup import Backups
 from konik.cluster.recovery.restore import restore_data_directory

@@ -16,8 +16,8 @@ from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.config import load
+from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, has_data_directory
 from konik.cluster.journal.identity import DirectoryRefused
-from konik.cluster.node import LOG_DIRECTORY, STATE_DIRECTORY, has_data_directory
 from konik.cluster.operations.administration import Administration
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.split import forker

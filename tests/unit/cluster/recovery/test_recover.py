@@ -11,10 +11,10 @@ import pytest
 
 from konik.cluster import entries
 from konik.cluster.config import Config, ConfigurationError
+from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, make_data_directory
 from konik.cluster.journal.identity import DirectoryInUse, NotBootstrapped, WrongDirectory
 from konik.cluster.journal.journal import DEFAULT_LIMITS, LINEAGE_TERMS, LmdbJournal
 from konik.cluster.journal.writer import Limits
-from konik.cluster.node import LOG_DIRECTORY, STATE_DIRECTORY, make_data_directory
 from konik.cluster.raft.membership import Member, Membership, unpack
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState

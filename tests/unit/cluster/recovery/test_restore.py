@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from konik.cluster.config import Config, ConfigurationError
+from konik.cluster.data_directory import AUDIT_DIRECTORY, STATE_DIRECTORY, make_data_directory
 from konik.cluster.journal import layout
 from konik.cluster.journal.identity import DirectoryRefused, NotBootstrapped, WrongDirectory
 from konik.cluster.journal.journal import LINEAGE_TERMS, LmdbJournal
 from konik.cluster.journal.layout import Extent
-from konik.cluster.node import AUDIT_DIRECTORY, STATE_DIRECTORY, make_data_directory
 from konik.cluster.raft.membership import unpack
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
