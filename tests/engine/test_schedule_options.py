@@ -254,6 +254,11 @@ class TestOutage:
         cluster.outage(3 * HOUR)
         assert (scheduled(schedule), schedule.status.catch_up) == ("01:00 02:00 03:00", timedelta.max)
 
+    def test_the_oldest_missed_time_starts_if_overlaps_are_skipped(self, cluster):
+        schedule = cluster.start(slow.every(HOURLY, overlap="skip", catch_up=2 * HOUR), 5)
+        cluster.outage(3 * HOUR)
+        assert scheduled(schedule) == "02:00"
+
     def test_a_late_run_starts_at_the_present_time(self, cluster):
         schedule = cluster.start(slow.every("0 1 * * *"), 5)
         cluster.outage(3 * HOUR)
