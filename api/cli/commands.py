@@ -1,6 +1,7 @@
 """The commands `konik server`, `konik check`, `konik restore`, `konik recover` and `konik dev`."""
 
 import platform
+from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -178,8 +179,12 @@ def recover(
     """
     try:
         settings = _settings(config, node=node, data_dir=data_dir, cluster_id=cluster_id)
+        cluster_ids = {settings.cluster_bytes: settings.cluster_id}
+        with suppress(ConfigurationError):  # With --cluster-id, the file may still have the old id.
+            unchanged = load(config, node=node, data_dir=data_dir)
+            cluster_ids[unchanged.cluster_bytes] = unchanged.cluster_id
         with surviving_node(settings) as left:
-            typer.echo(recovery_report.partitions_report(left.remains, left.ahead))
+            typer.echo(recovery_report.partitions_report(left.remains, left.ahead, cluster_ids))
             if not force_new_cluster:
                 typer.echo("\nNothing was changed. Add --force-new-cluster to create a new cluster from this node.")
                 return

@@ -1,15 +1,16 @@
 """The report of `konik recover`: what a node still has, and what may be lost if a new cluster is made of it."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
+from types import MappingProxyType
 
 from konik.cluster.recovery.recover import SurvivorSummary
 
 
-def report(remains: SurvivorSummary) -> str:
-    """Describes the log that the surviving node has."""
+def report(remains: SurvivorSummary, cluster_ids: Mapping[bytes, str] = MappingProxyType({})) -> str:
+    """Describes the log that the surviving node has. `cluster_ids` has the known ids by their hashes."""
     lines = [
-        f"node {remains.node} of cluster {remains.cluster.hex()}, which had the members {remains.members}",
+        _heading(remains, cluster_ids),
         f"its log ends with entry {remains.index} of term {remains.term}, {_written(remains.time_ms)}",
         f"it knows the log to be committed up to entry {remains.committed}",
     ]
@@ -18,12 +19,13 @@ def report(remains: SurvivorSummary) -> str:
     return "\n".join([*lines, _LOST, *([_UNKNOWN] if remains.committed < remains.index else []), _INSTEAD])
 
 
-def partitions_report(remains: Sequence[SurvivorSummary], ahead: Sequence[int]) -> str:
+def partitions_report(
+    remains: Sequence[SurvivorSummary], ahead: Sequence[int], cluster_ids: Mapping[bytes, str]
+) -> str:
     """Describes the log of each partition. `ahead` lists those that have definitions which partition 0 lacks."""
     if len(remains) == 1:
-        return report(remains[0])
-    first = remains[0]
-    lines = [f"node {first.node} of cluster {first.cluster.hex()}, which had the members {first.members}"]
+        return report(remains[0], cluster_ids)
+    lines = [_heading(remains[0], cluster_ids)]
     for number, each in enumerate(remains):
         lines.append(
             f"partition {number}, from {each.node}: its log ends with entry {each.index} of term {each.term}, "
@@ -36,6 +38,13 @@ def partitions_report(remains: Sequence[SurvivorSummary], ahead: Sequence[int]) 
     if any(each.committed < each.index for each in remains):
         lines.append(_UNKNOWN)
     return "\n".join([*lines, _INSTEAD, _COPY])
+
+
+def _heading(remains: SurvivorSummary, cluster_ids: Mapping[bytes, str]) -> str:
+    """A data directory stores only the hash of its cluster_id, so the id is unknown once the settings have changed."""
+    known = cluster_ids.get(remains.cluster)
+    cluster = f"cluster {known}" if known else f"a cluster whose cluster_id hashes to {remains.cluster.hex()}"
+    return f"node {remains.node} of {cluster}, which had the members {remains.members}"
 
 
 def _written(time_ms: int) -> str:

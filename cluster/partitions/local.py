@@ -7,7 +7,7 @@ from functools import partial
 from typing import Final
 
 from konik.cluster.callers.frontend import STOPPING, Call, Frontend
-from konik.cluster.callers.proposer import Done
+from konik.cluster.callers.proposer import NO_LEADER, Done
 from konik.cluster.links import streams
 from konik.cluster.links.streams import Handler, Stream
 from konik.cluster.node import Node
@@ -74,13 +74,20 @@ class LocalPartition:
             return refused(Code.UNAVAILABLE, f"partition {self.number} is starting; try again")
         return self._services.reader.authorise(call.method, call.tenant, call.principal, request)
 
+    def _named(self, result: Result) -> Result:
+        """Adds the partition's number to a refusal for lack of a leader, if the cluster has several partitions."""
+        if result.message != NO_LEADER or (self.number == routing.DEFINITIONS and len(self.routing.partitions) == 1):
+            return result
+        return result._replace(message=f"no leader of partition {self.number} could be reached; try again")
+
     async def admit(self, call: Call, request: bytes | None = None) -> Result | None:
         tries = int(START_SECONDS_MAX / START_POLL_SECONDS)
         while (refusal := self._refusal(call, request)) is not None:
             tries -= 1
             if refusal.code is Code.PERMISSION_DENIED:
                 # Another node may have created the tenant, or granted the permission, a moment ago.
-                return await self.frontend.catch_up(call.tenant) or self._refusal(call, request)
+                behind = await self.frontend.catch_up(call.tenant)
+                return self._refusal(call, request) if behind is None else self._named(behind)
             is_starting = refusal.code is Code.UNAVAILABLE and refusal is not DRAINING and refused_slot(refusal) is None
             if not is_starting or tries < 0:
                 return refusal
@@ -88,10 +95,10 @@ class LocalPartition:
         return None
 
     async def command(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
-        return await self.admit(call, request) or await self.frontend.command(call, request, deadline_s)
+        return await self.admit(call, request) or self._named(await self.frontend.command(call, request, deadline_s))
 
     async def query(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
-        return await self.admit(call, request) or await self.frontend.query(call, request, deadline_s)
+        return await self.admit(call, request) or self._named(await self.frontend.query(call, request, deadline_s))
 
     async def follow(self, call: Call, request: bytes) -> AsyncGenerator[Result]:
         if (refusal := await self.admit(call, request)) is not None:
@@ -99,7 +106,7 @@ class LocalPartition:
             return
         async with aclosing(self.frontend.follow(call, request)) as results:
             async for result in results:
-                yield result
+                yield self._named(result)
 
     def submit(self, call: Call, request: bytes, done: Done) -> None:
         if self._is_unrestricted(call) or self._refusal(call, request) is None:
@@ -135,9 +142,9 @@ class LocalPartition:
         if operation is None:
             return self._unknown(name)
         try:
-            return await operation(request)
+            return self._named(await operation(request))
         except Exception as error:
-            return streams.refusal_for(error)
+            return self._named(streams.refusal_for(error))
 
     def open(self, name: str, request: bytes = b"") -> Stream:
         ours, theirs = Stream.pair()

@@ -5,6 +5,7 @@ The node decides the file's bytes. This module only writes them and checks the a
 
 import asyncio
 import hashlib
+from collections.abc import Callable
 from pathlib import Path
 from typing import BinaryIO
 
@@ -30,20 +31,30 @@ DAMAGED = "the backup was damaged in transit: its checksum is wrong; try again"
 
 
 async def take_backup(
-    client: Client, file: Path, *, replace: bool = False, progress: OnProgress = no_progress
+    client: Client,
+    file: Path,
+    *,
+    replace: bool = False,
+    progress: OnProgress = no_progress,
+    on_failover: Callable[[str], None] = lambda _: None,
 ) -> BackupDescription:
     """Takes a backup from the first of the client's servers that can make one, and returns its description.
 
-    `progress` receives the bytes so far and the total. An existing file is an error unless `replace` is set. Raises
-    NotBackedUp, or the `RequestError` of the last server.
+    `progress` receives the bytes so far and the total. `on_failover` receives the reason whenever a server has failed
+    and the next one is tried. An existing file is an error unless `replace` is set. Raises NotBackedUp, or the
+    `RequestError` of the last server.
     """
     with atomic_file(file, replace=replace) as output:
-        return await _from_any(client, output, progress)
+        return await _from_any(client, output, progress, on_failover)
 
 
-async def _from_any(client: Client, output: BinaryIO, progress: OnProgress) -> BackupDescription:
+async def _from_any(
+    client: Client, output: BinaryIO, progress: OnProgress, on_failover: Callable[[str], None]
+) -> BackupDescription:
     last: RequestError | None = None
     for address in client.servers.addresses:
+        if last is not None:
+            on_failover(f"{last.message} (trying {address} next)")
         output.seek(0)
         output.truncate()
         try:

@@ -8,6 +8,7 @@ from rich.filesize import decimal
 from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn
 
 from konik.sdk.admin.backup_files import OnProgress
+from konik.sdk.cli.control_codes import printable
 
 QUIET_S = 2.0
 """A command that ends sooner shows no progress."""
@@ -37,6 +38,10 @@ class Transfers:
     def phase(self, name: str) -> OnProgress:
         """The callback for one transfer, such as "uploading"."""
         return lambda done, total: self._bar.update(self._task, description=name, completed=done, total=total)
+
+    def note(self, line: str) -> None:
+        """Prints a line above the progress."""
+        self._console.print(printable(line), markup=False, emoji=False, soft_wrap=True)
 
     def _show(self) -> None:
         if self._finished.wait(QUIET_S):

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Annotated, TypeVar
 
+import grpc.aio
 import typer
 from google.protobuf.empty_pb2 import Empty
 
@@ -13,12 +14,14 @@ from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.client import environment
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import DeadlineExceeded, KonikError, Unavailable
+from konik.sdk.errors import DeadlineExceeded, KonikError, TokenError, Unavailable
+from konik.sdk.transport.connection import SERVICE
 from konik.sdk.transport.diagnosis import no_answer
 
 Answer = TypeVar("Answer")
 
 ANSWER_S = 3.0
+STALE_READ_S = 1.0
 
 Server = Annotated[
     str | None,
@@ -64,7 +67,26 @@ def ask_cluster(
         try:
             await client.call("GetServerVersion", Empty(), LittleHorseVersion, timeout_s=ANSWER_S)
         except (Unavailable, DeadlineExceeded):
-            raise KonikError(await no_answer(client.servers.addresses, encrypted=client.is_encrypted)) from None
+            raise KonikError(await _diagnose(client)) from None
         return await operation(client)
 
     return ask(servers, certificates, asked)
+
+
+async def _diagnose(client: Client) -> str:
+    """Says why no server has responded. A node without a leader holds ordinary calls, but answers a stale read."""
+
+    async def answers(address: str) -> bool:
+        call = client.channel(address).unary_unary(SERVICE + "GetServerVersion", None, None)
+        try:
+            async with asyncio.timeout(STALE_READ_S):
+                await call(b"", metadata=(*await client.metadata(), ("konik-read", "stale")))
+        except (grpc.aio.AioRpcError, TimeoutError, TokenError):
+            return False
+        return True
+
+    addresses = client.servers.addresses
+    for address, is_up in zip(addresses, await asyncio.gather(*map(answers, addresses)), strict=True):
+        if is_up:
+            return f"{address} answers, but no leader could be reached within {ANSWER_S:g} s; check `konik status`"
+    return await no_answer(addresses, encrypted=client.is_encrypted)

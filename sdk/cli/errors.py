@@ -51,7 +51,8 @@ def _refuse(command: str, error: Any) -> NoReturn:
     message, context = " ".join(error.format_message().split()), getattr(error, "ctx", None)
     if message and context is not None:
         command = context.command_path
-        message = f"{message.rstrip('.?')}; see `{command} --help`"
+        lead = f"{message} See" if message.endswith("?") else f"{message.rstrip('.')}; see"
+        message = f"{lead} `{command} --help`"
     _end(command, message, error.exit_code)
 
 

@@ -218,7 +218,8 @@ class Connection:
         except grpc.aio.AioRpcError as error:
             trailers = by_key(error.trailing_metadata())
             self._learn_time(trailers)
-            failure = FailedTry(error.code(), error.details() or "", self._clock.monotonic(), retry_after_s(trailers))
+            now, is_answer = self._clock.monotonic(), CLUSTER_TIME in trailers
+            failure = FailedTry(error.code(), error.details() or "", now, retry_after_s(trailers), is_answer)
             has_waited = name.startswith("Await") and failure.code is grpc.StatusCode.DEADLINE_EXCEEDED
             if failure.code in ELSEWHERE and not has_waited:
                 self._servers.failed(server, failure.at)

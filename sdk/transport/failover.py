@@ -55,6 +55,8 @@ class FailedTry:
     message: str
     at: float
     retry_after_s: float | None = None
+    is_answer: bool = False
+    """Whether a node sent the status. Otherwise gRPC or the client produced it, for example at a timeout."""
 
 
 class Servers:
@@ -122,19 +124,25 @@ def attempts(
     """
     deadline = now + timeout_s
     waits = backoffs(chance)
-    turn = 0
+    turn, last_answer = 0, ""
     while True:
         failure = yield Try(order[turn % len(order)], min(deadline - now, SILENCE_MAX_S))
         assert failure is not None, "the driver reports how a try ended"
+        message = failure.message
+        if failure.is_answer:
+            last_answer = message
+        elif last_answer and failure.code is grpc.StatusCode.DEADLINE_EXCEEDED:
+            # The status stays, because the try that got no answer may still take effect.
+            message = f"timed out after {timeout_s:g} s; the last answer was: {last_answer}"
         if failure.code is grpc.StatusCode.RESOURCE_EXHAUSTED and failure.retry_after_s is not None:
             pause = failure.retry_after_s
         elif repeatable and failure.code in ELSEWHERE:
             turn += 1
             pause = next(waits) if turn % len(order) == 0 else 0.0
         else:
-            raise from_status(request, failure.code, failure.message, failure.retry_after_s)
+            raise from_status(request, failure.code, message, failure.retry_after_s)
         now = failure.at + pause
         if now >= deadline:
-            raise from_status(request, failure.code, failure.message, failure.retry_after_s)
+            raise from_status(request, failure.code, message, failure.retry_after_s)
         if pause > 0.0:
             yield Pause(pause)

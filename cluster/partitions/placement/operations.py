@@ -65,9 +65,10 @@ async def require_drained(local: LocalPartition, name: str) -> None:
         await _run(local, DrainNode(node=name, draining=True))
         table = local.routing.table
     if held := [str(number) for number, each in enumerate(table.placements) if name in holders(each)]:
+        replicas = "a replica of partition" if len(held) == 1 else "replicas of partitions"
         raise failed_precondition(
-            f"{name} still holds replicas of the partitions {', '.join(held)}. They keep moving to other nodes, unless "
-            f"you cancel the removal with `konik member add {name}`"
+            f"{name} still holds {replicas} {', '.join(held)}. The moves to other nodes continue, unless you cancel "
+            f"the removal with `konik member add {name}`"
         )
 
 

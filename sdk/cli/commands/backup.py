@@ -30,7 +30,11 @@ def backup(
         raise UsageError(f"{file} is a directory; name a file, or run `konik backups take {file}`")
     with Transfers("a checkpoint") as transfers:
         receiving = transfers.phase("receiving")
-        taken = ask(server, certificates, lambda client: take_backup(client, file, replace=force, progress=receiving))
+        taken = ask(
+            server,
+            certificates,
+            lambda client: take_backup(client, file, replace=force, progress=receiving, on_failover=transfers.note),
+        )
     typer.echo(f"{file}: {describe_backup(taken)}, {decimal(file.stat().st_size)}")
 
 

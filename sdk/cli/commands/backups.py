@@ -40,7 +40,11 @@ def take(
         kept.new(name, transfers.phase("uploading"), transfers.phase("verifying")) as file,
     ):
         receiving = transfers.phase("receiving")
-        taken = ask(server, certificates, lambda client: take_backup(client, file, progress=receiving))
+        taken = ask(
+            server,
+            certificates,
+            lambda client: take_backup(client, file, progress=receiving, on_failover=transfers.note),
+        )
         size = decimal(file.stat().st_size)
     typer.echo(f"{name}: {describe_backup(taken)}, {size}")
     # The new backup always stays, even if a wrong clock has given others later names.

@@ -12,6 +12,7 @@ from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.commands.status import ROLES, UNREACHABLE
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.output import console
+from konik.sdk.client.async_client import Client
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="List, add and remove the members of a cluster.")
 
@@ -62,8 +63,17 @@ def remove(
     quorum. The exit code is 1 if the member is not removed in time. Its replicas then keep moving: run the command
     again to finish, or `konik member add` to cancel.
     """
-    ask(server, certificates, lambda client: membership.remove_member(client, node, timeout, _progress_printer()))
-    typer.echo(f"{node} is no longer a member")
+
+    async def remove_and_describe(client: Client) -> str:
+        before = await cluster_status(client)
+        # The request is sent in any case, because an earlier removal may not be committed yet.
+        after = await membership.remove_member(client, node, timeout, _progress_printer())
+        if any(member.node == node for member in before.members):
+            return f"{node} is no longer a member"
+        members = ", ".join(member.node for member in after.members)
+        return f"there is no member {node}, so nothing was removed; members are {members}"
+
+    typer.echo(ask(server, certificates, remove_and_describe))
 
 
 def _progress_printer() -> Callable[[str], None]:

@@ -16,6 +16,11 @@ app = typer.Typer(no_args_is_help=True, add_completion=False, help="Split a part
 LINE_EVERY_S = 5.0
 """How often the progress within one phase is printed."""
 
+RESTART_ADVICE = (
+    "After this first split, restart the nodes one at a time. Until then partition 0 shares one process, and so one "
+    "core, with the gateway. Nodes with `separate_gateway` need no restart."
+)
+
 
 @app.command()
 def split(
@@ -37,6 +42,8 @@ def split(
     started = ask_cluster(server, certificates, lambda client: _split(client, partition, running, wait))
     moved = f"slots {started.first_slot} to {started.end_slot - 1} of partition {partition}"
     typer.echo(f"partition {started.new_partition} {'has taken' if wait else 'will take'} {moved}")
+    if started.new_partition == 1:
+        typer.echo(RESTART_ADVICE, err=True)
 
 
 async def _running_split(client: Client, partition: int) -> Split | None:

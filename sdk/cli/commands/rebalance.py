@@ -30,8 +30,11 @@ def rebalance(
     if stop:
         if dry_run:
             raise typer.BadParameter("--stop changes the cluster, so it cannot be combined with --dry-run")
-        ask(server, certificates, stop_rebalance)
-        typer.echo("no further move starts; one that is in progress is completed")
+        if ask(server, certificates, plan_rebalance).rebalancing:
+            ask(server, certificates, stop_rebalance)
+            typer.echo("no further move starts; one that is in progress is completed")
+        else:
+            typer.echo("no rebalance is running, so nothing was stopped")
         return
     plan = ask(server, certificates, plan_rebalance)
     if not plan.moves:

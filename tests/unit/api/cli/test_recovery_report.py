@@ -12,10 +12,14 @@ UNKNOWN = "whose callers got\n  no reply"
 
 def test_it_says_what_the_node_has_and_when_that_was_written() -> None:
     said = report(REMAINS)
-    assert "node n1 of cluster 6363" in said and "the members n1 n2 n3" in said
+    assert "node n1 of a cluster whose cluster_id hashes to 6363" in said and "the members n1 n2 n3" in said
     assert "entry 70 of term 5, written at 2023-11-14 22:13:20.000+00:00" in said
     assert "committed up to entry 68" in said
     assert "are lost" in said
+
+
+def test_it_names_the_cluster_if_a_known_cluster_id_is_the_old_one() -> None:
+    assert "node n1 of cluster shop, " in report(REMAINS, {b"n" * 16: "new", b"c" * 16: "shop"})
 
 
 def test_a_log_without_a_time_says_so() -> None:

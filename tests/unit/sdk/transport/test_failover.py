@@ -8,7 +8,7 @@ from typing import Any
 import grpc
 import pytest
 
-from konik.sdk.errors import InvalidArgument, ResourceExhausted, Throttled, Unavailable
+from konik.sdk.errors import DeadlineExceeded, InvalidArgument, ResourceExhausted, Throttled, Unavailable
 from konik.sdk.transport.failover import (
     BACKOFF_FIRST_S,
     BACKOFF_MAX_S,
@@ -140,3 +140,20 @@ def test_servers_are_listed_once_and_may_not_be_none() -> None:
     assert servers.addresses == ("a", "b")
     with pytest.raises(ValueError, match="no server given"):
         Servers([])
+
+
+def test_a_try_that_the_deadline_cuts_short_reports_the_last_refusal() -> None:
+    policy = plan(["a", "b", "c"])
+    next(policy)
+    policy.send(FailedTry(UNAVAILABLE, "no leader", 115.0, is_answer=True))
+    policy.send(FailedTry(UNAVAILABLE, "connection refused", 115.0))
+    with pytest.raises(DeadlineExceeded, match="timed out after 30 s; the last answer was: no leader"):
+        policy.send(FailedTry(grpc.StatusCode.DEADLINE_EXCEEDED, "Deadline Exceeded", 130.0))
+
+
+def test_a_timeout_that_a_server_explains_keeps_its_message() -> None:
+    policy = plan(["a", "b"])
+    next(policy)
+    policy.send(FailedTry(UNAVAILABLE, "no leader", 115.0, is_answer=True))
+    with pytest.raises(DeadlineExceeded, match="may still take effect"):
+        policy.send(FailedTry(grpc.StatusCode.DEADLINE_EXCEEDED, "it may still take effect", 130.0, is_answer=True))

@@ -93,7 +93,9 @@ async def test_the_next_node_is_asked_when_one_gives_none_or_not_all(
 ) -> None:
     nodes[0].streams["Backup"] = gives(*backup()[:given], ends=grpc.StatusCode.UNAVAILABLE)
     nodes[1].streams["Backup"] = gives(*backup([b"onetwo", b"three"]))
-    assert (await run()).exit_code == 0
+    result = await run()
+    assert result.exit_code == 0
+    assert f"{nodes[0].address}: it says why (trying {nodes[1].address} next)" in result.stderr
     assert files(tmp_path) == {"backup": b"head" + b"".join(COPY)}
 
 

@@ -1,0 +1,31 @@
+"""The refusals of the replica in this process."""
+
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from konik.cluster.callers.frontend import Call
+from konik.cluster.callers.proposer import NO_LEADER
+from konik.cluster.partitions import local
+from konik.statemachine.entry import refused
+from konik.statemachine.partitions import routing
+from konik.statemachine.rejection import Code
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize(
+    ("table", "message"),
+    [
+        (routing.SINGLE, NO_LEADER),
+        (routing.Routing(routing.even([[], ["a"]])), "no leader of partition 0 could be reached; try again"),
+    ],
+)
+async def test_a_missing_leader_is_reported_with_its_partition_if_there_are_several(monkeypatch, table, message):
+    refuse, node = AsyncMock(return_value=refused(Code.UNAVAILABLE, NO_LEADER)), Mock()
+    monkeypatch.setattr(local, "Frontend", lambda _: Mock(command=refuse, query=refuse))
+    node.services.machine.routing, node.services.draining = table, False
+    node.services.reader.authorise.return_value = None
+    replica, call = local.LocalPartition(node), Call("GetWfRun", "t", "ada")
+    replica.operations["any"] = refuse
+    for asking in (replica.command(call, b"", None), replica.query(call, b"", None), replica.operate("any", b"")):
+        assert await asking == refused(Code.UNAVAILABLE, message)
