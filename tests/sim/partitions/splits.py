@@ -103,6 +103,8 @@ class ForkingGroup(Group):
         super().lose_disk(node, identity, seconds)
 
     def remove(self, node: Node, identity: bytes, seconds: float) -> None:
+        if not cast(ForkingReplica, node).is_placed:
+            return  # It gets its identity with its directory, so the operator would lose track of it.
         self.whole.has_spare_disk = False
         super().remove(node, identity, seconds)
 
