@@ -2,8 +2,8 @@
 
 The event and its waiters are in the key's home, and a NodeRun is in its WfRun's home. A transaction writes in only one
 home, so the two exchange messages: the WfRun reports when a NodeRun starts or stops waiting, and gets the event.
-Events whose definition has a queue take the path in `queues`. With several partitions, an event that its first
-correlation deletes takes the path in `handovers`.
+Events whose definition has a queue take the path in `queues`. An event that its first correlation deletes takes
+the path in `handovers`.
 """
 
 from itertools import islice
@@ -13,7 +13,7 @@ from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId
 from konik.api.pb.internal_pb2 import CorrelationWait, EventOffer, EventQueue
 from konik.api.pb.node_run_pb2 import NodeRun
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import routing
 from konik.statemachine.python import scheduler
@@ -101,7 +101,7 @@ def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = Fa
 
 def _is_handed_over(context: Context, event: CorrelatedEvent, *, has_waiters: bool) -> bool:
     """Starts a handover of the event, or queues it behind a running one. Returns False if it needs neither."""
-    if not remote_waits.are_possible(context):
+    if version.active(context.txn) == version.FIRST:
         return False
     if queues.find(context, event.id) is not None:
         queues.append(context, event, limit=1)

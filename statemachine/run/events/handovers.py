@@ -1,7 +1,8 @@
-"""Handovers: how a key with no declared queue gives up its event in a cluster with several partitions.
+"""Handovers: how a key with no declared queue gives up an event that its first correlation deletes.
 
-Such an event goes to all current waiters, and is deleted. But a wait may have ended while its withdrawal is still in an
-outbox. The key therefore offers the event to its waiters, and keeps it until one has taken it or all have declined.
+Such an event goes to all current waiters, and is deleted. But a wait may have ended while its withdrawal is still in
+another partition's outbox, or deferred in this one. The withdrawal may even have overtaken a deferred registration. The
+key therefore offers the event to its waiters, and keeps it until one has taken it or all have declined.
 
 Meanwhile the event is hidden in the key's `EventQueue`, just before the earliest one. A client may already have seen a
 run take it, so the key must look empty and accept the next event. `queues` holds that one back until the handover ends.
@@ -13,9 +14,9 @@ from typing import Final
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, CorrelatedEventConfig
 from konik.api.pb.ids_pb2 import CorrelatedEventId
 from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer, EventQueue
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.run.events import external_events, remote_waits
+from konik.statemachine.run.events import external_events
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EVENT_QUEUES, QUEUED_EVENTS, correlation_waiters_prefix, event_queue_key
 
@@ -26,8 +27,9 @@ _POSITION_BYTES: Final = len(keys.number(0))
 
 
 def applies(context: Context, config: CorrelatedEventConfig) -> bool:
-    """Returns whether events with these settings are handed over."""
-    return config.delete_after_first_correlation and not config.queue_limit and remote_waits.are_possible(context)
+    """Returns whether events with these settings are handed over. Version 1 forwards them unchecked."""
+    is_consumed = config.delete_after_first_correlation and not config.queue_limit
+    return is_consumed and version.active(context.txn) > version.FIRST
 
 
 def begin(context: Context, event: CorrelatedEvent, queue: EventQueue) -> None:

@@ -247,7 +247,7 @@ def accepts(run: wf_runs.Run, node_run: NodeRun, offer: EventOffer) -> bool:
         return False
     if node_run.status in wf_runs.TERMINAL or node_run.HasField("cancellation") or waiting.timed_out:
         return False
-    if remote_waits.are_possible(run.context):
+    if offer.handover_id or remote_waits.are_possible(run.context):
         # A migration leaves the NodeRun HALTED, like a pause, but its thread has moved on.
         thread = run.active_thread(node_run.id.thread_run_number)
         if thread is None or thread.current_node_position != node_run.id.position:

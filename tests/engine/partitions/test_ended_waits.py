@@ -12,6 +12,7 @@ from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest, PutWorkflowMigrationPlanRequest
 from konik.sdk import Event, first, from_value, sleep, workflow
 from konik.statemachine import limits
+from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import slots
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
@@ -22,6 +23,7 @@ from tests.engine import invariants
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.splitting import Splitting, visible
 from tests.engine.reading import status_of, thread
+from tests.engine.workshop import Cluster
 
 RUNS, KEYS = 1, 2
 """The partitions of the first run, and of the key. Later runs are in partition 0."""
@@ -297,3 +299,26 @@ def test_a_split_neither_loses_nor_repeats_an_offered_event(parent: int, is_ende
     for desk.key, id in ids.items():
         assert (desk.read(), desk.result(id)) == ((7, None) if is_ended else (None, 7))
     assert desk.stored == []
+
+
+@pytest.mark.parametrize("deferred", ["registration", "withdrawal"])
+def test_one_partition_keeps_the_event_of_an_ended_wait_whose_message_was_deferred(deferred, monkeypatch):
+    cluster = Cluster()
+    cluster.put_event_def("news", "INT", correlated=ONCE)
+    cluster.put_workflow(built, "built")
+    terminate = cluster.command("TerminateWfRun", METHODS["TerminateWfRun"].request(wf_run_id=WfRunId(id="old")))
+    with monkeypatch.context() as patch:
+        if deferred == "registration":
+            patch.setattr(limits, "SENT_PER_ENTRY_MAX", 1)
+        cluster.start("old", "built", key="key")
+        # Deferred messages stay where they are, and only the withdrawal's case defers the command's own.
+        patch.setattr(Machine, "_deliver_deferred", lambda *_: iter(()))
+        patch.setattr(limits, "SENT_PER_ENTRY_MAX", 0 if deferred == "withdrawal" else 100)
+        cluster.apply(terminate)
+        if deferred == "withdrawal":
+            cluster.correlate("news", "key", 7)
+    cluster.apply()
+    if deferred == "registration":
+        cluster.correlate("news", "key", 7)
+    cluster.start("new", "built", key="key")
+    assert status_of(cluster, "new") == "COMPLETED"
