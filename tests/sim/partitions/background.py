@@ -82,6 +82,10 @@ class Backfiller:
             raise Violation(f"scheduled runs are missing: {wanted - found}; too many: {found - wanted}")
 
 
+BULK_JOBS_MAX = 30
+"""A tenant's jobs run one after the other, and all must finish in the time that the cluster gets to settle."""
+
+
 class Cleaner:
     """Starts runs in the other tenant that finish at once, and now and then a bulk job that deletes all of them."""
 
@@ -98,7 +102,7 @@ class Cleaner:
         self._is_busy = cluster.is_faulty
         if not self._is_busy:
             return
-        if self._runs and cluster.world.chance(0.25):
+        if self._runs and cluster.world.chance(0.25) and len(self._jobs) < BULK_JOBS_MAX:
             self._doomed.update(self._runs)
             self._jobs.append(BulkJobId(id=f"job-{len(self._jobs)}"))
             cluster.counts["bulk jobs"] += 1

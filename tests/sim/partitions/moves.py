@@ -110,8 +110,13 @@ class MovingGroup(Group):
         self.counts["replicas deleted"] += 1
 
     def may_lose_a_disk(self) -> bool:
-        """Only a replica that knows its placement admits others, so the founding must be over."""
-        return super().may_lose_a_disk() and self.whole.counts["defined"] > 0
+        """Only a replica that knows its placement admits others, so the founding must be over.
+
+        While two nodes drain, a partition has two replicas, and no majority would survive the loss of one.
+        """
+        voters = [node.services.driver.core.membership.voters for node in self.running() if node.services is not None]
+        has_spare = all(len(each) >= planner.REPLICAS for each in voters)
+        return super().may_lose_a_disk() and self.whole.counts["defined"] > 0 and has_spare
 
     def remove(self, node: Node, identity: bytes, seconds: float) -> None:
         if self.number == DEFINITIONS:
