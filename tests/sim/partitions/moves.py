@@ -115,7 +115,7 @@ class MovingGroup(Group):
         While two nodes drain, a partition has two replicas, and no majority would survive the loss of one.
         """
         voters = [node.services.driver.core.membership.voters for node in self.running() if node.services is not None]
-        has_spare = all(len(each) >= planner.REPLICAS for each in voters)
+        has_spare = bool(voters) and all(len(each) >= planner.REPLICAS for each in voters)
         return super().may_lose_a_disk() and self.whole.counts["defined"] > 0 and has_spare
 
     def remove(self, node: Node, identity: bytes, seconds: float) -> None:
