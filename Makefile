@@ -155,7 +155,7 @@ sim: setup ## Simulate whole nodes: SEED=1 SEEDS=200 STEPS=20000
 	$(V)/python -m tests.sim.run_nodes $(or $(SEED),1) $(or $(SEEDS),200) inf $(or $(STEPS),20000)
 
 soak: setup ## Run both simulations for a fixed time each: SECONDS=600
-	$(V)/python -m tests.sim.run 1 1000000 $(or $(SECONDS),600)
+	$(V)/python -m tests.sim.run_raft 1 1000000 $(or $(SECONDS),600)
 	$(V)/python -m tests.sim.run_nodes 1 1000000 $(or $(SECONDS),600)
 
 mutants: setup ## Break each safety rule, and check that its test fails: ONLY=text

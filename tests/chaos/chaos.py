@@ -17,8 +17,8 @@ from functools import partial
 from itertools import islice
 from random import Random
 
-from tests.chaos import figures
-from tests.chaos.disturbing import arguments, disturb
+from tests.chaos import report
+from tests.chaos.command_line import arguments, disturb
 from tests.chaos.faults import FAULTS, ClockStep, Fault, permitted
 from tests.chaos.machines import HASTY, Machines
 from tests.chaos.rounds import Round, Rounds
@@ -49,10 +49,10 @@ def main() -> int:
     rounds = disturb(given.logs, story, HASTY | {"partitions": given.partitions} if is_partitioned else HASTY)
     acknowledged = sum(round.acknowledged for round in rounds)
     summary = f"{len(rounds)} rounds in {given.minutes:g} minutes from seed {given.seed}; {acknowledged} commands"
-    table = [f"{summary} were acknowledged.", "", *figures.disasters(rounds, [k.name for k in FAULTS])]
+    table = [f"{summary} were acknowledged.", "", *report.disasters(rounds, [k.name for k in FAULTS])]
     print("\n".join(table))
     if given.write:
-        figures.write("make chaos", table)
+        report.write("make chaos", table)
     return 1 if any(round.findings for round in rounds) else 0
 
 

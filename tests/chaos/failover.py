@@ -20,8 +20,8 @@ from konik.bench.load import RawClient, define
 from konik.bench.scenarios import failover as steady
 from konik.bench.workers import PollingWorker
 from konik.sdk import Client, Workflow
-from tests.chaos import figures
-from tests.chaos.disturbing import arguments, disturb
+from tests.chaos import report
+from tests.chaos.command_line import arguments, disturb
 from tests.chaos.faults import Fault, KillLeader, LeaderFromBoth, PauseLeader, PowerOffLeader, StopLeader
 from tests.chaos.machines import Machines
 
@@ -59,7 +59,7 @@ def main() -> int:
     rows, is_clean = disturb(given.logs, lambda machines: _measure(machines, given.times), settings={})
     print("\n".join(rows))
     if given.write:
-        figures.write("make failovers", rows)
+        report.write("make failovers", rows)
     return 0 if is_clean else 1
 
 

@@ -3,7 +3,7 @@
 The switch is a bridge, whose own address is the clients'. A cable is a veth pair. To unplug one takes it from the
 switch: nothing gets through, and nobody is told, as when a machine loses its power. A node that is deaf to another one
 drops what comes from there by a routing rule of its own namespace; the sender does not notice. A slow cable leads
-through `slow_cable.py`.
+through `slow_link.py`.
 
 Everything is named for the process that made it, in the addresses that RFC 2544 keeps for tests of networks, so that
 several networks can live side by side. What a process leaves that was killed the next one removes.
@@ -28,7 +28,7 @@ NETWORKS = 1 << 14
 RULES_FIRST, RULES_LOCAL = 10, 100
 """Order of the routing rules: what is dropped is looked at before what is for this node."""
 
-SLOW_CABLE = (sys.executable, str(Path(__file__).parent / "slow_cable.py"))
+SLOW_CABLE = (sys.executable, str(Path(__file__).parent / "slow_link.py"))
 
 
 class Network:

@@ -23,19 +23,19 @@ from konik.bench.scenarios import failover as steady
 from konik.bench.workers import PollingWorker
 from konik.sdk import Client, Worker, Workflow
 from tests.chaos.bank import CREDIT, TRANSFER, Bank, Transfers, transfer
+from tests.chaos.cleanup import remove_wf_runs
 from tests.chaos.faults import Fault
-from tests.chaos.journeys import JOURNEY, STEADY, Journeys, Steps, journey
 from tests.chaos.lists import LIST, Lists, append_only_list
+from tests.chaos.long_runs import JOURNEY, STEADY, Journeys, Steps, journey
 from tests.chaos.machines import Machines
 from tests.chaos.splits import Split
-from tests.chaos.tidying import remove_wf_runs
 from tests.chaos.users import KonikUser, PublishedUser, User
 from tests.chaos.workloads import Workload
 from tests.linearisability.checker import Operation, Outcome, check
 from tests.linearisability.ledger import Ledger
 from tests.processes.callers import assert_states_agree, waits_for_go
+from tests.processes.ledger_clients import EVENT, Scribe
 from tests.processes.published_client import PublishedClient
-from tests.processes.scribes import EVENT, Scribe
 
 CALM = "waits-for-go"
 """A workflow that drives the cluster to its next state checksum."""

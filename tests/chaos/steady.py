@@ -25,7 +25,7 @@ from konik.bench.report import Report, progress
 from konik.bench.scenarios import throughput
 from konik.bench.workers import Protocol
 from konik.cluster.config import Config
-from tests.chaos import figures
+from tests.chaos import report
 
 ROOT = Path(__file__).parents[2]
 LOAD = throughput.Settings(Protocol.KONIK, in_flight=256, polls=128, seconds=0.0, seconds_max=0.0)
@@ -83,7 +83,7 @@ def main() -> int:
     rows = [*HEAD, *map(str, found)]
     print("\n".join(rows))
     if given.write:
-        figures.write("make steady", rows)
+        report.write("make steady", rows)
     return 1 if found[0].report.elections else 0
 
 

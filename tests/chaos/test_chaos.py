@@ -7,7 +7,7 @@ import pytest
 
 from tests.chaos.faults import FAULTS, permitted
 from tests.chaos.machines import Machines
-from tests.chaos.permission import permitted_or_skipped
+from tests.chaos.privileges import permitted_or_skipped
 from tests.chaos.rounds import Round, Rounds
 
 SEED = 1

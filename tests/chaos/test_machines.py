@@ -13,7 +13,7 @@ import pytest
 from tests.chaos.disks import Disk, SlowDisk, can_be_slow
 from tests.chaos.machines import NODES
 from tests.chaos.network import Network, remove_leftovers
-from tests.chaos.permission import permitted_or_skipped
+from tests.chaos.privileges import permitted_or_skipped
 from tests.chaos.stepped_server import ClockStep
 from tests.processes.server_processes import eventually
 

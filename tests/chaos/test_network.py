@@ -4,7 +4,7 @@ import pytest
 
 from tests.chaos.machines import NODES
 from tests.chaos.network import Network
-from tests.chaos.permission import permitted_or_skipped
+from tests.chaos.privileges import permitted_or_skipped
 from tests.processes.small_disks import NotPermitted
 
 TIMES = 10

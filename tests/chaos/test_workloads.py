@@ -16,8 +16,8 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.errors import NotFound
 from tests.chaos.bank import Bank, Transfers
-from tests.chaos.journeys import Journeys, Steps
 from tests.chaos.lists import Lists
+from tests.chaos.long_runs import Journeys, Steps
 from tests.chaos.workloads import Workload
 
 

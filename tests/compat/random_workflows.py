@@ -23,8 +23,8 @@ from tests.compat.asking import Server
 from tests.compat.deviations import Deviation, everywhere
 from tests.compat.filling import request
 from tests.compat.reference import AT_ONCE, LAG_SECONDS
+from tests.compat.runner import Told, parting
 from tests.compat.story import Story
-from tests.compat.telling import Told, parting
 from tests.processes.server_processes import Cluster
 
 DEPTH_MAX = 3

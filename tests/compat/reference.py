@@ -15,7 +15,7 @@ from pathlib import Path
 from tests.compat.asking import Server
 from tests.compat.catalogue import Scenario, scenarios
 from tests.compat.page import PAGE, written
-from tests.compat.telling import recorded, tell, write_records
+from tests.compat.runner import recorded, tell, write_records
 from tests.processes.server_processes import Cluster
 
 LAG_SECONDS = 0.25

@@ -10,8 +10,8 @@ from tests.compat.catalogue import Scenario, scenarios
 from tests.compat.coverage import CLIENT_ONLY, ELSEWHERE, uncovered
 from tests.compat.deviations import DEVIATIONS
 from tests.compat.page import PAGE, ROOT, written
+from tests.compat.runner import Told, differences, recorded, tell
 from tests.compat.sections import SECTIONS
-from tests.compat.telling import Told, differences, recorded, tell
 from tests.processes.client_clusters import PARTITIONS, client_cluster
 
 AT_ONCE = 8

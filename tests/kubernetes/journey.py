@@ -17,7 +17,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.chaos import figures
+from tests.chaos import report
 from tests.kubernetes.clients import Watch, in_a_pod
 from tests.kubernetes.outside import CLIENT, Outside
 from tests.kubernetes.pods import (
@@ -37,7 +37,7 @@ from tests.kubernetes.pods import (
     uids,
     wait_until,
 )
-from tests.operations.telling import Table
+from tests.operations.event_table import Table
 from tests.releases import history
 
 CHART = Path("deploy", "helm", "konik")
@@ -318,7 +318,7 @@ def main() -> None:
         rows, is_well = travel(arguments.image, arguments.before, events)
         print(*rows, sep="\n", flush=True)
         if arguments.write:
-            figures.write("make kubernetes", rows)
+            report.write("make kubernetes", rows)
     sys.exit(0 if is_well else 1)
 
 

@@ -9,7 +9,7 @@ import argparse
 import sys
 import time
 
-from tests.chaos import figures
+from tests.chaos import report
 from tests.kubernetes.clients import in_a_pod
 from tests.kubernetes.journey import Release
 from tests.kubernetes.pods import PYTHON, all_ready, kubectl, name, namespace, nodes, restarts
@@ -57,7 +57,7 @@ def main() -> None:
         rows, is_well = starve(arguments.image, arguments.minutes)
     print(*rows, sep="\n")
     if arguments.write:
-        figures.write("make starvation", rows)
+        report.write("make starvation", rows)
     sys.exit(0 if is_well else 1)
 
 

@@ -16,11 +16,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.chaos import figures
+from tests.chaos import report
 from tests.chaos.network import Network
 from tests.operations.clients import PROGRAM, Clients
+from tests.operations.event_table import Table
 from tests.operations.machines import Machines
-from tests.operations.telling import Table
 from tests.processes.small_disks import NotPermitted
 
 FIRST, LATER = ("konik-1", "konik-2", "konik-3"), ("konik-4", "konik-5")
@@ -134,7 +134,7 @@ def main() -> int:
         return 2
     print(*rows, sep="\n")
     if arguments.write:
-        figures.write("make machines", rows)
+        report.write("make machines", rows)
     return 0 if is_well else 1
 
 

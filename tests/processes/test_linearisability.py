@@ -12,7 +12,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.sdk import Client
 from tests.linearisability.checker import Operation, Outcome, Verdict, check
 from tests.linearisability.ledger import Entries, Ledger
-from tests.processes.scribes import EVENT, LEDGERS, Scribe
+from tests.processes.ledger_clients import EVENT, LEDGERS, Scribe
 from tests.processes.server_processes import Cluster, Node, eventually
 
 CLIENTS, FAILURES = 6, 3

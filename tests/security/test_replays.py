@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 
 from konik.cluster.network import Frame
 from konik.cluster.raft.messages import Message
-from tests.sim.cluster import Cluster
+from tests.sim.raft_cluster import Cluster
 
 SECONDS = 4.0
 REPLAYED = 0.2

@@ -9,7 +9,7 @@ from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, NamedTuple
 
-from tests.sim.damage import BAD_DISKS
+from tests.sim.corruption import BAD_DISKS
 
 if TYPE_CHECKING:
     from tests.sim.node import Node

@@ -17,9 +17,9 @@ from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS
 from tests.sim.clients import Call
+from tests.sim.counts import stored
+from tests.sim.guarantees import found, query
 from tests.sim.nodes import START_SECONDS_MAX, Nodes
-from tests.sim.promises import found, query
-from tests.sim.sums import stored
 from tests.sim.workload import FIRST
 from tests.sim.world import Violation
 

@@ -25,14 +25,14 @@ from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Rejection
 from tests.linearisability.checker import Operation
 from tests.sim.clients import Call, Caller, Worker
-from tests.sim.damage import BAD_DISKS, Damage
+from tests.sim.corruption import BAD_DISKS, Damage
+from tests.sim.counts import check_sums
 from tests.sim.faults import BROKEN_CONNECTIONS, SLOW_COPIES, SLOW_SYNCS, STRAY_FRAMES, Cause, Faults
+from tests.sim.guarantees import Promises
 from tests.sim.ledgers import Scribe, check_ledgers
 from tests.sim.network import Conditions, SimNetwork
 from tests.sim.node import Node
 from tests.sim.other_tenant import OtherTenant
-from tests.sim.promises import Promises
-from tests.sim.sums import check_sums
 from tests.sim.workload import definitions
 from tests.sim.world import DRIFTS, Violation, World
 

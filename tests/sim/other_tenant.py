@@ -30,8 +30,8 @@ from konik.statemachine.storage.tables import BULK_JOBS, WF_RUNS
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.timing.timestamps import milliseconds
 from tests.sim.clients import Call
-from tests.sim.promises import query
-from tests.sim.sums import stored
+from tests.sim.counts import stored
+from tests.sim.guarantees import query
 from tests.sim.workload import AT_ONCE, OTHER, WAITING
 from tests.sim.world import Violation
 

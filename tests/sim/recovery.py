@@ -20,9 +20,9 @@ from konik.cluster.store.errors import StoreError
 from konik.cluster.store.startup import open_store
 from konik.statemachine.entry import ClientId, Result, ok, refused
 from konik.statemachine.rejection import Code
-from tests.sim.aftermath import find_in_ledgers, send_events_again
 from tests.sim.clients import Call
-from tests.sim.directory import Replayed, configuration, lay_out, take_up
+from tests.sim.data_directory import Replayed, configuration, lay_out, take_up
+from tests.sim.data_loss import find_in_ledgers, send_events_again
 from tests.sim.faults import Cause
 from tests.sim.node import Node
 from tests.sim.nodes import Nodes

@@ -17,12 +17,12 @@ from pathlib import Path
 
 from rich.progress import track
 
-from tests.sim.defects import Defects
+from tests.sim.backups import Restoration
+from tests.sim.delta_debugging import reduced
 from tests.sim.faults import WEATHER, Cause
+from tests.sim.internal_errors import Defects
 from tests.sim.nodes import FailedLife, Nodes, run
 from tests.sim.recovery import Recovery
-from tests.sim.reducing import reduced
-from tests.sim.restoration import Restoration
 from tests.sim.upgrade import Upgrade
 
 LIFE_SECONDS = 10.0

@@ -22,9 +22,9 @@ from konik.statemachine.storage.tables import WF_RUNS
 from konik.statemachine.timing import cron
 from konik.statemachine.timing.timestamps import milliseconds
 from tests.sim.clients import Call
+from tests.sim.counts import stored
+from tests.sim.guarantees import query
 from tests.sim.nodes import START_SECONDS_MAX, Nodes, run
-from tests.sim.promises import query
-from tests.sim.sums import stored
 from tests.sim.workload import FIRST
 from tests.sim.world import Violation
 

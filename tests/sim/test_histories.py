@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from konik.statemachine.entry import Result
+from tests.sim.guarantees import Asked, Promises
 from tests.sim.nodes import Nodes, run
-from tests.sim.promises import Asked, Promises
 
 SECONDS = 6.0
 

@@ -17,7 +17,7 @@ from konik.cluster.disk import Stored
 from konik.cluster.journal.records import HARD_STATE, CorruptLog, entry_key
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
-from tests.sim.both_logs import LOGS, Log
+from tests.sim.journals import LOGS, Log
 
 BASE, NO_HARD_STATE = Entry(0, 0, b""), HardState(0, None, 0)
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.sim.backups import Restoration
 from tests.sim.nodes import Nodes, run
 from tests.sim.recovery import Recovery
-from tests.sim.restoration import Restoration
 from tests.sim.upgrade import Upgrade
 
 ROOT = Path(__file__).parents[2]

@@ -25,9 +25,9 @@ from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.version import KNOWN, THIS, NewIndex, Release, UnknownVersion
 from tests.contract.later_contract import with_field
 from tests.sim.faults import Cause, stop
+from tests.sim.guarantees import query
 from tests.sim.node import Node
 from tests.sim.nodes import Nodes
-from tests.sim.promises import query
 from tests.sim.world import Violation
 
 LATER: Final = KNOWN + 1

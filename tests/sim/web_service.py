@@ -16,8 +16,8 @@ from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.sdk import Request, interrupt, wait_until, workflow
 from konik.statemachine.rejection import Code
 from tests.sim.clients import Call
+from tests.sim.guarantees import found, query
 from tests.sim.nodes import START_SECONDS_MAX, Nodes
-from tests.sim.promises import found, query
 from tests.sim.python_workload import add, without_backoff
 from tests.sim.world import Violation
 

@@ -16,13 +16,13 @@ from konik.statemachine.partitions import outbox, routing, slots
 from konik.statemachine.storage import keys
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.workshop import Cluster
-from tests.sim.partitions import letters
+from tests.sim.partitions import tracers
 
 SENDER, RECEIVER = 1, 2
 
 
 class Post(Partitioned):
-    """Three partitions that know the simulation's letters, whose only effect is to be recorded."""
+    """Three partitions that know the simulation's tracers, whose only effect is to be recorded."""
 
     def __init__(self) -> None:
         super().__init__(3)
@@ -33,10 +33,10 @@ class Post(Partitioned):
     def send(self, *numbers: int, to: str = "", at: int = SENDER) -> None:
         for number in numbers:
             id = ExternalEventId(wf_run_id=WfRunId(id=to or self.address), guid=f"{self.writer}/{number}")
-            self.partitions[at].call(letters.SEND, ExternalEvent(id=id))
+            self.partitions[at].call(tracers.SEND, ExternalEvent(id=id))
 
     def received(self, at: int = RECEIVER, address: str = "") -> list[int]:
-        guids = letters.received(self.partitions[at].view, address or self.address)
+        guids = tracers.received(self.partitions[at].view, address or self.address)
         return [int(guid.partition("/")[2]) for guid in guids]
 
     def waiting(self, at: int = SENDER) -> int:
@@ -67,13 +67,13 @@ class Post(Partitioned):
 
 def restart(partition: Cluster) -> None:
     partition.machine = Machine(
-        partition.view, lambda index, command, error: partition.unexpected.append(error), release=letters.RELEASE
+        partition.view, lambda index, command, error: partition.unexpected.append(error), release=tracers.RELEASE
     )
 
 
 @pytest.fixture
 def post() -> Iterator[Post]:
-    with letters.declared():
+    with tracers.declared():
         yield Post()
 
 

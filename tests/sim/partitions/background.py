@@ -24,8 +24,8 @@ from konik.statemachine.entry import Result
 from konik.statemachine.partitions import slots
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.tables import SCHEDULE_STATES, WF_RUNS, schedule_state_key
-from tests.sim.promises import query
-from tests.sim.sums import stored
+from tests.sim.counts import stored
+from tests.sim.guarantees import query
 from tests.sim.workload import AT_ONCE, FIRST, OTHER
 from tests.sim.world import Violation
 

@@ -18,8 +18,8 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
+from tests.sim.guarantees import query
 from tests.sim.node import Node
-from tests.sim.promises import query
 from tests.sim.world import Violation
 
 if TYPE_CHECKING:

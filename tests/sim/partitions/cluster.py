@@ -26,17 +26,17 @@ from konik.statemachine.rejection import Code
 from tests.linearisability.checker import Operation
 from tests.sim import workload
 from tests.sim.clients import Call, Caller
+from tests.sim.counts import check_metrics
 from tests.sim.faults import Cause
+from tests.sim.guarantees import Promises
 from tests.sim.ledgers import Scribe, check_ledgers
 from tests.sim.node import Node
 from tests.sim.nodes import NAMES, PORTIONS, REST_SECONDS, ROUNDS, Nodes
-from tests.sim.partitions import background, clients, letters
+from tests.sim.partitions import background, clients, tracers
 from tests.sim.partitions.cuts import Cuts
 from tests.sim.partitions.group import Group, Replica
 from tests.sim.partitions.links import BAD_LINKS, Links
 from tests.sim.partitions.steps import Step, StepCrashes
-from tests.sim.promises import Promises
-from tests.sim.sums import check_metrics
 from tests.sim.workload import FIRST
 from tests.sim.world import Violation, World
 
@@ -97,7 +97,7 @@ class Partitioned:
         as_nodes = cast(Nodes, self)
         self._callers = [Caller(as_nodes, 0.6) for _ in range(draw((0, 1, 1, 2)))]
         self._scribes = [Scribe(as_nodes, f"scribe-{number}", 3, draw((0.1, 0.3))) for number in range(2)]
-        self._clients: list[Client] = [letters.Writer(self, name, draw((0.05, 0.3))) for name in letters.WRITERS]
+        self._clients: list[Client] = [tracers.Writer(self, name, draw((0.05, 0.3))) for name in tracers.WRITERS]
         optional = (
             clients.QueueUser(self, 0.4),
             clients.Registrar(self, draw((0.1, 1.0))),
@@ -128,8 +128,8 @@ class Partitioned:
         return max([self.routing, *known], key=lambda table: table.version)
 
     def node_for(self, method: str, tenant: str, request: bytes) -> Node | None:
-        if method == letters.SEND:
-            number = self.routing.owner(letters.slot_of_writer(ExternalEvent.FromString(request)))
+        if method == tracers.SEND:
+            number = self.routing.owner(tracers.slot_of_writer(ExternalEvent.FromString(request)))
         else:
             route = routes.route(method, tenant, "anonymous", None, METHODS[method].request.FromString(request))
             number = self.routing.owner(route.slot) if route.reach is routes.Reach.SLOT else routing.DEFINITIONS
@@ -303,7 +303,7 @@ def run(
     try:
         with (
             capture_logs() as lines,
-            letters.declared(),
+            tracers.declared(),
             patch.multiple(limits, **PORTIONS, SENT_PER_ENTRY_MAX=cluster.sent_per_entry),
             patch.object(lanes, "BATCH_RECORDS_MAX", cluster.batch_records),
         ):

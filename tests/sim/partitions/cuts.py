@@ -7,7 +7,7 @@ from konik.api.pb.courier_pb2 import MessageBatch, PartitionProgress
 from konik.cluster.store.errors import StoreError
 from konik.statemachine.partitions import backups, definitions, routing
 from konik.statemachine.partitions.routing import Routing
-from tests.sim.partitions import letters
+from tests.sim.partitions import tracers
 from tests.sim.partitions.steps import Step
 from tests.sim.world import Violation
 
@@ -52,9 +52,9 @@ class Cuts:
             snapshot = Snapshot(
                 routing.current(node.store),
                 definitions.latest(node.store),
-                letters.sent(node.store),
-                frozenset(letters.in_transit(node.store)),
-                frozenset(guid for address in letters.ADDRESSES for guid in letters.received(node.store, address)),
+                tracers.sent(node.store),
+                frozenset(tracers.in_transit(node.store)),
+                frozenset(guid for address in tracers.ADDRESSES for guid in tracers.received(node.store, address)),
             )
         except StoreError:
             return  # The node finds the damage itself, and another replica reaches the cut.

@@ -12,11 +12,11 @@ from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import definitions
 from konik.statemachine.storage.transaction import View
 from tests.sim.clients import Call
+from tests.sim.counts import check_counts
 from tests.sim.faults import Cause
 from tests.sim.node import Node
 from tests.sim.nodes import Nodes
-from tests.sim.partitions import letters
-from tests.sim.sums import check_counts
+from tests.sim.partitions import tracers
 from tests.sim.world import World
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ class Replica(Node):
     cluster: "Group"
 
     def _start(self) -> None:
-        self.installed = letters.RELEASE
+        self.installed = tracers.RELEASE
         super()._start()
         assert self.services is not None
         self.services.courier.connect(partial(self.cluster.whole.links.send, self))

@@ -28,8 +28,8 @@ from konik.statemachine.partitions import ownership, routing
 from konik.statemachine.partitions.split import belonging, census, plans, records
 from konik.statemachine.rejection import Code
 from konik.statemachine.timing import entry_time
-from tests.sim.damage import BAD_DISKS
-from tests.sim.directory import take_up
+from tests.sim.corruption import BAD_DISKS
+from tests.sim.data_directory import take_up
 from tests.sim.faults import Cause
 from tests.sim.node import Node
 from tests.sim.nodes import NAMES

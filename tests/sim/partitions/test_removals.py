@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from konik.api.pb.routing_pb2 import DrainNode, Placement
-from tests.sim.partitions import letters
+from tests.sim.partitions import tracers
 from tests.sim.partitions.moves import NODES, Moving
 
 
@@ -23,7 +23,7 @@ def test_a_dead_node_can_be_removed_while_the_removal_of_a_live_one_waits_for_it
         cluster._until(is_placed, f"the removal of {name} is stuck")
 
     try:
-        with letters.declared():
+        with tracers.declared():
             cluster._supervise()
             cluster._found()
             remove(spare, until=Placement(nodes=[staying, live, dead]))

@@ -16,7 +16,7 @@ from konik.cluster.tickets.relay import Relay
 from tests.sim.world import NodeTime
 
 if TYPE_CHECKING:
-    from tests.sim.tickets.life import Life
+    from tests.sim.tickets.simulation import Life
 
 COUNTED = {protocol.RECALL: "tickets recalled", protocol.UNWRITTEN: "tasks returned"}
 

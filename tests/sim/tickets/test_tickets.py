@@ -1,11 +1,11 @@
-"""One worker stream serves several partitions under faults; see `life.py`."""
+"""One worker stream serves several partitions under faults; see `simulation.py`."""
 
 from collections import Counter
 from pathlib import Path
 
 import pytest
 
-from tests.sim.tickets.life import WAIT_SECONDS_MAX, started
+from tests.sim.tickets.simulation import WAIT_SECONDS_MAX, started
 from tests.sim.tickets.worker import Worker
 
 SECONDS = 5.0

@@ -11,7 +11,7 @@ from tests.sim.clients import Call
 from tests.sim.world import Violation
 
 if TYPE_CHECKING:
-    from tests.sim.tickets.life import Life
+    from tests.sim.tickets.simulation import Life
 
 
 class Worker:

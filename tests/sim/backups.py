@@ -18,13 +18,13 @@ from konik.cluster.recovery.backup_file import BackupRefused
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Rejection
-from tests.sim.aftermath import find_in_ledgers, send_events_again, wf_run
-from tests.sim.directory import Replayed, configuration, take_up
+from tests.sim.data_directory import Replayed, configuration, take_up
+from tests.sim.data_loss import find_in_ledgers, send_events_again, wf_run
 from tests.sim.faults import Cause
+from tests.sim.guarantees import Asked, remembers
 from tests.sim.loop import SimLoop
 from tests.sim.node import Node
 from tests.sim.nodes import Nodes
-from tests.sim.promises import Asked, remembers
 from tests.sim.world import Violation
 
 PIECE_BYTES = 20_000

@@ -7,9 +7,9 @@ import pytest
 
 from konik.cluster.callers.polls import Polls
 from tests.sim import run_nodes
+from tests.sim.delta_debugging import reduced
 from tests.sim.faults import WEATHER
 from tests.sim.nodes import FailedLife
-from tests.sim.reducing import reduced
 
 
 @pytest.mark.parametrize(

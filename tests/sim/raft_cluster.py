@@ -16,10 +16,10 @@ from konik.cluster.raft.membership import FOUNDER, Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
-from tests.sim.checks import Checks
-from tests.sim.damage import Damage
+from tests.sim.corruption import Damage
 from tests.sim.disk import Applier, Disk, SimJournal, SimSnapshots
 from tests.sim.network import Conditions, SimNetwork
+from tests.sim.raft_invariants import Checks
 from tests.sim.world import DRIFTS, NodeTime, Violation, World
 
 HEALING_SECONDS_MAX = 8.0

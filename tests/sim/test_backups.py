@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.sim.backups import Restoration
 from tests.sim.nodes import run
-from tests.sim.restoration import Restoration
 
 SECONDS = 4.0
 

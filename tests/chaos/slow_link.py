@@ -1,4 +1,4 @@
-"""Joins two network interfaces by a slow cable: `slow_cable.py ONE OTHER DELAY_MS JITTER_MS LOSS`.
+"""Joins two network interfaces by a slow cable: `slow_link.py ONE OTHER DELAY_MS JITTER_MS LOSS`.
 
 A packet takes between DELAY - JITTER and DELAY + JITTER milliseconds, and the share LOSS of them never arrives. Packets
 that take different times overtake each other. The kernel's own means to that end (netem) is missing from many kernels.

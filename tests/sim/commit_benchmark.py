@@ -1,6 +1,6 @@
 """What a synced commit costs: three processes over LMDB and loopback TCP, and callers who wait for each command.
 
-`python -m tests.sim.speed CALLERS [BYTES [SECONDS]]` starts the three and prints the leader's figures.
+`python -m tests.sim.commit_benchmark CALLERS [BYTES [SECONDS]]` starts the three and prints the leader's figures.
 """
 
 import asyncio

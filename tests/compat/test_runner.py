@@ -6,10 +6,10 @@ import pytest
 from google.protobuf.timestamp_pb2 import Timestamp
 from littlehorse.model import LHStatus, WfRun, WfRunId
 
-from tests.compat import telling
+from tests.compat import runner
 from tests.compat.catalogue import Scenario
 from tests.compat.recording import Record
-from tests.compat.telling import Told, differences
+from tests.compat.runner import Told, differences
 
 SCENARIO = Scenario(lambda lh: None, ("execution 1",), "")
 
@@ -32,7 +32,7 @@ def text(*runs: WfRun) -> str:
 def recorded(monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[str, str]]:
     """What is on record, by scenario."""
     records: dict[str, str] = {}
-    monkeypatch.setattr(telling, "recorded", lambda feature: records)
+    monkeypatch.setattr(runner, "recorded", lambda feature: records)
     yield records
 
 

@@ -1,4 +1,4 @@
-"""Simulate one cluster per seed: `python -m tests.sim.run FIRST_SEED COUNT [SECONDS]`, no longer than so many seconds.
+"""Runs the Raft simulation: `python -m tests.sim.run_raft FIRST_SEED COUNT [SECONDS]`.
 
 A failure prints its seed and its trace.
 """
@@ -10,7 +10,7 @@ from math import inf
 
 from rich.progress import track
 
-from tests.sim.cluster import run
+from tests.sim.raft_cluster import run
 
 LIFE_SECONDS = 10.0
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.sim.defects import Defects
+from tests.sim.internal_errors import Defects
 from tests.sim.nodes import run
 
 SECONDS = 6.0

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.sim.cluster import run
+from tests.sim.raft_cluster import run
 
 ROOT = Path(__file__).parents[2]
 SECONDS = 6.0
@@ -59,7 +59,7 @@ def test_what_is_rare_in_life_happens_here() -> None:
 
 
 def test_the_same_seed_gives_the_same_run_under_another_hash_seed() -> None:
-    script = "import sys; from tests.sim.cluster import run; print(run(int(sys.argv[1]), 3.0).world.fingerprint)"
+    script = "import sys; from tests.sim.raft_cluster import run; print(run(int(sys.argv[1]), 3.0).world.fingerprint)"
     fingerprints = {
         subprocess.run(
             [sys.executable, "-c", script, "7"],

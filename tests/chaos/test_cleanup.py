@@ -8,7 +8,7 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import WfRunIdList
 from konik.sdk import Client
-from tests.chaos.tidying import PAGE, remove_wf_runs
+from tests.chaos.cleanup import PAGE, remove_wf_runs
 
 
 class Shelf:

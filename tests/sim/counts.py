@@ -13,7 +13,7 @@ from konik.statemachine.machine import Machine
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import METRIC_WINDOWS, NODE_RUNS, PARTS, TASK_RUNS, WF_RUNS, Table
 from konik.statemachine.storage.transaction import Readable
-from tests.sim.promises import found, query
+from tests.sim.guarantees import found, query
 from tests.sim.workload import FIRST, OTHER
 from tests.sim.world import Violation
 
