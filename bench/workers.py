@@ -19,7 +19,7 @@ from konik.api.pb.worker_pb2 import WorkRequest, WorkResponse
 from konik.bench.load import TASK, Background, RawClient
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
-from konik.sdk.transport.addresses import address_of
+from konik.sdk.transport.channels import address_of
 from konik.sdk.transport.connection import SERVICE
 from konik.sdk.worker.streams import WORK
 

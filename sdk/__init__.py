@@ -10,10 +10,9 @@ The names in `__all__` are the public API. The submodules are internal, except `
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from konik.sdk.client.event_streams import Published
+from konik.sdk.client.long_polls import Published
 from konik.sdk.client.runs import Run
-from konik.sdk.client.schedule_status import Firing, ScheduleStatus
-from konik.sdk.client.schedules import SCHEDULED_TIME, Repeated, Schedule
+from konik.sdk.client.schedules import SCHEDULED_TIME, Firing, Repeated, Schedule, ScheduleStatus
 from konik.sdk.client.starts import WithOptions
 from konik.sdk.errors import (
     AddressError,

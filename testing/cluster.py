@@ -22,10 +22,9 @@ from konik.sdk import Event, Request, Task, WithOptions, Workflow, WorkflowFunct
 from konik.sdk.client import incidents
 from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
-from konik.sdk.client.requests import put_request, reply_of
+from konik.sdk.client.long_polls import put_request, reply_of
 from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
-from konik.sdk.client.schedule_status import ScheduleStatus
-from konik.sdk.client.schedules import Repeated
+from konik.sdk.client.schedules import Repeated, ScheduleStatus
 from konik.sdk.client.searches import Status, search_request
 from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import form_name, form_results

@@ -36,7 +36,7 @@ from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import WorkflowFunction, from_value, to_value
-from konik.sdk.client.attempts import dropped_attempts
+from konik.sdk.client.inspection import dropped_attempts
 from konik.sdk.client.recordings import Recording
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.workflows import with_children

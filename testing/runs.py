@@ -22,11 +22,10 @@ from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList, Workflow
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import RunFailed, WorkflowEvent, from_value
-from konik.sdk.client.event_streams import Published, events_request, published
 from konik.sdk.client.failures import run_failed
-from konik.sdk.client.logs import log_lines
+from konik.sdk.client.inspection import log_lines, values_of
+from konik.sdk.client.long_polls import Published, events_request, published
 from konik.sdk.client.runs import TypedWorkflow, last_error_message, namespace_of
-from konik.sdk.client.variables import values_of
 from konik.sdk.names import step_label
 from konik.testing.engine import Engine
 

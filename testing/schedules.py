@@ -11,8 +11,7 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.run_requests_pb2 import DeleteScheduledWfRunRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import Firing, ScheduleState
-from konik.sdk.client.schedule_status import ScheduleStatus, status_of
-from konik.sdk.client.schedules import backfill_request
+from konik.sdk.client.schedules import ScheduleStatus, backfill_request, status_of
 from konik.testing.engine import Engine
 from konik.testing.runs import PAGE, Run
 

@@ -18,8 +18,8 @@ from konik.api.pb.task_requests_pb2 import (
 )
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
 from konik.sdk import Task, from_value
-from konik.sdk.language.cancellation import Cancellation
 from konik.sdk.worker import attempts
+from konik.sdk.worker.attempts import Cancellation
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.testing.engine import Engine, Refused

@@ -5,7 +5,9 @@ The node decides the file's bytes. This module only writes them and checks the a
 
 import asyncio
 import hashlib
-from collections.abc import Callable
+import os
+from collections.abc import Callable, Generator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
@@ -13,13 +15,14 @@ import grpc
 import grpc.aio
 
 from konik.api.pb.cluster_pb2 import BackupDescription, BackupPart, BackupRequest
-from konik.sdk.admin.backup_files import NotBackedUp as NotBackedUp
-from konik.sdk.admin.backup_files import OnProgress, atomic_file, no_progress
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import RequestError, Unavailable
+from konik.sdk.errors import KonikError, RequestError, Unavailable
 from konik.sdk.transport.failover import ELSEWHERE
 from konik.sdk.transport.statuses import from_status
+
+OnProgress = Callable[[int, int], None]
+"""Receives the number of bytes transferred so far, and the total."""
 
 BACKUP = "/konik.v1.Cluster/Backup"
 
@@ -28,6 +31,55 @@ SILENCE_MAX_S = 180.0
 
 CHECKSUM_BYTES = 16
 DAMAGED = "the backup was damaged in transit: its checksum is wrong; try again"
+
+
+class NotBackedUp(KonikError):
+    """The backup file was not written. An earlier file of that name is unchanged."""
+
+
+def no_progress(done: int, total: int) -> None:
+    """An `OnProgress` that shows nothing."""
+
+
+@contextmanager
+def atomic_file(file: Path, *, replace: bool = False) -> Generator[BinaryIO]:
+    """Opens `FILE.part`, and renames it to `file` if the block succeeds. Otherwise it is deleted.
+
+    Raises NotBackedUp if `file` exists and `replace` is not set, or if it cannot be written.
+    """
+    if file.exists() and not replace:
+        raise NotBackedUp(f"{file} already exists; choose another name, or replace it with --force")
+    part = file.with_name(file.name + ".part")
+    try:
+        output = open(part, "xb", opener=_owner_only)  # noqa: SIM115  # Windows renames only a closed file
+        try:
+            with output:
+                yield output
+                output.flush()
+                os.fsync(output.fileno())
+            part.replace(file)
+        except BaseException:
+            part.unlink(missing_ok=True)
+            raise
+        _sync_directory(file.absolute().parent)
+    except FileExistsError:
+        raise NotBackedUp(f"{part} already exists; if no other backup is being written to it, remove it") from None
+    except OSError as error:
+        raise NotBackedUp(f"{file} cannot be written: {error}") from error
+
+
+def _owner_only(path: str, flags: int) -> int:
+    """A backup contains the data of all tenants."""
+    return os.open(path, flags, 0o600)
+
+
+def _sync_directory(path: Path) -> None:
+    if hasattr(os, "O_DIRECTORY"):  # Windows cannot open a directory
+        descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)
 
 
 async def take_backup(

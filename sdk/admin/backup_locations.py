@@ -15,7 +15,7 @@ from math import ceil
 from pathlib import Path
 from typing import Any, BinaryIO, Protocol
 
-from konik.sdk.admin.backup_files import OnProgress, atomic_file, no_progress
+from konik.sdk.admin.backup import OnProgress, atomic_file, no_progress
 from konik.sdk.errors import KonikError, SettingError
 
 _NAME = re.compile(r"konik-\d{8}T\d{12}Z\.backup")

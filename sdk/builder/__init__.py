@@ -7,9 +7,9 @@ def greet_customer(wf: ThreadBuilder) -> None:
 await Workflow("greet-customer", greet_customer).register(client)
 """
 
-from konik.sdk.builder.branches import IfStatement
 from konik.sdk.builder.expressions import Expression, NodeOutput
 from konik.sdk.builder.failures import WaitForThreadsOutput
+from konik.sdk.builder.graph import IfStatement
 from konik.sdk.builder.spec import Workflow
 from konik.sdk.builder.text import FormatString
 from konik.sdk.builder.threads import SpawnedChildWf, SpawnedThread, SpawnedThreads, ThreadBuilder, ThreadFunction

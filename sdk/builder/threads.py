@@ -40,10 +40,9 @@ from konik.api.pb.wf_spec_pb2 import (
     WaitForThreadsNode,
     WaitForThreadsStrategy,
 )
-from konik.sdk.builder.branches import IfStatement
 from konik.sdk.builder.expressions import Comparison, Expression, NodeOutput, assignment_of, condition_of
 from konik.sdk.builder.failures import WaitForThreadsOutput, any_error, any_exception, any_failure, specific
-from konik.sdk.builder.graph import Graph
+from konik.sdk.builder.graph import Graph, IfStatement
 from konik.sdk.builder.programs import record_steps
 from konik.sdk.builder.text import FormatString
 from konik.sdk.builder.variables import WfRunVariable

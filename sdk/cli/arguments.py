@@ -1,15 +1,17 @@
-"""Checks and prepares a command line before it is parsed, in the same way for every command."""
+"""What all commands share in their arguments: the checks before parsing, durations, and `--yes`."""
 
 import os
 import typing
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 
 import typer
 
 from konik.api.inputs.quantities import parse_seconds
 from konik.sdk.cli.errors import UsageError
+
+Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for confirmation.")]
 
 
 def prepared(root: Any, arguments: Sequence[str]) -> list[str]:
@@ -83,3 +85,11 @@ def duration(*flags: str, help: str, least_s: float = 0) -> Any:
         return seconds
 
     return typer.Option(*flags, parser=parse, metavar="DURATION", help=help)
+
+
+def confirmed(question: str) -> bool:
+    """Asks a yes-or-no question. Raises UsageError if there is no input, as in a script."""
+    try:
+        return typer.confirm(question)
+    except typer.Abort:
+        raise UsageError("cannot ask for confirmation without a terminal; add --yes") from None

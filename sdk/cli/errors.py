@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 
 import typer
 
-from konik.sdk.cli.control_codes import printable
+from konik.sdk.cli.output import printable
 from konik.sdk.errors import AddressError, KonikError, RequestError, SettingError
 
 USAGE_ERROR = 2

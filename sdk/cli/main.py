@@ -19,22 +19,20 @@ from typer.main import get_command as command_of
 from konik.sdk.cli.arguments import prepared
 from konik.sdk.cli.commands.administrator import administrator
 from konik.sdk.cli.commands.audit import audit
+from konik.sdk.cli.commands.backup import app as backups
 from konik.sdk.cli.commands.backup import backup
-from konik.sdk.cli.commands.backups import app as backups
 from konik.sdk.cli.commands.complete import assign, complete
 from konik.sdk.cli.commands.control import abort, delete, pause, rescue, resume, terminate
-from konik.sdk.cli.commands.deploy import deploy, rollback, undeploy
-from konik.sdk.cli.commands.events import events
+from konik.sdk.cli.commands.deploy import deploy, graph, rollback, undeploy
 from konik.sdk.cli.commands.find import call, count, get, search
-from konik.sdk.cli.commands.graph import graph
 from konik.sdk.cli.commands.incidents import app as incidents
 from konik.sdk.cli.commands.incidents import steps
-from konik.sdk.cli.commands.leader import app as leader
 from konik.sdk.cli.commands.member import app as member
+from konik.sdk.cli.commands.member import leader_app as leader
 from konik.sdk.cli.commands.new import new
-from konik.sdk.cli.commands.outcomes import request, result, variables
+from konik.sdk.cli.commands.outcomes import events, request, result, variables
 from konik.sdk.cli.commands.partition import app as partition
-from konik.sdk.cli.commands.rebalance import rebalance
+from konik.sdk.cli.commands.partition import rebalance
 from konik.sdk.cli.commands.run import interrupt, retry, run, send
 from konik.sdk.cli.commands.runs import list_runs, tail
 from konik.sdk.cli.commands.schedule import app as schedule

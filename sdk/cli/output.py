@@ -1,6 +1,7 @@
-"""Prints results as tables for people, or as JSON or YAML for programs."""
+"""Prints results as tables for people, or as JSON or YAML for programs. Text from runs cannot control the terminal."""
 
 import json
+import re
 import sys
 from collections.abc import Callable, Iterable
 from enum import StrEnum
@@ -14,7 +15,8 @@ from rich.live import Live
 from rich.segment import Segment
 from rich.text import Text
 
-from konik.sdk.cli.control_codes import printable
+_CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
+"""All control characters but tab and newline, and those that reorder the text around them."""
 
 REFRESH_S = 1.0
 """The refresh interval of --watch."""
@@ -22,6 +24,11 @@ REFRESH_S = 1.0
 PIPE_COLUMNS = 10_000
 
 COLOURS = {"COMPLETED": "green", "RUNNING": "cyan", "EXCEPTION": "yellow", "ERROR": "red", "HALTED": "magenta"}
+
+
+def printable(text: str) -> str:
+    """Writes each control character as Python escapes it, such as `\\x1b`."""
+    return _CONTROL.sub(lambda found: ascii(found[0])[1:-1], text.replace("\r\n", "\n"))
 
 
 class Format(StrEnum):

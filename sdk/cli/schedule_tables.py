@@ -9,7 +9,7 @@ from rich.text import Text
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.sdk.cli.values import shown
 from konik.sdk.client import time_zones
-from konik.sdk.client.schedule_status import Firing, ScheduleStatus, status_of
+from konik.sdk.client.schedules import Firing, ScheduleStatus, status_of
 from konik.sdk.errors import WorkflowError
 
 _SKIPPED = {

@@ -31,8 +31,7 @@ from konik.sdk.client.deployment import plans
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.runs import Run
-from konik.sdk.client.schedule_status import ScheduleStatus, status_of
-from konik.sdk.client.schedules import Repeated, Schedule, list_schedules
+from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, status_of
 from konik.sdk.client.searches import Status, matching_ids, search_request
 from konik.sdk.client.starts import WithOptions, set_id, start_run
 from konik.sdk.deprecation import warn_deprecated

@@ -20,7 +20,7 @@ from typing import TypedDict
 import grpc
 
 from konik.sdk.errors import SettingError
-from konik.sdk.transport.addresses import address_of
+from konik.sdk.transport.channels import address_of
 from konik.sdk.transport.pem import channel_credentials
 from konik.sdk.transport.tokens import ClientCredentials, Token, TokenFile
 

@@ -1,12 +1,31 @@
-"""Converts a run's failure to `RunFailed`, with its original cause and its failed compensations."""
+"""Converts recorded failures to Python: their classes, content and causes, `RunFailed` and `HandlerFailed`."""
 
-from konik.api.pb.node_run_pb2 import Failure
+import builtins
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any, cast, get_type_hints
+
+from konik.api.pb.node_run_pb2 import Failure as RecordedFailure
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk.client.exceptions import Namespace, content_of
-from konik.sdk.errors import Cause, FailedCompensation, RunFailed
+from konik.sdk.errors import (
+    Cause,
+    FailedCompensation,
+    HandlerFailed,
+    RunFailed,
+    TaskException,
+    TaskFailed,
+    ValueConversionError,
+)
+from konik.sdk.language.primitives import Failure
+from konik.sdk.values.conversion import from_value
+
+Namespace = Mapping[str, object]
+"""The globals of the workflow's module."""
+
+_OWN: Namespace = {each.__name__: each for each in (Failure, TaskException, TaskFailed)}
 
 
-def cause_of(failure: Failure) -> Cause:
+def cause_of(failure: RecordedFailure) -> Cause:
     """Converts a failure. Without Python classes, its name and message stand in for the class and the text."""
     cause = cause_of(failure.cause) if failure.HasField("cause") else None
     if failure.classes:
@@ -28,3 +47,58 @@ def run_failed(id: str, run: WfRun, trace: str = "", namespace: Namespace | None
         compensations_failed=run.compensations_failed,
         content=content_of(run.failure, namespace or {}),
     )
+
+
+def content_of(failure: RecordedFailure, namespace: Namespace) -> Any:
+    """Returns the failure's content, as the type that its class declares if the class is known and that fits."""
+    kind = _class_of(failure, namespace)
+    if kind is not None and issubclass(kind, Failure) and not failure.masked:
+        with suppress(ValueConversionError, NameError):
+            return from_value(failure.content, get_type_hints(kind, include_extras=True)["content"])
+    return from_value(failure.content)
+
+
+def handler_failed(request: str, failure: RecordedFailure, cause: Cause, namespace: Namespace) -> HandlerFailed:
+    """Returns an exception that both HandlerFailed and the nearest known class of the failure catch."""
+    error = _blank(_class_of(failure, namespace))
+    HandlerFailed.__init__(error, request, cause, content_of(failure, namespace))
+    if isinstance(error, TaskException):
+        error.name, error.message = failure.failure_name, failure.message
+    return error
+
+
+def _blank(base: type[Exception] | None) -> HandlerFailed:
+    kind = _combined(base)
+    return kind.__new__(kind)  # The constructor of the user's class may take any arguments.
+
+
+def _combined(base: type[Exception] | None) -> type[HandlerFailed]:
+    def reduce(error: HandlerFailed) -> tuple[Any, ...]:
+        """Pickle cannot find the combined class by its name, so it is combined again."""
+        return _blank, (base,), {**vars(error), "args": error.args}
+
+    if base is not None:
+        with suppress(TypeError):  # Some classes cannot be subclassed or created without arguments.
+            members: dict[str, object] = {"__module__": base.__module__, "__reduce__": reduce}
+            kind = cast(type[HandlerFailed], type(base.__name__, (HandlerFailed, base), members))
+            kind.__new__(kind)
+            return kind
+    return HandlerFailed
+
+
+def _class_of(failure: RecordedFailure, namespace: Namespace) -> type[Exception] | None:
+    """Looks for each class name in the workflow's module, the built-ins, and the imported subclasses of Failure."""
+    for name in failure.classes:
+        imported = {each for each in _subclasses(Failure) if each.__name__ == name}
+        unique = imported.pop() if len(imported) == 1 else None
+        for found in (namespace.get(name), vars(builtins).get(name), _OWN.get(name), unique):
+            if isinstance(found, type) and issubclass(found, Exception) and found.__name__ == name:
+                return None if found is Exception else found
+    return None
+
+
+def _subclasses(kind: type[Exception]) -> Iterator[type[Exception]]:
+    for each in kind.__subclasses__():
+        if not issubclass(each, HandlerFailed):
+            yield each
+            yield from _subclasses(each)

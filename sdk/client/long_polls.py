@@ -1,21 +1,39 @@
-"""Calls that a node holds until it has the answer, repeated across timeouts and failovers."""
+"""Calls that a node holds until it has the answer, such as the reply to a request or a run's next events.
+
+They are repeated across timeouts and failovers.
+"""
 
 import math
-from datetime import timedelta
-from typing import TYPE_CHECKING, Final, TypeVar
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, cast
+from uuid import UUID
 
 from google.protobuf.message import Message
 
-from konik.api.pb.ids_pb2 import WfRunId
-from konik.sdk.errors import ClientClosed, DeadlineExceeded, Unavailable
+from konik.api.pb.external_event_pb2 import ExternalEvent
+from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId, WorkflowEventDefId
+from konik.api.pb.runs_pb2 import AwaitWorkflowEventsRequest, PutRequestRequest, WorkflowEventBatch
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.sdk.client.failures import Namespace, cause_of, handler_failed
+from konik.sdk.client.machine_version import require_version
+from konik.sdk.errors import ClientClosed, DeadlineExceeded, Unavailable, ValueConversionError, WorkflowError
+from konik.sdk.ids import id_text, wf_run_id_text
+from konik.sdk.language.primitives import Request
+from konik.sdk.values.conversion import from_value, to_value
 
 if TYPE_CHECKING:
+    from konik.sdk.language.primitives import WorkflowEvent
     from konik.sdk.transport.interfaces import ApiClient
 
 Response = TypeVar("Response", bound=Message)
 
 WAIT_S: Final = 60.0
 """How long one call waits."""
+
+T = TypeVar("T")
+R = TypeVar("R")
 
 
 def as_timedelta(timeout: object) -> timedelta | None:
@@ -52,3 +70,97 @@ async def long_poll(
                 break
             await client.get_wf_run(run)  # The call may have ended in the middle of a failover.
     return None
+
+
+def put_request(run: WfRunId, request: Request[T, Any], content: T, id: str | UUID | None) -> PutRequestRequest:
+    """Returns the message that sends a request. Raises WorkflowError for an Event, which has no reply."""
+    if not isinstance(cast(object, request), Request):
+        name = getattr(request, "name", request)
+        raise WorkflowError(f"{name!r} is not a Request. Define it with Request(name, content, reply=TYPE)")
+    if id == "":
+        raise ValueConversionError("the id of a request is empty; pass None to have one generated")
+    return PutRequestRequest(
+        wf_run_id=run,
+        external_event_def_id=ExternalEventDefId(name=request.name),
+        guid=None if id is None else id_text(id),
+        content=to_value(content, request.content),
+    )
+
+
+async def send_request(client: "ApiClient", message: PutRequestRequest, timeout: timedelta | None) -> ThreadRun:
+    """Sends a request, and returns its handler's thread once that has finished. Raises TimeoutError."""
+    deadline, run = deadline_of(client, timeout), message.wf_run_id
+    await require_version(client, "a request to a run")
+    limit = timeout if timeout is not None and timedelta() < timeout < timedelta(seconds=WAIT_S) else None
+    sent = await client.call("PutRequest", message, ExternalEvent, timeout_s=limit)
+    handler = await long_poll(client, "AwaitReply", sent.id, ThreadRun, run, deadline)
+    if handler is None:
+        name = message.external_event_def_id.name
+        raise TimeoutError(f"run {wf_run_id_text(run)} has not answered {name} within {timeout}")
+    return handler
+
+
+def reply_of(handler: ThreadRun, request: Request[Any, R], namespace: Namespace) -> R:
+    """Returns what a finished handler has returned, or raises its exception as HandlerFailed."""
+    if handler.HasField("failure"):
+        raise handler_failed(request.name, handler.failure, cause_of(handler.failure), namespace)
+    try:
+        return from_value(handler.output, request.reply)
+    except ValueConversionError:
+        if not handler.output_masked:
+            raise
+        raise ValueConversionError(
+            f"the reply to {request.name} derives from masked data, so clients cannot read it"
+        ) from None
+
+
+@dataclass(frozen=True)
+class Published(Generic[T]):
+    """An event that a run has published. `run.events(event, after=cursor)` continues with the one after it."""
+
+    content: T
+    cursor: str
+    """An opaque ASCII string that is valid in every process and on every node, and safe in a URL or a header."""
+    time: datetime
+
+
+def events_request(run: WfRunId, name: str, after: str | None) -> AwaitWorkflowEventsRequest:
+    return AwaitWorkflowEventsRequest(wf_run_id=run, event_def_id=WorkflowEventDefId(name=name), after=after)
+
+
+def published(batch: WorkflowEventBatch, event: "WorkflowEvent[T]") -> Iterator[Published[T]]:
+    """Decodes the events of one answer."""
+    for item in batch.results:
+        content: T = from_value(item.event.content, event.content)
+        yield Published(content, item.cursor, item.event.created_at.ToDatetime(UTC))
+
+
+async def stream(
+    client: "ApiClient",
+    run: WfRunId,
+    event: "WorkflowEvent[T]",
+    after: str | None,
+    timeout: timedelta | None,
+    follow: bool,
+) -> AsyncIterator[Published[T]]:
+    """Implements `Run.events`."""
+    request = events_request(run, event.name, after)
+    while True:
+        batch = await _next_batch(client, request, timeout if follow else timedelta())
+        for each in published(batch, event):
+            request.after = each.cursor
+            yield each
+        if batch.is_last or not (batch.results or follow):
+            return
+        if not batch.results:
+            raise TimeoutError(f"{wf_run_id_text(run)} has not published another {event.name} within {timeout}")
+
+
+async def _next_batch(
+    client: "ApiClient", request: AwaitWorkflowEventsRequest, timeout: timedelta | None
+) -> WorkflowEventBatch:
+    """Waits until the server has events or the run has finished. After `timeout`, the batch may be empty."""
+    request.no_wait, deadline = False, deadline_of(client, timeout)
+    batch = await long_poll(client, "AwaitWorkflowEvents", request, WorkflowEventBatch, request.wf_run_id, deadline)
+    request.no_wait = True
+    return batch or await client.call("AwaitWorkflowEvents", request, WorkflowEventBatch)

@@ -17,12 +17,18 @@ from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
-from konik.sdk.client.event_streams import Published, stream
-from konik.sdk.client.exceptions import Namespace
-from konik.sdk.client.failures import run_failed
-from konik.sdk.client.long_polls import as_timedelta, deadline_of, long_poll
-from konik.sdk.client.requests import put_request, reply_of, send_request
-from konik.sdk.client.variables import main_variables, values_of
+from konik.sdk.client.failures import Namespace, run_failed
+from konik.sdk.client.inspection import main_variables, values_of
+from konik.sdk.client.long_polls import (
+    Published,
+    as_timedelta,
+    deadline_of,
+    long_poll,
+    put_request,
+    reply_of,
+    send_request,
+    stream,
+)
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, WorkflowError
 from konik.sdk.ids import wf_run_id_text

@@ -1,8 +1,10 @@
-"""Finds runs by their workflow, status, inputs and start time."""
+"""Reads searches and lists page by page, and finds runs by their workflow, status, inputs and start time."""
 
 from collections.abc import AsyncIterator, Mapping
 from datetime import datetime
-from typing import TYPE_CHECKING, Final, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar
+
+from google.protobuf.message import Message
 
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, HALTING, RUNNING, STARTING, LHStatus
 from konik.api.pb.ids_pb2 import WfRunId
@@ -13,7 +15,9 @@ from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.conversion import to_value
 
 if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import SearchClient
+    from konik.sdk.transport.interfaces import ApiClient, SearchClient
+
+Page = TypeVar("Page", bound=Message)
 
 _INT_BITS: Final = 64
 
@@ -29,6 +33,22 @@ STATUSES: Final[Mapping[str, tuple[LHStatus, ...]]] = {
     "starting": (STARTING,),
     "halting": (HALTING,),
 }
+
+
+async def pages(client: "ApiClient", method: str, request: Any, page_type: type[Page]) -> AsyncIterator[Page]:
+    """Yields each page. It starts at the first one, and overwrites `request.bookmark`."""
+    request.ClearField("bookmark")
+    while True:
+        page: Any = await client.call(method, request, page_type)
+        yield page
+        if not page.HasField("bookmark"):
+            return
+        request.bookmark = page.bookmark
+
+
+async def every_page(client: "ApiClient", method: str, request: Any, page_type: type[Any]) -> list[Any]:
+    """Returns the results of all `pages`."""
+    return [result async for page in pages(client, method, request, page_type) for result in page.results]
 
 
 def search_request(

@@ -15,11 +15,10 @@ import grpc
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.event_streams import Published
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
+from konik.sdk.client.long_polls import Published
 from konik.sdk.client.runs import INSTEAD_OF_CANCEL, Run
-from konik.sdk.client.schedule_status import ScheduleStatus
-from konik.sdk.client.schedules import Repeated, Schedule
+from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus
 from konik.sdk.client.searches import Status
 from konik.sdk.client.starts import WithOptions
 from konik.sdk.deprecation import warn_deprecated

@@ -3,6 +3,7 @@
 import functools
 import inspect
 import linecache
+import math
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
@@ -12,7 +13,7 @@ from zoneinfo import ZoneInfo
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
-from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
 from konik.sdk.client.machine_version import require_programs
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
@@ -20,7 +21,6 @@ from konik.sdk.client.starts import IfExists, WithOptions, set_id, start_run
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language import rehearsal
 from konik.sdk.language.primitives import Callee, timeout
-from konik.sdk.language.retention import retention_policy
 from konik.sdk.language.tasks import Task
 from konik.sdk.names import dashed, is_a_name
 from konik.sdk.values.conversion import to_value
@@ -32,6 +32,9 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 R = TypeVar("R", covariant=True)
 """Covariant, because pyright infers a subclass of Coroutine for an async function, which overloads must match."""
+
+STEPS_KEPT_MIN = 10
+STEPS_KEPT_MAX = 2**31 - 1
 
 
 class WorkflowFunction(Callee, Generic[P, R]):
@@ -222,3 +225,20 @@ def _is_list_of_strings(value: object) -> bool:
 
 def _is_positive_timedelta(value: object) -> bool:
     return isinstance(value, timedelta) and value > timedelta()
+
+
+def retention_policy(retention: object, keep_steps: object) -> WorkflowRetentionPolicy | None:
+    """Returns None if everything is kept. Raises WorkflowError for an invalid option."""
+    policy = WorkflowRetentionPolicy()
+    if retention is not None:
+        if not isinstance(retention, timedelta) or retention <= timedelta():
+            raise WorkflowError(
+                f"retention is a positive timedelta, such as timedelta(days=30), not {retention!r}. "
+                "To keep only the latest steps of a run, write keep_steps=100"
+            )
+        policy.seconds_after_wf_termination = math.ceil(retention.total_seconds())
+    if keep_steps is not None:
+        if not isinstance(keep_steps, int) or not STEPS_KEPT_MIN <= keep_steps <= STEPS_KEPT_MAX:
+            raise WorkflowError(f"keep_steps is an int of at least {STEPS_KEPT_MIN}, not {keep_steps!r}")
+        policy.steps_kept = keep_steps
+    return policy if policy.ByteSize() else None

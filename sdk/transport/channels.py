@@ -1,11 +1,13 @@
-"""Opens gRPC channels, with their keepalive, reconnect and proxy options.
+"""Reaches one server: parses its address, and opens a gRPC channel with keepalive, reconnect and proxy options.
 
 gRPC sends every connection through the proxy that the environment names (`http_proxy`), even one to the local machine.
 This module connects directly to the local machine under any of its names. For other hosts, `no_proxy` decides.
 """
 
 import os
+import re
 import socket
+from collections.abc import Iterable
 from contextlib import suppress
 from threading import Thread
 from typing import Any
@@ -13,7 +15,11 @@ from typing import Any
 import grpc
 import grpc.aio
 
-from konik.sdk.transport.addresses import host_and_port
+from konik.sdk.errors import AddressError
+
+PORT_MAX = 65_535
+
+_WRITTEN = re.compile(r"(?P<host>\[[0-9A-Fa-f:.]+(%\w+)?\]|[-.\w]+):(?P<port>[0-9]{1,5})", re.ASCII)
 
 # Ping only as often as every server permits, and redial at once after a restart: the library's default waits up to
 # two minutes.
@@ -41,6 +47,28 @@ PROXY_VARIABLES = ("grpc_proxy", "https_proxy", "http_proxy")
 
 # The lookup blocks the caller's event loop, so it is limited. Names of the local machine resolve immediately.
 LOOK_UP_S = 0.5
+
+
+def listed(servers: str | Iterable[str]) -> list[str]:
+    """Parses "host:port,host:port", or a list of addresses. Raises AddressError for an invalid one."""
+    names = servers.split(",") if isinstance(servers, str) else servers
+    addresses = [name.strip() for name in names if name.strip()]
+    for address in addresses:
+        host_and_port(address)
+    return addresses
+
+
+def host_and_port(address: str) -> tuple[str, int]:
+    """Splits an address into its host, without brackets, and its port. Raises AddressError."""
+    written = _WRITTEN.fullmatch(address)
+    if written is None or not 1 <= int(written["port"]) <= PORT_MAX:
+        raise AddressError(f"{address!r} is not an address: write HOST:PORT, such as localhost:2023 or [::1]:2023")
+    return written["host"].strip("[]"), int(written["port"])
+
+
+def address_of(host: str, port: int | str) -> str:
+    """Joins a host, with or without brackets, and a port."""
+    return f"[{host}]:{port}" if ":" in host and not host.startswith("[") else f"{host}:{port}"
 
 
 def open_channel(address: str, credentials: grpc.ChannelCredentials | None = None) -> grpc.aio.Channel:

@@ -25,8 +25,7 @@ from konik.api.pb import overview_pb2, runs_pb2, schedule_control_pb2, splits_pb
 from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.clock import Clock, SystemClock, seconds
 from konik.sdk.errors import SettingError, TokenError
-from konik.sdk.transport.addresses import listed
-from konik.sdk.transport.channels import open_channel
+from konik.sdk.transport.channels import listed, open_channel
 from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Pause, Servers, attempts
 from konik.sdk.transport.metadata_alias import also_a_tuple
 from konik.sdk.transport.statuses import client_closed

@@ -9,8 +9,7 @@ import socket
 import ssl
 from collections.abc import Sequence
 
-from konik.sdk.transport.addresses import host_and_port
-from konik.sdk.transport.channels import proxy_to
+from konik.sdk.transport.channels import host_and_port, proxy_to
 
 STEP_MAX_S = 2.0
 

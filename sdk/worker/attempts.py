@@ -10,19 +10,21 @@ import inspect
 import logging
 import time
 import traceback
+from collections.abc import Awaitable
 from contextlib import suppress
 from types import TracebackType
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, TypeVar
 
 from konik.api.pb.enums_pb2 import LHErrorType, TaskStatus
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException
 from konik.sdk import tracing
 from konik.sdk.errors import TaskException, ValueConversionError, WorkerError
-from konik.sdk.language.cancellation import Cancellation
 from konik.sdk.language.task_context import CANCELLED, Checkpoints, TaskContext, activate
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import hints_of
+
+T = TypeVar("T")
 
 log = logging.getLogger(__name__)
 
@@ -33,6 +35,47 @@ CLASSES_MAX = 32
 MESSAGE_CHARACTERS_MAX = 8_000
 LOG_CHARACTERS_MAX = 30_000
 """A TaskRun keeps the logs of all its attempts."""
+
+
+class Cancellation:
+    """A request to stop one attempt.
+
+    Cancellation is cooperative: the function decides how it ends, and the workflow waits for it. A compensation
+    therefore never runs concurrently with the task, and a result that is returned anyway is delivered.
+    """
+
+    def __init__(self) -> None:
+        self._is_requested = False
+        self._task: asyncio.Task[Any] | None = None
+        """The asyncio task that runs an `async def` function, while the function runs."""
+
+    def is_requested(self) -> bool:
+        return self._is_requested
+
+    def request(self) -> None:
+        """Asks the attempt to stop. Any thread may call this, and only the first call has an effect."""
+        if not self._is_requested:
+            self._is_requested = True
+            self._cancel_soon()
+
+    async def guard(self, function: Awaitable[T]) -> T:
+        """Awaits an `async def` task function. A request raises CancelledError where it is suspended."""
+        self._task = asyncio.current_task()
+        if self._is_requested:
+            self._cancel_soon()
+        try:
+            return await function
+        finally:
+            self._task = None
+
+    def _cancel_soon(self) -> None:
+        # Cancelling at once would discard the result of a function that returns without being suspended again.
+        if (task := self._task) is not None:
+            task.get_loop().call_soon_threadsafe(self._cancel)
+
+    def _cancel(self) -> None:
+        if self._task is not None:
+            self._task.cancel(CANCELLED)
 
 
 class Runnable(Protocol):

@@ -20,13 +20,13 @@ from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import InternalError, InvalidArgument, KonikError, ResourceExhausted, Throttled, Unavailable
 from konik.sdk.ids import task_run_id_text
-from konik.sdk.language.cancellation import Cancellation
 from konik.sdk.language.tasks import Task
-from konik.sdk.transport.addresses import address_of
+from konik.sdk.transport.channels import address_of
 from konik.sdk.worker import attempts
+from konik.sdk.worker.attempts import Cancellation
 from konik.sdk.worker.executors import Loop, Threads
 from konik.sdk.worker.leases import Lease
-from konik.sdk.worker.metrics import task_metrics
+from konik.sdk.worker.monitoring import task_metrics
 from konik.sdk.worker.outages import Outages
 from konik.sdk.worker.routes import Routes
 from konik.sdk.worker.slots import Slots

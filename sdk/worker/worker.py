@@ -130,7 +130,7 @@ class Worker:
         if self._port is None:
             await self._run()
             return
-        from konik.sdk.worker.endpoints import StatusServer  # Imported late, because most workers serve no HTTP.
+        from konik.sdk.worker.monitoring import StatusServer  # Imported late, because most workers serve no HTTP.
 
         status_server = StatusServer(self._port, lambda: self.is_ready)
         try:

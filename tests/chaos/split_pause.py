@@ -18,7 +18,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.sdk import Client
-from konik.sdk.admin import splits
+from konik.sdk.admin.partitions import follow_split, start_split
 from konik.statemachine.partitions import slots
 from konik.statemachine.storage import counts, keys
 from tests.engine.workshop import Cluster as Engine
@@ -67,7 +67,7 @@ async def split(address: str) -> tuple[float, float, float]:
         await client.run_wf(WORKFLOW, id="first")
         callers = asyncio.gather(longest_call(client, True, over), longest_call(client, False, over))
         started = time.monotonic()
-        async for found in splits.follow(client, await splits.start(client, 0)):
+        async for found in follow_split(client, await start_split(client, 0)):
             if found.phase == Split.CLEANING:
                 break
         took = time.monotonic() - started

@@ -12,7 +12,7 @@ import pytest
 from moto.server import ThreadedMotoServer
 
 from konik.sdk.admin import backup_locations
-from konik.sdk.admin.backup_files import NotBackedUp
+from konik.sdk.admin.backup import NotBackedUp
 from konik.sdk.admin.backup_locations import NotStored, name_at, part_bytes, place
 
 NAMES = [name_at(datetime(2026, 1, day, tzinfo=UTC)) for day in range(1, 8)]

@@ -9,7 +9,7 @@ import pytest
 from littlehorse.model import LHStatus, TaskDefId
 
 from konik.sdk import Client, RunFailed, Worker, task, workflow
-from konik.sdk.admin import splits
+from konik.sdk.admin.partitions import follow_split, start_split
 from tests.processes.partitioned import PartitionedCluster, children_of
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster
@@ -102,7 +102,7 @@ async def test_open_streams_get_the_tasks_and_cancellations_of_a_new_partition(t
                 await hangs.register(client)
                 async with hanging(client):
                     await add(client)
-                    async for _ in splits.follow(client, await splits.start(client, 0)):
+                    async for _ in follow_split(client, await start_split(client, 0)):
                         pass
                     await add(client)
 

@@ -20,7 +20,7 @@ from konik.bench.workers import PollingWorker
 from konik.cluster.config.address import Address
 from konik.cluster.partitions import layout
 from konik.sdk import Client, Workflow
-from konik.sdk.admin import splits
+from konik.sdk.admin.partitions import follow_split, latest_split, start_split
 from tests.processes.partitioned import PartitionedCluster, children_of
 from tests.processes.server_processes import Cluster, eventually
 from tests.releases import stored
@@ -99,15 +99,15 @@ async def test_a_split_finishes_although_the_leader_is_killed(tmp_path: Path, mo
             victim = cluster.leader()
             load.use([node.client for node in cluster.nodes if node is not victim])
             await load.watch(1.0)
-            split = await splits.start(client, 0)
+            split = await start_split(client, 0)
             await asyncio.to_thread(eventually, lambda: any(victim.data.glob(moment)), moment, SECONDS_MAX)
             victim.kill()
             await load.watch(2.0)
             victim.start()
             async with asyncio.timeout(SECONDS_MAX):
-                async for _ in splits.follow(client, split):
+                async for _ in follow_split(client, split):
                     pass
-            assert (await splits.latest(client)).phase == Split.DONE
+            assert (await latest_split(client)).phase == Split.DONE
 
 
 @pytest.mark.parametrize("commit", RELEASES)

@@ -14,8 +14,7 @@ from konik.api.inputs.times import parse_time
 from konik.api.pb.cluster_pb2 import AuditRecord, AuditRequest
 from konik.sdk.admin.audit import read_audit
 from konik.sdk.cli.connection import Certificates, Server, ask
-from konik.sdk.cli.control_codes import printable
-from konik.sdk.cli.output import Format, Output, print_all
+from konik.sdk.cli.output import Format, Output, print_all, printable
 from konik.sdk.cli.requests import METHODS
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import RequestError

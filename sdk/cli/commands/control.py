@@ -15,7 +15,7 @@ from konik.api.pb.run_requests_pb2 import (
 )
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk.cli.confirmation import Yes, confirmed
+from konik.sdk.cli.arguments import Yes, confirmed
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.requests import id_of, method_for

@@ -1,4 +1,4 @@
-"""`konik deploy` and `rollback` change the current version of workflows, and `konik undeploy` deletes definitions."""
+"""The commands for workflow definitions: `konik graph`, `deploy`, `rollback` and `undeploy`."""
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -11,24 +11,43 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef
-from konik.sdk.cli.commands.graph import Where
-from konik.sdk.cli.confirmation import Yes, confirmed
+from konik.sdk.cli.arguments import Yes, confirmed
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.differences import changed_lines, workflow_difference
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.loader import workflows_in
+from konik.sdk.cli.outline import outline
+from konik.sdk.cli.output import printable
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment import effects, plans
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
 from konik.sdk.client.deployment.registration import nodes_of, task_calls, version_text
 from konik.sdk.client.deployment.tasks import TaskChange
 from konik.sdk.client.machine_version import require_version
+from konik.sdk.drawing import drawing
 from konik.sdk.errors import PermissionDenied
+
+Where = Annotated[
+    str, typer.Argument(metavar="MODULE[:WORKFLOW]", help="The module or file, such as `orders:buy` or `orders.py`.")
+]
 
 Name = Annotated[str, typer.Argument(help="The workflow's name.")]
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Show the change and check it, but do not make it.")]
 
 _COLOURS = {"+": typer.colors.GREEN, "-": typer.colors.RED}
+
+
+def graph(
+    where: Where,
+    nodes: Annotated[
+        bool,
+        typer.Option("--nodes", help="Show the compiled nodes and programs instead, as a migration plan names them."),
+    ] = False,
+) -> None:
+    """Show the steps of a workflow function with their source lines, and which step can follow which."""
+    for workflow in workflows_in(where):
+        request = workflow.compile()
+        typer.echo(printable(drawing(request, workflow.compiled.places).rstrip() if nodes else outline(request)))
 
 
 def deploy(

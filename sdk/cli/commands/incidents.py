@@ -15,11 +15,10 @@ from rich.text import Text
 from typer.core import TyperGroup
 
 from konik.api.pb.incidents_pb2 import IncidentRun
-from konik.sdk.cli.confirmation import Yes, confirmed
+from konik.sdk.cli.arguments import Yes, confirmed
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.control_codes import printable
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.output import Format, Output, Watch, as_dict, print_all, watch
+from konik.sdk.cli.output import Format, Output, Watch, as_dict, print_all, printable, watch
 from konik.sdk.cli.values import moment
 from konik.sdk.client import incidents
 from konik.sdk.client.async_client import Client

@@ -1,4 +1,4 @@
-"""`konik member`: list, add and remove the members of a cluster."""
+"""`konik member` lists, adds and removes the members of a cluster, and `konik leader` chooses the one that leads."""
 
 from collections.abc import Callable
 from typing import Annotated
@@ -7,6 +7,7 @@ import typer
 from rich.table import Table
 
 from konik.sdk.admin import membership
+from konik.sdk.admin.leadership import transfer_leadership
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.commands.status import ROLES, UNREACHABLE
@@ -20,6 +21,8 @@ Timeout = Annotated[
     float, duration("--timeout", least_s=1, help="How long to wait: seconds, or a duration such as 10m.")
 ]
 Node = Annotated[str, typer.Argument(help="The node's id.")]
+
+leader_app = typer.Typer(no_args_is_help=True, add_completion=False, help="Transfer the leadership of a cluster.")
 
 
 @app.command(name="list")
@@ -87,3 +90,23 @@ def _progress_printer() -> Callable[[str], None]:
             typer.echo(f"waiting: {reason}", err=True)
 
     return say
+
+
+@leader_app.callback()
+def _group() -> None:
+    """Typer would drop the name `transfer` of the only command without this."""
+
+
+@leader_app.command()
+def transfer(
+    node: Annotated[str | None, typer.Argument(help="The new leader (default: the most up-to-date member).")] = None,
+    partition: Annotated[int, typer.Option(min=0, help="The partition whose leader changes.")] = 0,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Transfer the leadership to another node, for example before maintenance on the leader's machine.
+
+    Callers notice a pause of a few milliseconds. The exit code is 1 if the leader does not change.
+    """
+    now = ask(server, certificates, lambda client: transfer_leadership(client, node, partition=partition))
+    typer.echo(f"{now.leader} leads, in term {now.term}")

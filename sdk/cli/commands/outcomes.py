@@ -1,6 +1,8 @@
-"""`konik result`, `request` and `variables` print what a run has computed."""
+"""`konik result`, `request`, `variables` and `events` print what a run has computed."""
 
+import json
 import sys
+from contextlib import suppress
 from datetime import timedelta
 from typing import Annotated, Any
 
@@ -17,13 +19,13 @@ from konik.sdk.cli.inputs import event_content
 from konik.sdk.cli.values import as_json, in_full
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.failures import cause_of
-from konik.sdk.client.requests import put_request, send_request
+from konik.sdk.client.inspection import main_variables
+from konik.sdk.client.long_polls import put_request, send_request
 from konik.sdk.client.runs import Run
-from konik.sdk.client.variables import main_variables
 from konik.sdk.errors import KonikError
 from konik.sdk.ids import wf_run_id_text
-from konik.sdk.language.primitives import Request
-from konik.sdk.values.conversion import from_value
+from konik.sdk.language.primitives import Request, WorkflowEvent
+from konik.sdk.values.conversion import from_value, to_value
 
 Timeout = Annotated[float | None, duration(help="Stop waiting after this time, with exit code 1. The run continues.")]
 
@@ -98,3 +100,30 @@ def _print_value(value: VariableValue) -> None:
         typer.echo(value.bytes, nl=False)
     else:
         typer.echo(in_full(value), color=True)  # Otherwise escape sequences are removed from a pipe.
+
+
+def events(
+    run: Id,
+    event: Annotated[str, typer.Argument(help="The event's name.")],
+    after: Annotated[str | None, typer.Option(metavar="CURSOR", help="Only the events after this one.")] = None,
+    follow: Annotated[bool, typer.Option("--follow", "-f", help="Wait for more, until the run has finished.")] = False,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Print the events that a run has published, one on each line: its cursor, its time and its content."""
+
+    async def read(client: Client) -> None:
+        handle = Run[object](client, (await existing(client, run)).id, object)
+        async for each in handle.events(WorkflowEvent(event, object), after=after, follow=follow):
+            typer.echo(
+                f"{each.cursor}  {each.time.isoformat(timespec='milliseconds')}  {_line(to_value(each.content))}"
+            )
+
+    with suppress(KeyboardInterrupt):
+        ask_cluster(server, certificates, read)
+
+
+def _line(content: VariableValue) -> str:
+    """Quotes a string that has a line break or a control character."""
+    text = in_full(content)
+    return text if text.isprintable() else json.dumps(text)

@@ -25,10 +25,9 @@ from konik.sdk.cli.values import moment, shortened, took
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.recordings import changed_variables
-from konik.sdk.client.searches import search_request
+from konik.sdk.client.searches import every_page, search_request
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound
 from konik.sdk.ids import wf_run_id_text
-from konik.sdk.paging import every_page
 from konik.sdk.values.conversion import to_value
 
 PAGE = 1_000

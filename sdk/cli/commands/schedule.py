@@ -14,9 +14,8 @@ from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.sdk.cli import schedule_tables
 from konik.sdk.cli.commands.run import Inputs, Workflow, request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.control_codes import printable
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one
+from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, printable
 from konik.sdk.client import time_zones
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.machine_version import require_version

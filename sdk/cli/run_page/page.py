@@ -30,9 +30,9 @@ from konik.sdk.cli.run_page.history import (
 )
 from konik.sdk.cli.values import shortened
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.searches import every_page
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.names import is_generated_variable, step_label
-from konik.sdk.paging import every_page
 
 M = TypeVar("M", bound=Message)
 

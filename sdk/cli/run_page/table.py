@@ -12,8 +12,8 @@ from konik.sdk.cli.output import coloured
 from konik.sdk.cli.run_page.page import Page, Step
 from konik.sdk.cli.run_page.waits import attempt_of, last_error
 from konik.sdk.cli.values import duration, moment, shortened, shown, took
-from konik.sdk.client.attempts import attempt_count
 from konik.sdk.client.failures import cause_of
+from konik.sdk.client.inspection import attempt_count
 from konik.sdk.ids import wf_run_id_text
 
 TABLE_WIDTH_MIN = 140

@@ -14,8 +14,8 @@ from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment.registration import latest_version, nodes_of
+from konik.sdk.client.searches import every_page
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.paging import every_page
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import from_value
 

@@ -21,9 +21,9 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.sdk.client.deployment.signatures import Signature, digest
 from konik.sdk.client.deployment.tasks import register_call, register_task
+from konik.sdk.client.searches import every_page
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.language.tasks import Task
-from konik.sdk.paging import every_page
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.values.typedefs import struct_definition, structs_in
 

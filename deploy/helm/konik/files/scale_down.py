@@ -19,7 +19,7 @@ from konik.sdk import Client, KonikError, from_environment
 try:
     from konik.sdk.admin.membership import remove_member
     from konik.sdk.admin.status import cluster_status
-    from konik.sdk.transport.addresses import host_and_port
+    from konik.sdk.transport.channels import host_and_port
 except ImportError:  # the image of release 0.1.0
     from konik.sdk.addresses import host_and_port
     from konik.sdk.membership import remove_member

@@ -1,4 +1,4 @@
-"""Connections to servers: proxies in the environment, and names whose address changes."""
+"""Server addresses, and the channels to them: proxies in the environment, and names whose address changes."""
 
 import asyncio
 import socket
@@ -11,13 +11,42 @@ import pytest_asyncio
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.version_pb2 import LittleHorseVersion
-from konik.sdk import Client, Unavailable
-from konik.sdk.transport.channels import PROXY_VARIABLES, open_channel
-
-pytestmark = pytest.mark.asyncio
+from konik.sdk import AddressError, Client, Unavailable
+from konik.sdk.transport.channels import PROXY_VARIABLES, address_of, host_and_port, listed, open_channel
 
 NOBODY = "http://127.0.0.1:1"
 ELSEWHERE = "konik-1.invalid"
+
+
+@pytest.mark.parametrize(
+    ("address", "host", "port"),
+    [("localhost:2023", "localhost", 2023), ("10.0.0.1:1", "10.0.0.1", 1), ("[2001:db8::1]:2023", "2001:db8::1", 2023)],
+)
+def test_an_address_is_taken_apart_and_put_together(address: str, host: str, port: int) -> None:
+    assert host_and_port(address) == (host, port)
+    assert address_of(host, port) == address
+
+
+def test_a_host_in_brackets_keeps_them() -> None:
+    assert address_of("[::1]", 2023) == "[::1]:2023"
+
+
+def test_servers_are_a_text_or_a_list() -> None:
+    assert listed(" a:1, [::1]:2 ,") == listed(["a:1", "[::1]:2"]) == ["a:1", "[::1]:2"]
+
+
+@pytest.mark.parametrize(
+    "servers", ["localhost", "localhost:http", "localhost:0", "localhost:65536", "http://localhost:2023", "::1:2023"]
+)
+def test_what_is_not_an_address_is_refused_with_what_to_write(servers: str) -> None:
+    with pytest.raises(AddressError, match=r"is not an address: write HOST:PORT, such as .* or \[::1\]:2023"):
+        Client(["localhost:2023", servers])
+
+
+@pytest.mark.parametrize("servers", ["", " , ", []])
+def test_a_client_needs_a_server(servers: str | list[str]) -> None:
+    with pytest.raises(AddressError, match="no server given: write HOST:PORT"):
+        Client(servers)
 
 
 @pytest_asyncio.fixture
@@ -31,6 +60,7 @@ async def port(nodes: Any) -> int:
 
 @pytest.mark.parametrize("variable", PROXY_VARIABLES)
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1", "127.9.9.9", "0.0.0.0", socket.gethostname()])
+@pytest.mark.asyncio
 async def test_to_this_machine_the_way_is_direct_whatever_it_is_called(
     port: int, monkeypatch: pytest.MonkeyPatch, variable: str, host: str
 ) -> None:
@@ -52,6 +82,7 @@ class Proxy:
 
 
 @pytest.mark.parametrize(("excepted", "asked"), [("", {f"{ELSEWHERE}:2023"}), ("invalid", set[str]())])
+@pytest.mark.asyncio
 async def test_to_others_the_environment_decides(
     monkeypatch: pytest.MonkeyPatch, excepted: str, asked: set[str]
 ) -> None:
@@ -80,6 +111,7 @@ class NameServer(asyncio.DatagramProtocol):
         self.transport.sendto(data[:2] + struct.pack("!5H", 0x8180, 1, is_ipv4, 0, 0) + question + record, addr)
 
 
+@pytest.mark.asyncio
 async def test_a_node_that_restarts_at_another_ip_address_is_found_again(nodes: Any) -> None:
     transport, names = await asyncio.get_running_loop().create_datagram_endpoint(NameServer, ("127.0.0.1", 0))
     port = nodes[0].address.split(":")[1]

@@ -13,7 +13,7 @@ from typer.testing import CliRunner
 
 from konik.api.pb.cluster_pb2 import BackupDescription, BackupPart
 from konik.sdk.admin import backup as taking
-from konik.sdk.cli import backup_progress
+from konik.sdk.cli.commands import backup as backup_command
 from konik.sdk.cli.main import app
 
 pytestmark = pytest.mark.asyncio
@@ -196,8 +196,8 @@ async def test_a_slow_backup_shows_its_progress(nodes: Any, run: Any, monkeypatc
     nodes[0].streams["Backup"] = gives(*backup(), waits_s=0.3)
     monkeypatch.setenv("FORCE_COLOR", "1")
     assert (await run("--force")).stderr == "", "this one is quick"
-    monkeypatch.setattr(backup_progress, "QUIET_S", 0.0)
-    monkeypatch.setattr(backup_progress, "LINE_EVERY_S", 0.01)
+    monkeypatch.setattr(backup_command, "QUIET_S", 0.0)
+    monkeypatch.setattr(backup_command, "LINE_EVERY_S", 0.01)
     assert "11/11 bytes" in (await run("--force")).stderr
     monkeypatch.delenv("FORCE_COLOR")
     assert (await run("--force")).stderr.endswith("receiving: 11 bytes of 11 bytes\n"), (

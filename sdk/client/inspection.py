@@ -1,11 +1,14 @@
-"""Reads the variables of a run, and converts them to Python values."""
+"""Reads what a run has stored: its variables, its log lines, and the attempts of its tasks."""
 
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.node_run_pb2 import LogLine, NodeRun
 from konik.api.pb.queries_pb2 import ListVariablesRequest, VariableList
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.variable_pb2 import Variable
+from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.conversion import from_value
 
@@ -40,3 +43,31 @@ def values_of(variables: Iterable[Variable], types: Mapping[str, Any]) -> dict[s
             except ValueConversionError:
                 values[name] = from_value(variable.value)
     return values
+
+
+def log_lines(node_runs: Iterable[NodeRun], threads: Iterable[ThreadRun]) -> list[tuple[NodeRun, LogLine]]:
+    """Returns the lines in order of time, each with its NodeRun.
+
+    All NodeRuns of one Raft log entry have the same timestamp. Among those, a branch's lines are placed at the position
+    of its group in the parent thread.
+    """
+    paths: dict[int, tuple[int, ...]] = {0: ()}
+    for thread in sorted(threads, key=lambda each: each.number):
+        if thread.number:
+            paths[thread.number] = (*paths.get(thread.parent_thread_id, ()), thread.group_position, thread.number)
+
+    def order(step: NodeRun) -> tuple[int, ...]:
+        return step.arrival_time.ToMilliseconds(), *paths.get(step.id.thread_run_number, ()), step.id.position
+
+    return [(step, line) for step in sorted((each for each in node_runs if each.logs), key=order) for line in step.logs]
+
+
+def dropped_attempts(task: TaskRun) -> int:
+    """If there are any, the first item of `attempts` is a placeholder for them."""
+    first = task.attempts[0]
+    return 0 if first.HasField("schedule_time") else first.log_output.int
+
+
+def attempt_count(task: TaskRun) -> int:
+    """The number of attempts so far, including the latest and the dropped ones."""
+    return len(task.attempts) + max(dropped_attempts(task) - 1, 0)

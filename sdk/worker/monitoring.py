@@ -1,10 +1,18 @@
-"""A worker's Prometheus metrics. They need `prometheus-client`, which the `metrics` extra installs."""
+"""A worker's Prometheus metrics, and its HTTP endpoints for them and for readiness.
+
+The metrics need `prometheus-client`, which the `metrics` extra installs.
+"""
 
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from importlib.util import find_spec
+from threading import Thread
+from typing import Any
+from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 
 from konik.api.pb.enums_pb2 import TaskStatus
+
+MISSING = b"Metrics need the Prometheus client: pip install prometheus-client\n"
 
 
 class TaskMetrics:
@@ -52,3 +60,38 @@ def task_metrics(task: str, running: Callable[[], int], nodes: Callable[[], int]
 def has_prometheus() -> bool:
     """Whether `prometheus-client` is installed."""
     return find_spec("prometheus_client") is not None
+
+
+class _QuietHandler(WSGIRequestHandler):
+    def log_message(self, format: str, *args: Any) -> None:
+        """Suppresses the access log, which probes would flood."""
+
+
+class StatusServer:
+    """Serves /ready, which is 200 while the worker can receive work, and /metrics."""
+
+    def __init__(self, port: int, is_ready: Callable[[], bool]) -> None:
+        self._is_ready = is_ready
+        self._server: WSGIServer = make_server("", port, self._answer, handler_class=_QuietHandler)
+        Thread(target=self._server.serve_forever, name="konik worker pages", daemon=True).start()
+
+    def close(self) -> None:
+        """Stops the server."""
+        self._server.shutdown()
+        self._server.server_close()
+
+    def _answer(self, environ: dict[str, Any], respond: Any) -> Iterable[bytes]:
+        match environ["PATH_INFO"]:
+            case "/ready":
+                is_ready = self._is_ready()
+                respond("200 OK" if is_ready else "503 Service Unavailable", [("Content-Type", "text/plain")])
+                return [b"ready\n" if is_ready else b"no node can give it work\n"]
+            case "/metrics" if has_prometheus():
+                from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
+
+                respond("200 OK", [("Content-Type", CONTENT_TYPE_LATEST)])
+                return [generate_latest()]
+            case _:
+                pass
+        respond("404 Not Found", [("Content-Type", "text/plain")])
+        return [MISSING if environ["PATH_INFO"] == "/metrics" else b"not found; use /ready or /metrics\n"]

@@ -1,4 +1,4 @@
-"""Plans, starts and follows a rebalance. The cluster moves the replicas by itself, so the client may leave."""
+"""Starts and follows splits and rebalances. The cluster carries them out by itself, so the client may leave."""
 
 from collections.abc import AsyncIterator
 
@@ -6,17 +6,53 @@ import grpc
 import grpc.aio
 
 from konik.api.pb.cluster_pb2 import RebalancePlan, RebalanceRequest
+from konik.api.pb.splits_pb2 import GetSplitRequest, Split, SplitPartitionRequest
 from konik.sdk.admin.leadership import route_to_leader
 from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import Unavailable
+from konik.sdk.errors import DeadlineExceeded, KonikError, Unavailable
 from konik.sdk.transport.statuses import from_status
+
+POLL_S = 0.25
 
 REBALANCE = "/konik.v1.Cluster/Rebalance"
 ASK_EVERY_S = 0.5
 CALL_S = 10.0
 LEADER_S = 30.0
 """How long a call is repeated while partition 0 has no leader."""
+
+
+class RolledBack(KonikError):
+    """The cluster has given up a split. The partition is unchanged."""
+
+
+async def start_split(client: Client, partition: int) -> Split:
+    """Starts to split the partition. If it is being split already, returns that split."""
+    return await client.call("SplitPartition", SplitPartitionRequest(partition=partition), Split)
+
+
+async def latest_split(client: Client) -> Split:
+    """Returns the cluster's latest split. Raises NotFound if it has had none."""
+    return await client.call("GetSplit", GetSplitRequest(), Split)
+
+
+async def follow_split(client: Client, split: Split) -> AsyncIterator[Split]:
+    """Yields the split's progress until it is done, and waits while the cluster is unavailable. Raises RolledBack."""
+    id = split.id
+    while split.phase != Split.DONE:
+        if split.phase == Split.ROLLED_BACK:
+            raise RolledBack(
+                f"the split of partition {split.partition} was rolled back, because {split.reason}. The partition is "
+                "unchanged; see the nodes' logs, and split it again"
+            )
+        yield split
+        await client.clock.sleep(POLL_S)
+        try:
+            split = await latest_split(client)
+        except (Unavailable, DeadlineExceeded):
+            continue
+        if split.id != id:
+            raise KonikError(f"split {id} has ended, and another one has started; see `konik status` for the result")
 
 
 async def plan_rebalance(client: Client) -> RebalancePlan:
