@@ -45,7 +45,7 @@ from konik.cluster.store.scrubber import Scrubber
 from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.thread import StateThread
-from konik.statemachine import version
+from konik.statemachine import release as machine_release
 from konik.statemachine.dedup import NONCE_BYTES
 from konik.statemachine.entry import Process
 from konik.statemachine.rejection import failed_precondition, invalid
@@ -103,7 +103,7 @@ class Node:
             after_entry=lambda *entry: self.compactor.applied(*entry),
             on_accepted=self.audit.on_accepted,
             fatal=fatal,
-            release=version.THIS,
+            release=machine_release.THIS,
             admits=config.admit_nodes,
             fail_at_thread_limit=config.fail_at_thread_limit,
             memory=self._memory,
@@ -222,7 +222,7 @@ class Node:
             self._process.nonce,
             os.getpid(),
             str(config.me.client),
-            version.THIS.known,
+            machine_release.THIS.known,
             str(config.me.peer),
             self._is_founder,
             members_since=0,

@@ -41,7 +41,7 @@ from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.raft.roles import Role
 from konik.cluster.store.errors import StoreError
 from konik.cluster.tickets.backlogs import Backlogs
-from konik.statemachine import dedup, version
+from konik.statemachine import dedup
 from konik.statemachine.entry import (
     Accepted,
     Command,
@@ -54,6 +54,7 @@ from konik.statemachine.entry import (
     TransactionOutput,
 )
 from konik.statemachine.machine import Machine
+from konik.statemachine.release import THIS, Release
 from konik.statemachine.storage.transaction import View
 from konik.statemachine.tasks.delivery import Cancellation, Delivery, QueueChanged
 
@@ -98,7 +99,7 @@ class Services:
         after_entry: Callable[[int, int, int], None],
         on_accepted: Callable[[Accepted], None],
         fatal: Callable[[BaseException], None],
-        release: version.Release = version.THIS,
+        release: Release = THIS,
         admits: bool = False,
         memory: Memory = DEFAULT_MEMORY,
         shares: TenantShares = DEFAULT_SHARES,

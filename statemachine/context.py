@@ -20,6 +20,7 @@ from konik.statemachine.partitions.routing import Routing
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import Permission
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.release import THIS, Release
 from konik.statemachine.security import access
 from konik.statemachine.storage import counts, index_entries, keys
 from konik.statemachine.storage.tables import (
@@ -33,7 +34,6 @@ from konik.statemachine.storage.tables import (
 )
 from konik.statemachine.storage.transaction import Readable, Transaction, View
 from konik.statemachine.values.struct_defs import LATEST
-from konik.statemachine.version import THIS, Release
 
 M = TypeVar("M", bound=Message)
 T = TypeVar("T")

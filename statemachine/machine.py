@@ -30,6 +30,7 @@ from konik.statemachine.queries.merging import merges
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import SURVEYS, Kind, Method, StoredAnswer
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.release import THIS, Release
 from konik.statemachine.requests import Requests
 from konik.statemachine.run import dispatch
 from konik.statemachine.security import access, audit
@@ -72,7 +73,7 @@ class Machine:
         view: View,
         report: Callable[[int, Command | None, Exception], None],
         fatal: tuple[type[Exception], ...] = (),
-        release: version.Release = version.THIS,
+        release: Release = THIS,
     ) -> None:
         """Raises UnknownVersion if the state needs a later release."""
         version.check(version.active(view), release.known, "the state")
@@ -157,7 +158,7 @@ class Machine:
         self._view.put(entry_time.KEY, keys.long(entry.time_ms))
         for floor in entry.floors:
             dedup.raise_floor(self._view, floor)
-        if entry.version > version.FIRST:
+        if version.TENANT_ACTIVITY.is_in(entry.version):
             tenant_activity.note(self._view, entry.commands, entry.time_ms)
         progress = _Progress(index, entry.time_ms)
         self._budget.begin_phase()
@@ -443,7 +444,7 @@ class Machine:
 
     def _method(self, name: str) -> Method:
         registered = self._release.methods.get(name)
-        if registered is None or registered.since > version.FIRST and registered.since > self.version:
+        if registered is None or registered.since and not registered.since.is_active(self._view):
             raise Rejection(Code.UNIMPLEMENTED, f"{name} is not implemented by this server yet")
         return registered
 

@@ -1,7 +1,7 @@
 """The registry of methods.
 
-Each RPC is a function that is registered with its name, its request type, the permission that it needs, and the field
-that names its subject. To add an RPC, add a function in `commands/` or `queries/`, and its route in
+Each RPC is a function that is registered with its name, its request type, the permission that it needs, the field that
+names its subject, and its traits. To add an RPC, add a function in `commands/` or `queries/`, and its route in
 `partitions/routes.py`.
 """
 
@@ -15,6 +15,7 @@ from google.protobuf.message import Message
 
 from konik.api.pb.security_pb2 import ACLAction, ACLResource
 from konik.statemachine.storage.tables import Table
+from konik.statemachine.version import Change
 
 
 class Kind(Enum):
@@ -33,6 +34,28 @@ class Kind(Enum):
 Permission = tuple[ACLResource, ACLAction] | None
 
 
+class Traits(NamedTuple):
+    """How gateways, nodes and the audit trail treat a command differently from others."""
+
+    from_worker: bool = False
+    """Workers send it routinely, and it records no decision, so it is not audited.
+
+    When a quota is exceeded, it waits at the node instead of being refused with a retry delay. LittleHorse's Python
+    worker ignores that delay: it drops a report after 15 refusals, and sleeps for a minute after a refused heartbeat.
+    """
+    idempotent: bool = False
+    """A duplicate changes nothing, so it needs no request id. An id would cost every task three writes."""
+    served_while_draining: bool = False
+    """A node that is shutting down still accepts it."""
+    adds_work: bool = False
+    """A full outbox refuses it. Runs that have started continue, and their messages are still stored."""
+    derives_id: bool = False
+    """The id of its new object is derived from the request id, so a gateway can route it before it is applied."""
+
+
+_PLAIN = Traits()
+
+
 @dataclass(frozen=True, slots=True)
 class Method:
     """One RPC. The caller's ACLs must grant `permission`; None allows every caller.
@@ -40,7 +63,7 @@ class Method:
     `about` returns the subject of a request: a name, an id, or the request itself if it has the name.
     `security/subject.py` turns that into the name that ACLs are matched against.
 
-    Until version `since` is active, the method is rejected as unknown, because replicas of older releases do that.
+    Until the change `since` is active, the method is rejected as unknown, because replicas of older releases do that.
     """
 
     name: str
@@ -49,7 +72,8 @@ class Method:
     permission: Permission
     about: Callable[[Any], Any]
     run: "Callable[[Any, Any], Message | StoredAnswer]"
-    since: int = 1
+    since: Change | None = None
+    traits: Traits = _PLAIN
 
 
 class StoredAnswer(NamedTuple):
@@ -70,15 +94,26 @@ Survey = TypeVar("Survey", bound=Callable[..., Message | None])
 Handler = TypeVar("Handler", bound=Callable[..., Message | StoredAnswer])
 
 
+def traits_of(method: str) -> Traits:
+    """Returns the traits of a method. An unknown method has none."""
+    registered = METHODS.get(method)
+    return _PLAIN if registered is None else registered.traits
+
+
 def command(
-    name: str, request: type[Message], permission: Permission, about: str = "", since: int = 1
+    name: str,
+    request: type[Message],
+    permission: Permission,
+    about: str = "",
+    since: Change | None = None,
+    traits: Traits = _PLAIN,
 ) -> Callable[[Handler], Handler]:
     """Registers `handler(context, request) -> response` for a command.
 
     `about` is the path of the field that names the request's subject, such as `id.name`. By default the subject is the
     request itself.
     """
-    return _register(Kind.COMMAND, name, request, permission, about, since)
+    return _register(Kind.COMMAND, name, request, permission, about, since, traits)
 
 
 def query(name: str, request: type[Message], permission: Permission, about: str = "") -> Callable[[Handler], Handler]:
@@ -86,7 +121,7 @@ def query(name: str, request: type[Message], permission: Permission, about: str 
     return _register(Kind.QUERY, name, request, permission, about)
 
 
-def internal(name: str, request: type[Message], since: int = 1) -> Callable[[Handler], Handler]:
+def internal(name: str, request: type[Message], since: Change | None = None) -> Callable[[Handler], Handler]:
     """Registers a command that only nodes send."""
     return _register(Kind.INTERNAL, name, request, None, "", since)
 
@@ -115,7 +150,13 @@ def survey(name: str) -> Callable[[Survey], Survey]:
 
 
 def _register(
-    kind: Kind, name: str, request: type[Message], permission: Permission, about: str, since: int = 1
+    kind: Kind,
+    name: str,
+    request: type[Message],
+    permission: Permission,
+    about: str,
+    since: Change | None = None,
+    traits: Traits = _PLAIN,
 ) -> Callable[[Handler], Handler]:
     find = attrgetter(about) if about else _itself
     find(request())  # Raises AttributeError at import time if the request has no such field.
@@ -123,7 +164,7 @@ def _register(
     def register(handler: Handler) -> Handler:
         if name in METHODS:
             raise ValueError(f"{name} is registered twice")
-        METHODS[name] = Method(name, kind, request, permission, find, handler, since)
+        METHODS[name] = Method(name, kind, request, permission, find, handler, since, traits)
         return handler
 
     return register

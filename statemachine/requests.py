@@ -25,7 +25,7 @@ class Requests:
     """The request parser of one release."""
 
     def __init__(self, fields: Mapping[str, int]) -> None:
-        """`fields` has the form of `version.FIELDS`."""
+        """`fields` has the form of `release.FIELDS`."""
         self._complete = max(fields.values(), default=version.FIRST)
         """The first version that has all fields."""
         self._fields = fields

@@ -1,138 +1,75 @@
-"""The version gate: which behaviour of the state machine is active.
+"""The version gate: every change of the state machine's behaviour, and whether it is active.
 
 Replicas are upgraded one at a time, and must apply every entry identically in the meantime. The active version is
 therefore replicated state. A release that changes behaviour has a higher `KNOWN`, and keeps the old behaviour until
 that version is active. The leader raises the version once every member's process supports it.
+
+Code never compares version numbers. It names a row of the table below, and asks `is_active`. A method or an index is
+registered with its row as `since`, and the gate asks for it. Never remove a row: old entries must keep their meaning.
 """
 
-from collections.abc import Mapping
-from types import MappingProxyType
-from typing import Any, Final, NamedTuple
+from dataclasses import dataclass
+from typing import Final
 
-from konik.statemachine.registry import METHODS, Method
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import Table
 from konik.statemachine.storage.transaction import Readable
 
 KEY: Final = keys.META + b"version"
 
-KNOWN: Final = 2
-"""The latest version that this code supports. Version 2 adds WfSpecs with Python's semantics, and partitions."""
-
 FIRST: Final = 1
 
-_ADDED_IN_2: Final = {
-    "AbortWfRunRequest": "wf_run_id reason",
-    "Acknowledgement": "backup messages definitions",
-    "AdvanceSplit": "plan child_serves",
-    "BackfillScheduleRequest": "id start end",
-    "BeginBackup": "number",
-    "BeginSplit": "parent voters",
-    "ClusterNode": "name peer client zone",
-    "ConfigureCluster": "fail_at_thread_limit",
-    "CopyAllDefinitions": "after",
-    "CorrelatedEventConfig": "queue_limit",
-    "DefinitionChange": "tenant key value",
-    "DefinitionUpdate": "sequence previous changes all_keys",
-    "DeleteExternalEventDefRequest": "force",
-    "DeleteStructDefRequest": "force",
-    "DeleteTaskDefRequest": "force",
-    "DeleteUserTaskDefRequest": "force",
-    "DeleteWfSpecRequest": "force",
-    "DeleteWorkflowEventDefRequest": "force",
-    "DrainNode": "node draining",
-    "Edge": "label",
-    "ExponentialBackoffRetryPolicy": "jitter",
-    "FailureEdge": "classes sink_node_name only_if",
-    "IncidentTotals": "state wf_runs rescuable",
-    "IndexedInput": "path keys form default_value",
-    "InitialisePartition": "partition table",
-    "InputIndex": "fields unindexed",
-    "InterruptDef": "replies",
-    "LHTaskError": "classes text",
-    "LHTaskException": "classes",
-    "ListNodes": "members table_version",
-    "MessageBatch": "receiver sender updates messages",
-    "Node": "places failure_edges timeout deadline shielded compensates source",
-    "NopNode": "program source masked",
-    "OutgoingMessage": "origin sequence slot partition tenant kind request",
-    "PartitionProgress": "table_version definitions backup version",
-    "PlacePartition": "partition before after",
-    "Placement": "nodes joining leaving founding",
-    "PutRequestRequest": "wf_run_id external_event_def_id guid content",
-    "PutStructDefRequest": "unless_known",
-    "PutTaskDefRequest": "merge_masks fingerprint signature follows_revision",
-    "PutWfSpecRequest": "module input_index sources fingerprint unless_known",
-    "RefreshTimeZoneRequest": "id time_zone",
-    "ReportCopy": "split node directory error term",
-    "ResolveIncidentRequest": "wf_spec_name id action reason totals",
-    "RoutingTable": "version ranges placements nodes draining rebalancing",
-    "RunChildWfNode": "detached revision",
-    "RunWfRequest": "if_exists trace_parent event_def_id event_content event_guid",
-    "ScheduleOptions": "time_zone overlap catch_up_seconds time_variable",
-    "ScheduleWfRequest": "options",
-    "SetRandomSecret": "secret",
-    "SetRebalancing": "rebalancing",
-    "SlotRange": "first_slot partition",
-    "SourceText": "name file first_line text",
-    "Split": "id partition new_partition first_slot end_slot phase copying keys_read reason",
-    "SplitPlan": "id parent child first_slot end_slot table",
-    "StartMultipleThreadsNode": "group",
-    "TaskNode": "retries_from timeout_from unlimited_retries non_retryable task_def_revision",
-    "TerminateWfRunRequest": "wf_run_id reason",
-    "ThreadGroup": "branches count limit first",
-    "ThreadSpec": "temporaries",
-    "Ticket": "task_def_revision",
-    "TimeZone": "name version transitions offsets",
-    "VariableAssignment": "program masked",
-    "VariableValue": "time_zone",
-    "WorkflowRetentionPolicy": "steps_kept",
-}
-
-FIELDS: Final[Mapping[str, int]] = MappingProxyType(
-    {f"konik.v1.{message}.{field}": 2 for message, fields in _ADDED_IN_2.items() for field in fields.split()}
-)
-"""Maps the full name of each request field that version 1 lacks to the version that added it.
-
-Never remove a field from this table: old log entries must keep their meaning.
-"""
+KNOWN: Final = 3
+"""The latest version that this code supports. All changes of one release share a version."""
 
 
-class NewIndex(NamedTuple):
-    """An index that version 1 lacks."""
+@dataclass(frozen=True, slots=True, eq=False)
+class Change:
+    """A change of behaviour, with the version that made it."""
 
-    since: int
-    """The version that added it. When that becomes active, the index is backfilled from the stored objects."""
-    table: Table[Any]
-    """The table that it indexes."""
-    stored: bytes
-    """The first byte of that table's keys."""
+    version: int
 
+    def is_active(self, state: Readable) -> bool:
+        return self.is_in(active(state))
 
-INDEXES: Final[Mapping[bytes, NewIndex]] = MappingProxyType({})
-"""The new indexes, by the byte that identifies each in keys. As with `FIELDS`, never remove one."""
-
-
-class Release(NamedTuple):
-    """What a process's code supports. Replicas with different releases still apply entries identically."""
-
-    known: int
-    """The latest supported version. `methods` must not behave as that version until it is active."""
-    methods: Mapping[str, Method]
-    fields: Mapping[str, int] = FIELDS
-    """See `FIELDS`. A field is ignored until its version is active."""
-    indexes: Mapping[bytes, NewIndex] = INDEXES
-    """See `INDEXES`. An index has no entries until its version is active."""
-
-    def inactive_indexes(self, state: Readable) -> frozenset[bytes]:
-        """Returns the indexes whose version is not active yet."""
-        if not self.indexes:
-            return frozenset()
-        now = active(state)
-        return frozenset(letter for letter, index in self.indexes.items() if index.since > now)
+    def is_in(self, version: int) -> bool:
+        """Like `is_active`, for a version that is not read from the state, such as that of an entry."""
+        return version >= self.version
 
 
-THIS: Final = Release(KNOWN, METHODS)
+# Version 2, of release 0.2.0.
+
+PYTHON_WORKFLOWS: Final = Change(2)
+"""The methods that only runs with Python's semantics have: abort, terminate and requests."""
+PARTITIONS: Final = Change(2)
+"""The internal commands for messages between partitions, placement, splits and backups."""
+INCIDENTS: Final = Change(2)
+"""Failed and retrying runs are grouped into incidents."""
+SCHEDULE_STATE: Final = Change(2)
+"""A schedule has a stored state, tracks its runs, and can be paused, triggered and backfilled."""
+LITTLEHORSE_DIALECTS: Final = Change(2)
+"""New schedules and WfSpecs read cron expressions and JSONPaths as LittleHorse does."""
+RANDOM_IDS: Final = Change(2)
+"""A generated run id is a hash instead of a counter, and the cluster has a secret for random values."""
+THREAD_LIMIT_SETTING: Final = Change(2)
+"""The cluster stores the setting `fail_at_thread_limit`."""
+STORED_PARENT_ID: Final = Change(2)
+"""A child run takes its parent's id as it is stored, however the caller has split it."""
+CHECKED_PARENT: Final = Change(2)
+"""A child workflow ignores a parent that has been replaced by a run with the same id."""
+GUARDED_DELETION: Final = Change(2)
+"""A definition that live runs need cannot be deleted without `force`."""
+EVENT_OFFERS: Final = Change(2)
+"""A correlated event that is consumed once stays stored until a wait has taken it."""
+LOST_ATTEMPTS: Final = Change(2)
+"""A node can report the attempts that a lost gateway may have delivered."""
+RETRY_DUE_TIME: Final = Change(2)
+"""An attempt that waits for its backoff stores when it is due."""
+TENANT_ACTIVITY: Final = Change(2)
+"""The state records when each tenant last sent a command."""
+REWORDED_MESSAGES: Final = Change(2)
+"""Two stored messages have a new wording: that of a returned attempt, and that of a failed rescue."""
+
+# Version 3, of release 0.3.0.
 
 
 class UnknownVersion(Exception):

@@ -14,10 +14,11 @@ from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Effect
 from konik.statemachine.machine import Machine
 from konik.statemachine.meta import term
 from konik.statemachine.rejection import Code
+from konik.statemachine.release import THIS, Release
 from konik.statemachine.storage import keys
 from konik.statemachine.tasks.delivery import Delivery
 from konik.statemachine.timing import timers
-from konik.statemachine.version import KNOWN, THIS, Release
+from konik.statemachine.version import KNOWN
 
 NODE, NONCE = "node-1", b"n" * 16
 

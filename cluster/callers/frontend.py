@@ -15,17 +15,12 @@ from konik.cluster.futures import resolve
 from konik.cluster.node import Node
 from konik.cluster.peers.frames import REQUEST_BYTES_MAX
 from konik.statemachine.entry import ClientId, Result, refused
+from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
 
 QUEUE_TIMEOUT = "the query timed out in this node's queue, behind too many others of the tenant; try again"
 STOPPING = "this node is stopping; call another one"
 
-SENT_BY_WORKERS = frozenset(("PutCheckpoint", "RegisterTaskWorker", "ReportTask"))
-"""Commands that wait at the node when a quota is exceeded. Other commands are refused with a retry delay.
-
-LittleHorse's Python worker ignores that delay. It drops a report after 15 refusals, and sleeps for a minute after one
-refused heartbeat.
-"""
 
 HELD_CALL_BYTES = 4096
 """The memory that a waiting command takes in addition to its request. `Memory.held` limits the total."""
@@ -114,7 +109,7 @@ class Frontend:
         while True:
             result = await self._command(call, request, deadline_s)
             seconds = min(result.retry_ms / 1000, until - monotonic())
-            if seconds <= 0 or call.method not in SENT_BY_WORKERS or not await self._hold(request, seconds):
+            if seconds <= 0 or not traits_of(call.method).from_worker or not await self._hold(request, seconds):
                 return result
 
     async def _hold(self, request: bytes, seconds: float) -> bool:

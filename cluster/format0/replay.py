@@ -21,11 +21,11 @@ from konik.cluster.raft.membership import is_membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.errors import StoreError
 from konik.cluster.store.store import Store
-from konik.statemachine import version
 from konik.statemachine.context import Context, Plans
 from konik.statemachine.entry import Batch, Command, Result
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.release import THIS
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.tasks.delivery import Delivery
 from konik.statemachine.timing import entry_time, timers
@@ -62,7 +62,7 @@ def _drop_timers_of_deleted_runs(store: Store) -> None:
 class _Replay:
     def __init__(self, store: Store) -> None:
         self._store = store
-        release = version.THIS._replace(methods=commands.methods())
+        release = THIS._replace(methods=commands.methods())
         self.machine = Machine(store, _on_error, (StoreError, MigrationRefused), release)
         assigned = (tables.ASSIGNED.parse(raw) for _, raw in store.scan(keys.ASSIGNED, keys.after(keys.ASSIGNED)))
         self._assigned = {(_key(each.task_run_id), each.attempt_number) for each in assigned}

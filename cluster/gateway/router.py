@@ -18,12 +18,12 @@ from konik.cluster.callers.frontend import HELD_CALL_BYTES, Call
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_ANSWER, QUEUE_FULL, Done
 from konik.cluster.gateway import merging, surveys
 from konik.cluster.links.cluster_time import LAG_MS_MAX
-from konik.cluster.links.failover import IDEMPOTENT, INVITE_RETRY, UNKNOWN_OUTCOME
+from konik.cluster.links.failover import INVITE_RETRY, UNKNOWN_OUTCOME
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.memory import DEFAULT_MEMORY, Memory
 from konik.cluster.node import DRAIN_SECONDS_MAX, POLL_SECONDS
 from konik.cluster.partitions.interface import Partition
-from konik.cluster.partitions.local import DRAINING, SERVED_WHILE_DRAINING, START_POLL_SECONDS, LocalPartition
+from konik.cluster.partitions.local import DRAINING, START_POLL_SECONDS, LocalPartition
 from konik.cluster.partitions.quota_charges import QuotaCharges
 from konik.cluster.tickets.sources import TaskSources
 from konik.statemachine.entry import ClientId, Result, refused
@@ -31,7 +31,7 @@ from konik.statemachine.partitions import routes
 from konik.statemachine.partitions.ownership import refused_slot
 from konik.statemachine.partitions.routes import Reach, Route
 from konik.statemachine.partitions.routing import DEFINITIONS, Routing
-from konik.statemachine.registry import METHODS, SURVEYS
+from konik.statemachine.registry import METHODS, SURVEYS, traits_of
 from konik.statemachine.rejection import Code
 
 STARTING: Final = refused(Code.UNAVAILABLE, "this node has not heard from any partition yet; try again")
@@ -134,7 +134,7 @@ class Router:
             if isinstance(surveyed, Result):
                 return surveyed
             request = surveyed
-        if call.client_id is None and call.method not in IDEMPOTENT:
+        if call.client_id is None and not traits_of(call.method).idempotent:
             if not (now_ms := self.partitions.now_ms or await self._first_time(deadline_s)):
                 return STARTING
             call, route = self._identified(call, request, now_ms)
@@ -175,7 +175,7 @@ class Router:
         if self.direct is not None:
             self.direct.submit(call, request, partial(self._on_submitted, call, request, done, 0))
             return
-        assert call.method in IDEMPOTENT, f"{call.method} needs a request id, which only `command` gives it"
+        assert traits_of(call.method).idempotent, f"{call.method} needs a request id, which only `command` gives it"
         if not self._quotas.is_exempt(call):
             self._submit_as_command(call, request, done)
             return
@@ -273,7 +273,7 @@ class Router:
     def _place(self, call: Call, request: bytes) -> Iterator[Result | None]:
         """Holds the capacity for a routed call. Yields a refusal if there is none, or if this node is stopping."""
         size = len(request) + HELD_CALL_BYTES
-        if self.draining and call.method not in SERVED_WHILE_DRAINING:
+        if self.draining and not traits_of(call.method).served_while_draining:
             yield DRAINING
         elif not self._bytes.has(call.tenant, size):
             yield QUEUE_FULL

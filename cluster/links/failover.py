@@ -19,13 +19,11 @@ from konik.cluster.callers.frontend import Call
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_ANSWER, Done
 from konik.cluster.links.client import LinkedPartition
 from konik.cluster.links.streams import Stream
-from konik.cluster.partitions.local import DRAINING, SERVED_WHILE_DRAINING, LocalPartition
+from konik.cluster.partitions.local import DRAINING, LocalPartition
 from konik.statemachine.entry import DONE, Result, refused
 from konik.statemachine.partitions.ownership import refused_slot
+from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
-
-IDEMPOTENT: Final = frozenset(("RegisterTaskWorker", "ReportTask"))
-"""Commands that need no request id, because a duplicate changes nothing. An id would cost every task three writes."""
 
 RETRY_SECONDS: Final = 0.05
 """The pause after a replica has refused a request because it is stopping. Its status may not say so yet."""
@@ -77,7 +75,7 @@ class Failover:
         chosen, best = None, (False, False, False)
         for replica in self._others() if own is None else (own, *self._others()):
             status = replica.status
-            if status is None or (status.is_draining and method not in SERVED_WHILE_DRAINING):
+            if status is None or (status.is_draining and not traits_of(method).served_while_draining):
                 continue
             rank = status.is_serving, status.is_serving and status.is_leader, not status.is_draining
             if chosen is None or rank > best:
@@ -126,7 +124,7 @@ class Failover:
         return await self._command(call, request, deadline_s, was_lost=False)
 
     async def _command(self, call: Call, request: bytes, deadline_s: float | None, *, was_lost: bool) -> Result:
-        is_idempotent = call.method in IDEMPOTENT
+        is_idempotent = traits_of(call.method).idempotent
         repeatable = is_idempotent or call.client_id is not None
         if was_lost and not repeatable:
             return UNKNOWN_OUTCOME

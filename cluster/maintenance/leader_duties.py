@@ -144,7 +144,7 @@ class LeaderDuties:
         """
         configured = ConfigureCluster()
         configured.CopyFrom(self._configured())
-        if self._version < 2:
+        if not version.THREAD_LIMIT_SETTING.is_in(self._version):
             configured.ClearField("fail_at_thread_limit")  # Version 1 drops the field, so it would never be stored.
         if not self._configuring and configured != cluster_config.members(self._view):
             self._configuring = True
@@ -175,7 +175,7 @@ class LeaderDuties:
 
     def _set_secret(self) -> None:
         """Draws a new random secret once per term, so that a restored cluster does not repeat the old one's values."""
-        if not self._has_set_secret and self._version >= 2:
+        if not self._has_set_secret and version.RANDOM_IDS.is_in(self._version):
             self._has_set_secret = True
             request = SetRandomSecret(secret=self._random_bytes(randomness.SECRET_BYTES))
             self._proposer.submit_own("konik.SetRandomSecret", request.SerializeToString())

@@ -10,6 +10,7 @@ from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import Clock, Scheduler, Timer
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.partitions import definitions, outbox, routes, routing
+from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.transaction import View
 
@@ -21,8 +22,6 @@ _DEFINING: Final = frozenset(
     for method, rule in routes.RULES.items()
     if rule is routes.RULES["PutWfSpec"] and method.startswith(("Put", "Delete"))
 )
-_ADDING_WORK: Final = frozenset(("RunWf", "PutCorrelatedEvent"))
-"""Commands that a full outbox refuses. Runs that have started continue, and their messages are still stored."""
 _UNDECIDED: Final = frozenset((Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.RESOURCE_EXHAUSTED))
 """Results that say nothing about the definitions."""
 
@@ -61,7 +60,7 @@ class Barrier:
         """Returns a refusal if the command would add to a backlog that is full."""
         if self._applier.machine.routing is routing.SINGLE:
             return None
-        spool = outbox.SPOOL if method in _ADDING_WORK else definitions.LOG if method in _DEFINING else None
+        spool = outbox.SPOOL if traits_of(method).adds_work else definitions.LOG if method in _DEFINING else None
         return FULL if spool is not None and spool.is_full(self._state) else None
 
     def guard(self, method: str, done: Done) -> Done:

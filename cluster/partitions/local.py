@@ -17,14 +17,13 @@ from konik.statemachine.entry import Result, refused
 from konik.statemachine.partitions import definitions, routing
 from konik.statemachine.partitions.ownership import refused_slot
 from konik.statemachine.partitions.routing import Routing
+from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
 
 START_SECONDS_MAX: Final = 15.0
 START_POLL_SECONDS: Final = 0.05
 """Nothing is authorised until a new partition has applied its first entries. Callers wait for that."""
 
-SERVED_WHILE_DRAINING: Final = frozenset(("ReportTask",))
-"""LittleHorse's workers retry a report only at the node that gave them the task, and some give up soon."""
 
 LAG_ENTRIES_MAX: Final = 200
 """A replica with more committed entries to apply is catching up, and callers are better served by another one."""
@@ -68,7 +67,7 @@ class LocalPartition:
         return self.number == routing.DEFINITIONS or definitions.is_ready(self._state, self.number)
 
     def _refusal(self, call: Call, request: bytes | None) -> Result | None:
-        if self._services.draining and call.method not in SERVED_WHILE_DRAINING:
+        if self._services.draining and not traits_of(call.method).served_while_draining:
             return DRAINING
         if not self._is_ready():
             return refused(Code.UNAVAILABLE, f"partition {self.number} is starting; try again")

@@ -11,12 +11,13 @@ from typing import Final
 
 import msgpack
 
-from konik.cluster.callers.frontend import SENT_BY_WORKERS, Call, quota_wait_seconds
+from konik.cluster.callers.frontend import Call, quota_wait_seconds
 from konik.cluster.callers.quotas import WINDOW_SECONDS
 from konik.cluster.partitions.interface import Partitions
 from konik.cluster.services import Services
 from konik.statemachine.entry import DONE, Result, ok
 from konik.statemachine.partitions import routing
+from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
 
 OPERATION: Final = "charge-quota"
@@ -60,7 +61,7 @@ class QuotaCharges:
     async def charge(self, call: Call, deadline_s: float | None) -> Result | None:
         """Counts a command, and returns a refusal if it exceeds a quota. It delays workers as a `Frontend` does."""
         until = monotonic() + quota_wait_seconds(deadline_s)
-        while (refusal := await self._ask(call)) is not None and call.method in SENT_BY_WORKERS:
+        while (refusal := await self._ask(call)) is not None and traits_of(call.method).from_worker:
             if (seconds := min(refusal.retry_ms / 1000, until - monotonic())) <= 0:
                 break
             await asyncio.sleep(seconds)

@@ -41,6 +41,7 @@ from konik.cluster.store.store import Store
 from konik.statemachine import version
 from konik.statemachine.partitions import routing
 from konik.statemachine.partitions.split import plans
+from konik.statemachine.release import THIS
 from konik.statemachine.timing import entry_time
 
 _LEADING_TO_A_TABLE = ("konik.InitialisePartition", "konik.BeginSplit")
@@ -110,7 +111,7 @@ class Survivor:
                 members = unpack(entry.data)
             elif entry.data:
                 read = entries.unpack(entry.data)
-                version.check(read.version, version.THIS.known, f"entry {entry.index}")
+                version.check(read.version, THIS.known, f"entry {entry.index}")
                 time_ms = read.time_ms
                 self.may_have_table |= any(command.method in _LEADING_TO_A_TABLE for command in read.commands)
         last = self._log[-1]
@@ -212,7 +213,7 @@ def _read_state(state: Path, identity: Identity, new: Config) -> tuple[Checkpoin
         store = Store(image)
         if store.recount() != found.hash:
             raise StoreError(f"{state} has a wrong checksum")
-        version.check(version.active(store), version.THIS.known, "the state")
+        version.check(version.active(store), THIS.known, "the state")
         return found, entry_time.now_ms(store), routing.current(store) is not routing.SINGLE or plans.in_progress(store)
     finally:
         image.close()

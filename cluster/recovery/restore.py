@@ -47,6 +47,7 @@ from konik.statemachine import version
 from konik.statemachine.meta import cluster_config
 from konik.statemachine.partitions import backups, routing
 from konik.statemachine.partitions.routing import DEFINITIONS, SINGLE, Routing
+from konik.statemachine.release import THIS
 
 UNFINISHED = ".restored"
 """The suffix of a partition's directory until it is complete. The supervisor ignores such a directory."""
@@ -91,7 +92,7 @@ def _check(description: BackupDescription, config: Config) -> None:
             "cluster_id, the same on all nodes of the new cluster, so that nodes of the old one cannot connect to "
             "them"
         )
-    version.check(description.machine_version, version.THIS.known, "the backup")
+    version.check(description.machine_version, THIS.known, "the backup")
 
 
 def _create_log(

@@ -4,7 +4,7 @@ from konik.api.pb.security_pb2 import ACL_TASK, RUN
 from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.statemachine.context import Context
-from konik.statemachine.registry import command
+from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import invalid
 from konik.statemachine.tasks import task_runs
 from konik.statemachine.timing.timestamps import set_timestamp
@@ -12,7 +12,7 @@ from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 
 
-@command("PutCheckpoint", PutCheckpointRequest, (ACL_TASK, RUN), "task_run_id")
+@command("PutCheckpoint", PutCheckpointRequest, (ACL_TASK, RUN), "task_run_id", traits=Traits(from_worker=True))
 def put_checkpoint(context: Context, request: PutCheckpointRequest) -> PutCheckpointResponse:
     """Stores the checkpoint and restarts the attempt's timeout.
 

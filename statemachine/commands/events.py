@@ -17,7 +17,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.queries.shared.masks import visible
-from konik.statemachine.registry import StoredAnswer, command
+from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import already_exists, invalid
 from konik.statemachine.run import dispatch
 from konik.statemachine.run.events import correlation, external_events, queues
@@ -63,7 +63,13 @@ def put_external_event(context: Context, request: PutExternalEventRequest) -> St
     return StoredAnswer(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id))
 
 
-@command("PutCorrelatedEvent", PutCorrelatedEventRequest, (ACL_EXTERNAL_EVENT, RUN), "external_event_def_id")
+@command(
+    "PutCorrelatedEvent",
+    PutCorrelatedEventRequest,
+    (ACL_EXTERNAL_EVENT, RUN),
+    "external_event_def_id",
+    traits=Traits(adds_work=True),
+)
 def put_correlated_event(context: Context, request: PutCorrelatedEventRequest) -> CorrelatedEvent:
     """Stores an event under a correlation key, and forwards it to every NodeRun that waits for that key.
 

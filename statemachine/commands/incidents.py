@@ -4,10 +4,10 @@ from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import BulkJobId
 from konik.api.pb.incidents_pb2 import Incident, IncidentTotals, ResolveIncidentRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.incidents import records, reviews
+from konik.statemachine.incidents import records
 from konik.statemachine.partitions import ownership, slots
 from konik.statemachine.python.failures import cut
 from konik.statemachine.registry import command, survey
@@ -26,7 +26,7 @@ def _own_totals(reader: Reader, request: ResolveIncidentRequest) -> IncidentTota
     return IncidentTotals(state=incident.state, wf_runs=incident.wf_runs, rescuable=incident.rescuable)
 
 
-@command("ResolveIncident", ResolveIncidentRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", since=reviews.SINCE)
+@command("ResolveIncident", ResolveIncidentRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", since=version.INCIDENTS)
 def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJob:
     """Starts the job. Raises INVALID_ARGUMENT, NOT_FOUND, or FAILED_PRECONDITION if there is nothing to rescue."""
     ownership.require(context.txn, slots.of_bulk_jobs(context.tenant))

@@ -46,15 +46,18 @@ def configure_cluster(context: Context, request: ConfigureCluster) -> Empty:
 def raise_version(context: Context, request: RaiseVersion) -> Empty:
     """Activates a version. The version never decreases, because the state may already depend on the later one."""
     version.check(request.version, context.release.known, "the log")
-    before = version.active(context.txn)
-    if request.version > before:
-        context.txn.put(version.KEY, keys.number(request.version))
-        index_backfill.begin(context, before)
-        incident_backfill.begin(context, before)
+    if request.version <= version.active(context.txn):
+        return Empty()
+    had_incidents = version.INCIDENTS.is_active(context.txn)
+    context.txn.put(version.KEY, keys.number(request.version))
+    for letter in sorted(context.inactive_indexes - context.release.inactive_indexes(context.txn)):
+        index_backfill.begin(context, letter)
+    if version.INCIDENTS.is_active(context.txn) and not had_incidents:
+        incident_backfill.begin(context)
     return Empty()
 
 
-@internal("konik.SetRandomSecret", SetRandomSecret, since=2)
+@internal("konik.SetRandomSecret", SetRandomSecret, since=version.RANDOM_IDS)
 def set_random_secret(context: Context, request: SetRandomSecret) -> Empty:
     if len(request.secret) != randomness.SECRET_BYTES:
         raise invalid(f"the secret has {len(request.secret)} bytes instead of {randomness.SECRET_BYTES}")
@@ -105,7 +108,7 @@ def return_attempts(context: Context, request: ReturnAttempts) -> Empty:
     return Empty()
 
 
-@internal("konik.LoseAttempts", ReturnAttempts, since=2)
+@internal("konik.LoseAttempts", ReturnAttempts, since=version.LOST_ATTEMPTS)
 def lose_attempts(context: Context, request: ReturnAttempts) -> Empty:
     """Replaces attempts that the node has passed to a gateway, which was lost before it confirmed their delivery."""
     for ticket in request.tickets:

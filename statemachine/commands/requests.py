@@ -4,7 +4,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventRequest
 from konik.api.pb.ids_pb2 import ExternalEventId
 from konik.api.pb.runs_pb2 import PutRequestRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.commands.events import put_external_event
 from konik.statemachine.context import Context
 from konik.statemachine.registry import StoredAnswer, command
@@ -15,7 +15,9 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key
 
 
-@command("PutRequest", PutRequestRequest, (ACL_EXTERNAL_EVENT, RUN), "external_event_def_id", since=2)
+@command(
+    "PutRequest", PutRequestRequest, (ACL_EXTERNAL_EVENT, RUN), "external_event_def_id", since=version.PYTHON_WORKFLOWS
+)
 def put_request(context: Context, request: PutRequestRequest) -> StoredAnswer:
     """Stores a request for a WfRun, and returns it. A request whose guid the run already has is only returned.
 

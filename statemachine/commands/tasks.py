@@ -24,7 +24,7 @@ from konik.api.pb.task_run_pb2 import TaskAttempt
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
-from konik.statemachine.registry import command
+from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.run import wf_runs
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
@@ -36,7 +36,14 @@ from konik.statemachine.values.errors import InvalidValue, MalformedJson
 from konik.statemachine.values.ingest import ingest, ingest_output
 
 
-@command("ReportTask", ReportTaskRun, (ACL_TASK, RUN), "task_run_id")
+# LittleHorse's workers retry a report only at the node that gave them the task, so a draining node must accept it.
+@command(
+    "ReportTask",
+    ReportTaskRun,
+    (ACL_TASK, RUN),
+    "task_run_id",
+    traits=Traits(from_worker=True, idempotent=True, served_while_draining=True),
+)
 def report_task(context: Context, request: ReportTaskRun) -> Empty:
     """Handles a worker's report: a result, a heartbeat (TASK_RUNNING), or an attempt that it returns (TASK_PENDING).
 
@@ -73,7 +80,7 @@ def _on_returned(task: Task, number: int) -> None:
     The replacement has a new number, so a repeated report has no effect.
     """
     if task.is_running(number):
-        if version.active(task.context.txn) == version.FIRST:  # The message is stored, so replicas must agree on it.
+        if not version.REWORDED_MESSAGES.is_active(task.context.txn):
             attempts.replace_lost(task, "the worker has not begun it")
         else:
             attempts.replace_lost(task, "the worker returned the attempt without starting it")

@@ -6,6 +6,7 @@ from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, ResumeWfRunReq
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.python import failures
 from konik.statemachine.python.control import abort, pause, rescue, termination
@@ -42,14 +43,14 @@ def resume_wf_run(context: Context, request: ResumeWfRunRequest) -> Empty:
     return Empty()
 
 
-@command("AbortWfRun", AbortWfRunRequest, (ACL_WORKFLOW, RUN), "wf_run_id", since=2)
+@command("AbortWfRun", AbortWfRunRequest, (ACL_WORKFLOW, RUN), "wf_run_id", since=version.PYTHON_WORKFLOWS)
 def abort_wf_run(context: Context, request: AbortWfRunRequest) -> Empty:
     """Cancels the run. Its `finally` blocks and compensations still run. Raises NOT_FOUND."""
     abort.abort_run(wf_runs.require(context, request.wf_run_id), request.reason)
     return Empty()
 
 
-@command("TerminateWfRun", TerminateWfRunRequest, (ACL_WORKFLOW, RUN), "wf_run_id", since=2)
+@command("TerminateWfRun", TerminateWfRunRequest, (ACL_WORKFLOW, RUN), "wf_run_id", since=version.PYTHON_WORKFLOWS)
 def terminate_wf_run(context: Context, request: TerminateWfRunRequest) -> Empty:
     """Ends the run without its `finally` blocks and compensations. Raises NOT_FOUND."""
     termination.terminate(wf_runs.require(context, request.wf_run_id), failures.terminated(request.reason))

@@ -25,7 +25,7 @@ from konik.statemachine.names import is_name
 from konik.statemachine.partitions import ownership, slots
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.definitions import latest_key
-from konik.statemachine.registry import StoredAnswer, command
+from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.run import deletion, ids, replacement, threads, variables, wf_runs
 from konik.statemachine.storage import keys
@@ -35,7 +35,7 @@ from konik.statemachine.values.wf_run_ids import ancestors
 _TRACE_PARENT: Final = re.compile(r"00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}")
 
 
-@command("RunWf", RunWfRequest, (ACL_WORKFLOW, RUN), "wf_spec_name")
+@command("RunWf", RunWfRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", traits=Traits(adds_work=True, derives_id=True))
 def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     """Starts a WfRun, and advances it until it waits or finishes. `if_exists` decides about an id that is taken."""
     if not request.wf_spec_name:
@@ -137,7 +137,7 @@ def _check_parent(context: Context, spec: WfSpec, id: WfRunId) -> None:
     wanted = spec.parent_wf_spec.wf_spec_name
     if parent.wf_spec_id.name != wanted:
         raise invalid(f"the parent must be a run of WfSpec {wanted}, but is one of {parent.wf_spec_id.name}")
-    if version.active(context.txn) >= 2:
+    if version.STORED_PARENT_ID.is_active(context.txn):
         id.parent_wf_run_id.CopyFrom(parent.id)  # A caller that parsed the id may have taken an `_` for a separator.
 
 

@@ -14,7 +14,7 @@ from konik.api.pb.task_requests_pb2 import (
 from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.meta import cluster_config
-from konik.statemachine.registry import command, stream
+from konik.statemachine.registry import Traits, command, stream
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
@@ -45,7 +45,13 @@ def _check_text(what: str, text: str) -> None:
         raise invalid(f"{what} has {size} bytes; {limits.WORKER_TEXT_BYTES_MAX} at most")
 
 
-@command("RegisterTaskWorker", RegisterTaskWorkerRequest, (ACL_WORKFLOW, READ), "task_def_id")
+@command(
+    "RegisterTaskWorker",
+    RegisterTaskWorkerRequest,
+    (ACL_WORKFLOW, READ),
+    "task_def_id",
+    traits=Traits(from_worker=True, idempotent=True),
+)
 def register_task_worker(context: Context, request: RegisterTaskWorkerRequest) -> RegisterTaskWorkerResponse:
     """Records the worker, and tells it to poll every node. If a node dies, the worker's other streams continue."""
     name, id = request.task_def_id.name, request.task_worker_id

@@ -5,7 +5,7 @@ from typing import Final
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import IncidentFilling, Timer
-from konik.statemachine import limits, version
+from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.incidents import reviews, steps
 from konik.statemachine.run.wf_runs import FAILED, TERMINAL
@@ -18,11 +18,10 @@ _KEY: Final = keys.META + b"incidents filling"
 """Exists during the backfill, and holds the time at which it began."""
 
 
-def begin(context: Context, before: int) -> None:
-    """Starts the backfill if incidents became active when the version rose from `before`."""
-    if before < reviews.SINCE <= version.active(context.txn):
-        context.txn.put(_KEY, keys.long(context.now_ms))
-        _next_tenant(context, keys.TENANT)
+def begin(context: Context) -> None:
+    """Starts the backfill. Call it when incidents become active."""
+    context.txn.put(_KEY, keys.long(context.now_ms))
+    _next_tenant(context, keys.TENANT)
 
 
 def is_running(reader: Reader) -> bool:

@@ -6,20 +6,17 @@ from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 
-SINCE: Final = 2
-"""The state machine version that added incidents."""
-
 WF_RUN: Final = messages.MessageKind("ReviewIncidentOfWfRun", WfRunId)
 TASK_RUN: Final = messages.MessageKind("ReviewIncidentOfTaskRun", TaskRunId)
 
 
 def review_wf_run(context: Context, id: WfRunId) -> None:
     """Call it when a WfRun fails or is rescued."""
-    if version.active(context.txn) >= SINCE:
+    if version.INCIDENTS.is_active(context.txn):
         context.send(WF_RUN, id)
 
 
 def review_task_run(context: Context, id: TaskRunId) -> None:
     """Call it when a TaskRun gets another attempt, and when a TaskRun that had several ends or is cancelled."""
-    if version.active(context.txn) >= SINCE:
+    if version.INCIDENTS.is_active(context.txn):
         context.send(TASK_RUN, id)

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.cluster_pb2 import BeginBackup
+from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import internal
 from konik.statemachine.storage import keys
@@ -43,7 +44,7 @@ def number(state: Readable) -> int:
     return latest(state).number
 
 
-@internal(BEGIN, BeginBackup, since=2)
+@internal(BEGIN, BeginBackup, since=version.PARTITIONS)
 def begin_backup(context: Context, request: BeginBackup) -> Empty:
     _begin(context, request.number)
     return Empty()

@@ -47,7 +47,7 @@ ALL: Final = Route(Reach.ALL)
 
 
 def route(method: str, tenant: str, principal: str, client_id: ClientId | None, request: Any) -> Route:
-    """Returns the route of a call. `request` is parsed, and the methods in `ids.DERIVED_FOR` need a client id."""
+    """Returns the route of a call. `request` is parsed, and a method that derives an id needs a client id."""
     rule = RULES[method]
     found = rule(tenant, request)
     if found is None and client_id is not None:

@@ -10,7 +10,7 @@ from konik.api.pb.incidents_pb2 import (
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine import version
 from konik.statemachine.context import Reader
-from konik.statemachine.incidents import backfill, records, reviews
+from konik.statemachine.incidents import backfill, records
 from konik.statemachine.limits import PAGE_LOOKUPS_MIN
 from konik.statemachine.queries.shared.pagination import everything, fill
 from konik.statemachine.registry import query
@@ -22,7 +22,7 @@ from konik.statemachine.storage.tables import INCIDENTS
 @query("ListIncidents", ListIncidentsRequest, (ACL_WORKFLOW, READ), "wf_spec_name")
 def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentList:
     """Raises UNIMPLEMENTED until the cluster records incidents, because an empty list would say that all is well."""
-    if version.active(reader.txn) < reviews.SINCE:
+    if not version.INCIDENTS.is_active(reader.txn):
         raise Rejection(Code.UNIMPLEMENTED, "incidents are recorded once every node of the cluster has been upgraded")
 
     def pick(raw: bytes) -> bytes:

@@ -31,9 +31,6 @@ from konik.statemachine.storage.tables import (
 from konik.statemachine.timing import cron, timers
 from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
-STATE_SINCE = 2
-"""The state machine version from which schedules have a stored state, and new ones use LittleHorse's cron dialect."""
-
 
 @query("GetScheduledWfRun", ScheduledWfRunId, (ACL_WORKFLOW, READ))
 def get_scheduled_wf_run(reader: Reader, request: ScheduledWfRunId) -> ScheduledWfRun:
@@ -68,7 +65,7 @@ def state_in_timer(start: ScheduledStart) -> ScheduleState:
 
 def shown(reader: Reader, schedule: ScheduledWfRun) -> ScheduledWfRun:
     """Makes the schedule an answer, in place: with its state, and without masked inputs and the zone's table."""
-    if version.active(reader.txn) >= STATE_SINCE and (state := state_of(reader, schedule)) is not None:
+    if version.SCHEDULE_STATE.is_active(reader.txn) and (state := state_of(reader, schedule)) is not None:
         schedule.state.CopyFrom(shown_state(schedule, state))
     if schedule.options.HasField("time_zone"):
         del schedule.options.time_zone.transitions[:], schedule.options.time_zone.offsets[:]

@@ -8,11 +8,9 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import ClientId
 from konik.statemachine.meta import randomness
+from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
-
-DERIVED_FOR: Final = frozenset(("RunWf", "ScheduleWf"))
-"""The commands whose new object gets its id from `for_request`. A gateway gives each a client id if it has none."""
 
 _ID_BYTES: Final = 16
 
@@ -33,7 +31,7 @@ def require_valid(id: str) -> None:
 def generate(context: Context) -> str:
     """Returns a unique id of 32 hexadecimal digits that looks random. Before version 2 it is a counter."""
     counter = context.new_id()
-    if version.active(context.txn) < 2:
+    if not version.RANDOM_IDS.is_active(context.txn):
         return counter
     return randomness.seed(context.txn, b"run id " + counter.encode())[:_ID_BYTES].hex()
 
@@ -44,7 +42,7 @@ def for_request(context: Context) -> str:
     The new object's home is therefore known before the command is applied, and is the same for every retry.
     """
     command = context.command
-    if command is None or command.method not in DERIVED_FOR or version.active(context.txn) < 2:
+    if command is None or not traits_of(command.method).derives_id or not version.RANDOM_IDS.is_active(context.txn):
         return generate(context)
     if command.client_id is not None:
         return of_client_id(command.tenant, command.principal, command.client_id)

@@ -24,7 +24,7 @@ def rescue(run: Run, thread: ThreadRun, skip: bool) -> None:
     try:
         name = advance.next_node_name(run, thread) if skip else failed_at.node_name
     except EvaluationError as error:
-        if version.active(run.context.txn) == version.FIRST:  # A result is stored, so replicas must agree on it.
+        if not version.REWORDED_MESSAGES.is_active(run.context.txn):
             raise failed_precondition(f"the thread cannot go on behind {failed_at.node_name}: {error}") from error
         raise failed_precondition(f"the thread cannot continue after {failed_at.node_name}: {error}") from error
     advance.activate(run, thread, name)

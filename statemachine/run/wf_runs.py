@@ -276,7 +276,7 @@ def awaiting_parent(child: Run) -> Run | None:
         return None
     context, id = child.context, child.wf_run.parent_trigger.waiting_node_run
     parent = find(context, id.wf_run_id)
-    if parent is None or version.active(context.txn) == version.FIRST:
+    if parent is None or not version.CHECKED_PARENT.is_active(context.txn):
         return parent
     if (waiting := parent.find_node_run(id.thread_run_number, id.position)) is not None:
         awaited = keys.wf_run(context.tenant, waiting.wait_for_child_wf.child_wf_run_id)

@@ -21,9 +21,6 @@ from konik.statemachine.entry import Accepted
 from konik.statemachine.registry import METHODS, Kind, Method
 from konik.statemachine.storage import keys
 
-WORKERS_OWN: Final = frozenset(("PutCheckpoint", "RegisterTaskWorker", "ReportTask"))
-"""Workers' routine commands are not audited. They are nearly all of the traffic, and record no decision."""
-
 REQUEST_BYTES_MAX: Final = 4_096
 """A request that is larger after filtering is omitted. Its subject is still recorded."""
 
@@ -45,8 +42,8 @@ _CONTRACT: Final = {
 
 def audited(methods: Mapping[str, Method]) -> frozenset[str]:
     """Returns the names of the audited commands: all public ones except those of workers."""
-    named = {name for name, method in methods.items() if method.kind is Kind.COMMAND and name in _CONTRACT}
-    return frozenset(named - WORKERS_OWN)
+    public = (method for method in methods.values() if method.kind is Kind.COMMAND and method.name in _CONTRACT)
+    return frozenset(method.name for method in public if not method.traits.from_worker)
 
 
 def record(accepted: Accepted) -> AuditRecord:

@@ -9,7 +9,7 @@ from itertools import islice
 from typing import Any
 
 from konik.api.pb.internal_pb2 import IndexFilling, Timer
-from konik.statemachine import limits, version
+from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import index_entries, index_keys, keys
@@ -17,15 +17,13 @@ from konik.statemachine.storage.tables import PARTS, TENANTS, Table, tenant_key
 from konik.statemachine.timing import background, timers
 
 
-def begin(context: Context, before: int) -> None:
-    """Starts to backfill the indexes that became active when the version rose from `before`."""
-    for letter, index in sorted(context.release.indexes.items()):
-        if before < index.since <= version.active(context.txn):
-            context.txn.put(_in_progress_key(letter), b"\1")
-            if index.stored in keys.OF_THE_CLUSTER:
-                _schedule_batch(context, letter)
-            else:
-                _next_tenant(context, keys.TENANT, letter)
+def begin(context: Context, letter: bytes) -> None:
+    """Starts to backfill an index that has just become active."""
+    context.txn.put(_in_progress_key(letter), b"\1")
+    if context.release.indexes[letter].stored in keys.OF_THE_CLUSTER:
+        _schedule_batch(context, letter)
+    else:
+        _next_tenant(context, keys.TENANT, letter)
 
 
 def require_complete(reader: Reader, prefix: bytes) -> None:

@@ -154,7 +154,7 @@ def _schedule_retry(task: Task) -> None:
     due_ms = task.context.now_ms + backoff.delay_ms(task, task.number)
     task.add_attempt()
     task.set_status(TASK_PENDING)
-    if version.active(task.context.txn) > version.FIRST:
+    if version.RETRY_DUE_TIME.is_active(task.context.txn):
         set_timestamp(task.attempt.due_time, min(due_ms, limits.TIME_MS_MAX))
     timer = Timer(task_retry=task.task_run.id, subject_created_ms=milliseconds(task.task_run.scheduled_at))
     timers.start(task.context, due_ms, task.key, timer)

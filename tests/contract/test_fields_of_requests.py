@@ -6,7 +6,8 @@ from google.protobuf.descriptor import Descriptor
 
 from konik.statemachine import machine as _registers_the_methods
 from konik.statemachine.registry import METHODS, Kind
-from konik.statemachine.version import FIELDS, KNOWN
+from konik.statemachine.release import FIELDS
+from konik.statemachine.version import KNOWN
 
 assert _registers_the_methods
 

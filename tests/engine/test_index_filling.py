@@ -11,8 +11,9 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.security_pb2 import DeletePrincipalRequest, PutPrincipalRequest, PutTenantRequest
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
+from konik.statemachine.release import THIS, NewIndex
 from konik.statemachine.storage import index_keys, indexes, keys, tables
-from konik.statemachine.version import KNOWN, THIS, NewIndex
+from konik.statemachine.version import KNOWN, Change
 from konik.testing.engine import Refused
 from tests.engine.workshop import Cluster
 
@@ -30,7 +31,7 @@ INDEXES = {
 def upgraded(prefix: bytes, table: Any, stored: bytes) -> Cluster:
     """A cluster of a release in which that index is new."""
     letter = index_keys.letter(prefix)
-    return Cluster(THIS._replace(known=LATER, indexes={letter: NewIndex(LATER, table, stored)}))
+    return Cluster(THIS._replace(known=LATER, indexes={letter: NewIndex(Change(LATER), table, stored)}))
 
 
 def waits(wf: WorkflowThread) -> None:

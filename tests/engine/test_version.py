@@ -11,8 +11,9 @@ from konik.statemachine.entry import Batch
 from konik.statemachine.machine import Machine
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
+from konik.statemachine.release import THIS, Release
 from konik.statemachine.storage import keys
-from konik.statemachine.version import KNOWN, THIS, Release, UnknownVersion
+from konik.statemachine.version import KNOWN, UnknownVersion
 from konik.testing.engine import Engine, MemoryView
 
 LATER = KNOWN + 1
@@ -35,7 +36,7 @@ def test_a_new_release_behaves_as_before_until_the_version_is_raised() -> None:
 
 
 def test_a_method_of_a_later_version_is_unknown_to_all_until_that_version_is_in_force() -> None:
-    new = {**METHODS, "Greet": replace(METHODS["PutTaskDef"], name="Greet", since=LATER)}
+    new = {**METHODS, "Greet": replace(METHODS["PutTaskDef"], name="Greet", since=version.Change(LATER))}
     old_replica, new_replica = Engine(), Engine(Release(LATER, new))
     for replica in (old_replica, new_replica):
         assert replica.answer("Greet", PutTaskDefRequest(name="greet")).code is Code.UNIMPLEMENTED

@@ -11,8 +11,8 @@ MUTANTS = (
     Mutant(
         "a gateway keeps the caller's request id",
         ROUTER,
-        "if call.client_id is None and call.method not in IDEMPOTENT:",
-        "if call.method not in IDEMPOTENT:",
+        "if call.client_id is None and not traits_of(call.method).idempotent:",
+        "if not traits_of(call.method).idempotent:",
         ROUTER_TESTS + "test_a_callers_request_id_is_kept_and_a_report_gets_none",
     ),
     Mutant(

@@ -460,7 +460,7 @@ _APPLYING = (
     Mutant(
         "a new method is unknown until its version is in force",
         "konik.statemachine.machine",
-        " or registered.since > version.FIRST and registered.since > self.version",
+        " or registered.since and not registered.since.is_active(self._view)",
         "",
         "engine/test_version.py::test_a_method_of_a_later_version_is_unknown_to_all_until_that_version_is_in_force",
     ),

@@ -11,7 +11,7 @@ from unittest.mock import patch
 
 from konik.cluster import network, node
 from konik.sdk.cli.main import main
-from konik.statemachine import machine, version  # noqa: F401  # the machine registers all methods
+from konik.statemachine import machine, release, version  # noqa: F401  # the machine registers all methods
 from konik.statemachine.registry import METHODS
 
 LATER = version.KNOWN + 1
@@ -29,7 +29,7 @@ def put_task_def(context: Any, request: Any) -> Any:
 
 if __name__ == "__main__":
     methods = {**METHODS, "PutTaskDef": replace(METHODS["PutTaskDef"], run=put_task_def)}
-    patch.object(version, "THIS", version.Release(LATER, methods)).start()
+    patch.object(release, "THIS", release.Release(LATER, methods)).start()
     patch.object(node, "PROTOCOL_VERSION", network.PROTOCOL_VERSION + 1).start()
     sys.argv.insert(1, "server")
     main()

@@ -20,9 +20,10 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.statemachine import version
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.release import THIS, NewIndex, Release
 from konik.statemachine.storage import index_keys, indexes, keys, tables
 from konik.statemachine.storage.transaction import Readable
-from konik.statemachine.version import KNOWN, THIS, NewIndex, Release, UnknownVersion
+from konik.statemachine.version import KNOWN, Change, UnknownVersion
 from tests.contract.later_contract import with_field
 from tests.sim.faults import Cause, stop
 from tests.sim.guarantees import query
@@ -35,7 +36,7 @@ STARTED: Final = keys.META + b"started"
 WEIGHED: Final = keys.META + b"weighed"
 WEIGHT: Final = 3
 REQUEST: Final[type[Any]] = with_field(RunWfRequest, "konik.v1.RunWfRequest", "weight")
-INDEX: Final = {index_keys.letter(indexes.all_wf_runs("")): NewIndex(LATER, tables.WF_RUNS, keys.WF_RUN)}
+INDEX: Final = {index_keys.letter(indexes.all_wf_runs("")): NewIndex(Change(LATER), tables.WF_RUNS, keys.WF_RUN)}
 
 EARLIER: Final = THIS._replace(indexes=INDEX)
 """This release, as if it had no such index yet."""

@@ -22,8 +22,6 @@ from konik.statemachine.storage import indexes, keys
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, wf_spec_key
 from konik.statemachine.values.expressions.walk import walk
 
-GUARDED_SINCE: Final = 2
-
 _LIVE: Final = (RUNNING, HALTED, HALTING, STARTING)
 
 
@@ -57,7 +55,7 @@ def require_unused(reader: Reader, request: DeleteRequest, deleted: Definition) 
     Without the field `force`, only the runs of WfSpecs with a module count. With it, all runs do, and so do the current
     versions of other WfSpecs, whose next runs would fail. Too many versions to check are refused too.
     """
-    if request.force or version.active(reader.txn) < GUARDED_SINCE:
+    if request.force or not version.GUARDED_DELETION.is_active(reader.txn):
         return
     is_strict, seen = request.HasField("force"), set[bytes]()
     versions = list(islice(_versions(reader, is_strict), limits.CHECKED_WF_SPECS_MAX + 1))

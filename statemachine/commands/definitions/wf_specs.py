@@ -46,7 +46,8 @@ def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
             context.save(WF_SPECS, key, latest)
         return latest
     set_timestamp(successor.created_at, context.now_ms)
-    successor.json_path_dialect = dialect_for(successor, version.active(context.txn))
+    if version.LITTLEHORSE_DIALECTS.is_active(context.txn):
+        successor.json_path_dialect = dialect_for(successor)
     store(context, successor)
     return successor
 

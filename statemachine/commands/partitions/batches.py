@@ -4,6 +4,7 @@ from google.protobuf.message import DecodeError
 from google.protobuf.wrappers_pb2 import BoolValue
 
 from konik.api.pb.courier_pb2 import Acknowledgement, BatchReceipt, MessageBatch
+from konik.statemachine import version
 from konik.statemachine.commands.partitions import copies
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import backups, definitions, inbox, outbox, routing
@@ -11,7 +12,7 @@ from konik.statemachine.registry import internal
 from konik.statemachine.rejection import Code, Rejection, invalid
 
 
-@internal("konik.ReceiveBatch", MessageBatch, since=2)
+@internal("konik.ReceiveBatch", MessageBatch, since=version.PARTITIONS)
 def receive_batch(context: Context, batch: MessageBatch) -> BatchReceipt:
     """Applies the batch's definition updates, and then takes its messages. Repeating it changes nothing.
 
@@ -29,7 +30,7 @@ def receive_batch(context: Context, batch: MessageBatch) -> BatchReceipt:
     return BatchReceipt(taken=taken, receiver=inbox.progress(context.txn))
 
 
-@internal("konik.Acknowledge", Acknowledgement, since=2)
+@internal("konik.Acknowledge", Acknowledgement, since=version.PARTITIONS)
 def acknowledge(context: Context, request: Acknowledgement) -> BoolValue:
     """Deletes messages and definition updates that have arrived. Returns False if the courier must repeat it."""
     if not backups.admits(context, request.backup):

@@ -6,6 +6,7 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.courier_pb2 import CopyAllDefinitions, DefinitionChange, DefinitionUpdate
 from konik.api.pb.routing_pb2 import RoutingTable
+from konik.statemachine import version
 from konik.statemachine.commands.definitions import task_defs, wf_specs
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import definitions, routing
@@ -14,7 +15,7 @@ from konik.statemachine.rejection import invalid
 from konik.statemachine.storage.tables import DEFINITIONS, TASK_DEFS, WF_SPECS
 
 
-@internal("konik.CopyAllDefinitions", CopyAllDefinitions, since=2)
+@internal("konik.CopyAllDefinitions", CopyAllDefinitions, since=version.PARTITIONS)
 def copy_all_definitions(context: Context, request: CopyAllDefinitions) -> Empty:
     """Starts a full copy in partition 0, because another partition cannot continue the log."""
     if request.after == definitions.latest(context.txn):

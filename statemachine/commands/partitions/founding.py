@@ -3,6 +3,7 @@
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.routing_pb2 import InitialisePartition
+from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import definitions, routing
 from konik.statemachine.registry import internal
@@ -10,7 +11,7 @@ from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.storage import keys
 
 
-@internal("konik.InitialisePartition", InitialisePartition, since=2)
+@internal("konik.InitialisePartition", InitialisePartition, since=version.PARTITIONS)
 def initialise_partition(context: Context, request: InitialisePartition) -> Empty:
     """Stores the partition's number and the table. Repeating it changes nothing.
 

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.routing_pb2 import DrainNode, ListNodes, PlacePartition, RoutingTable, SetRebalancing
+from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import definitions, routing
 from konik.statemachine.partitions.split import plans
@@ -13,7 +14,7 @@ from konik.statemachine.registry import internal
 from konik.statemachine.rejection import failed_precondition, invalid
 
 
-@internal("konik.PlacePartition", PlacePartition, since=2)
+@internal("konik.PlacePartition", PlacePartition, since=version.PARTITIONS)
 def place_partition(context: Context, request: PlacePartition) -> Empty:
     """Replaces a placement. The comparison with `before` stops a former leader from undoing a later change."""
     number, before, after = request.partition, request.before, request.after
@@ -29,7 +30,7 @@ def place_partition(context: Context, request: PlacePartition) -> Empty:
     return Empty()
 
 
-@internal("konik.ListNodes", ListNodes, since=2)
+@internal("konik.ListNodes", ListNodes, since=version.PARTITIONS)
 def list_nodes(context: Context, request: ListNodes) -> Empty:
     with _next_table(context) as table:
         if request.table_version != table.version:
@@ -38,7 +39,7 @@ def list_nodes(context: Context, request: ListNodes) -> Empty:
     return Empty()
 
 
-@internal("konik.DrainNode", DrainNode, since=2)
+@internal("konik.DrainNode", DrainNode, since=version.PARTITIONS)
 def drain_node(context: Context, request: DrainNode) -> Empty:
     with _next_table(context) as table:
         draining = set(table.draining) - {request.node}
@@ -50,7 +51,7 @@ def drain_node(context: Context, request: DrainNode) -> Empty:
     return Empty()
 
 
-@internal("konik.SetRebalancing", SetRebalancing, since=2)
+@internal("konik.SetRebalancing", SetRebalancing, since=version.PARTITIONS)
 def set_rebalancing(context: Context, request: SetRebalancing) -> Empty:
     with _next_table(context) as table:
         table.rebalancing = request.rebalancing

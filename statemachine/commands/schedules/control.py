@@ -4,18 +4,18 @@ from konik.api.pb.ids_pb2 import ScheduledWfRunId
 from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest
 from konik.api.pb.schedules_pb2 import Firing, ScheduleState
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.commands.schedules import firings, runs
 from konik.statemachine.commands.schedules.schedule import Schedule, require
 from konik.statemachine.context import Context
-from konik.statemachine.queries.schedules import STATE_SINCE, add_parent, shown_state
+from konik.statemachine.queries.schedules import add_parent, shown_state
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.timing import cron
 from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 
-@command("PauseSchedule", ScheduledWfRunId, (ACL_WORKFLOW, RUN), since=STATE_SINCE)
+@command("PauseSchedule", ScheduledWfRunId, (ACL_WORKFLOW, RUN), since=version.SCHEDULE_STATE)
 def pause_schedule(context: Context, request: ScheduledWfRunId) -> ScheduleState:
     """Skips every time from now on. The timer keeps running, so that those times are counted."""
     schedule = require(context, request)
@@ -23,7 +23,7 @@ def pause_schedule(context: Context, request: ScheduledWfRunId) -> ScheduleState
     return _saved(schedule)
 
 
-@command("ResumeSchedule", ScheduledWfRunId, (ACL_WORKFLOW, RUN), since=STATE_SINCE)
+@command("ResumeSchedule", ScheduledWfRunId, (ACL_WORKFLOW, RUN), since=version.SCHEDULE_STATE)
 def resume_schedule(context: Context, request: ScheduledWfRunId) -> ScheduleState:
     """Continues with the times that were queued before the pause, and then with the next one."""
     schedule = require(context, request)
@@ -31,7 +31,7 @@ def resume_schedule(context: Context, request: ScheduledWfRunId) -> ScheduleStat
     return _saved(schedule)
 
 
-@command("TriggerSchedule", ScheduledWfRunId, (ACL_WORKFLOW, RUN), since=STATE_SINCE)
+@command("TriggerSchedule", ScheduledWfRunId, (ACL_WORKFLOW, RUN), since=version.SCHEDULE_STATE)
 def trigger_schedule(context: Context, request: ScheduledWfRunId) -> Firing:
     """Starts a run now. Raises NOT_FOUND, INVALID_ARGUMENT, or FAILED_PRECONDITION if it would overlap."""
     schedule = require(context, request)
@@ -47,7 +47,7 @@ def trigger_schedule(context: Context, request: ScheduledWfRunId) -> Firing:
     return firing
 
 
-@command("BackfillSchedule", BackfillScheduleRequest, (ACL_WORKFLOW, RUN), "id", since=STATE_SINCE)
+@command("BackfillSchedule", BackfillScheduleRequest, (ACL_WORKFLOW, RUN), "id", since=version.SCHEDULE_STATE)
 def backfill_schedule(context: Context, request: BackfillScheduleRequest) -> ScheduleState:
     """Starts a run for each time in the period. Raises NOT_FOUND, INVALID_ARGUMENT or FAILED_PRECONDITION."""
     schedule = require(context, request.id)
@@ -74,7 +74,7 @@ def backfill_schedule(context: Context, request: BackfillScheduleRequest) -> Sch
     return _saved(schedule)
 
 
-@command("CancelBackfill", ScheduledWfRunId, (ACL_WORKFLOW, RUN), since=STATE_SINCE)
+@command("CancelBackfill", ScheduledWfRunId, (ACL_WORKFLOW, RUN), since=version.SCHEDULE_STATE)
 def cancel_backfill(context: Context, request: ScheduledWfRunId) -> ScheduleState:
     """Drops the times that have not started. The backfill's current run continues."""
     schedule = require(context, request)

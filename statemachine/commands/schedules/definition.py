@@ -16,8 +16,8 @@ from konik.statemachine.commands.schedules.schedule import Schedule, require
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import ownership, slots
 from konik.statemachine.plan.definitions import latest_key
-from konik.statemachine.queries.schedules import STATE_SINCE, masked_inputs, shown, state_of
-from konik.statemachine.registry import command
+from konik.statemachine.queries.schedules import masked_inputs, shown, state_of
+from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import already_exists, invalid
 from konik.statemachine.run import ids
 from konik.statemachine.storage.tables import (
@@ -30,7 +30,7 @@ from konik.statemachine.timing import cron, zones
 from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 
-@command("ScheduleWf", ScheduleWfRequest, (ACL_WORKFLOW, RUN), "wf_spec_name")
+@command("ScheduleWf", ScheduleWfRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", traits=Traits(derives_id=True))
 def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
     """Creates or replaces a schedule. Without options, the inputs of its runs are checked only when each run starts.
 
@@ -59,7 +59,7 @@ def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
         runs.check_inputs(context, schedule.request(context.now_ms))
     context.create(SCHEDULED_WF_RUNS, key, definition)
     answer = deepcopy(definition)
-    if version.active(context.txn) >= STATE_SINCE:
+    if version.SCHEDULE_STATE.is_active(context.txn):
         firings.advance(schedule)
         schedule.save()
     return shown(context, answer)
@@ -125,7 +125,7 @@ def _inherit(context: Context, definition: ScheduledWfRun, before: ScheduledWfRu
     if before is not None and before.cron_expression == definition.cron_expression:
         # Programs put their schedules again at every start. That must not change when they fire.
         definition.equivalent_cron_expression = before.equivalent_cron_expression
-    elif version.active(context.txn) >= STATE_SINCE:
+    elif version.LITTLEHORSE_DIALECTS.is_active(context.txn):
         definition.equivalent_cron_expression = cron.debian_equivalent(definition.cron_expression) or ""
     if before is None:
         set_timestamp(definition.created_at, context.now_ms)
@@ -174,7 +174,7 @@ def _restart_timer(schedule: Schedule, keeps_missed: bool) -> None:
     schedule.start_timer(next_ms)
 
 
-@command("RefreshTimeZone", RefreshTimeZoneRequest, (ACL_WORKFLOW, RUN), "id", since=STATE_SINCE)
+@command("RefreshTimeZone", RefreshTimeZoneRequest, (ACL_WORKFLOW, RUN), "id", since=version.SCHEDULE_STATE)
 def refresh_time_zone(context: Context, request: RefreshTimeZoneRequest) -> TimeZone:
     """Replaces the rules of a schedule's zone, and returns the name and version of those that it has now."""
     schedule = require(context, request.id)

@@ -17,7 +17,7 @@ from konik.statemachine.commands.schedules import runs
 from konik.statemachine.commands.schedules.schedule import Schedule
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import ownership, slots
-from konik.statemachine.queries.schedules import STATE_SINCE, state_in_timer
+from konik.statemachine.queries.schedules import state_in_timer
 from konik.statemachine.run import ids
 from konik.statemachine.run.wf_runs import REPORT_TO_SCHEDULE
 from konik.statemachine.storage.tables import (
@@ -39,7 +39,7 @@ def _on_timer(context: Context, timer: ScheduledStart, created_ms: int) -> None:
     schedule, time_ms = Schedule(context, definition, state), timer.moment_ms
     if schedule.next_ms != time_ms:
         return
-    if version.active(context.txn) < STATE_SINCE:
+    if not version.SCHEDULE_STATE.is_active(context.txn):
         schedule.start_timer(cron.next_start_ms(definition, time_ms))
         context.send(runs.START_UNTRACKED, schedule.request(time_ms))
         return

@@ -1,7 +1,6 @@
 """Chooses the dialect of JSONPath for a WfSpec that is being registered."""
 
 from collections.abc import Iterator
-from typing import Final
 
 from konik.api.pb.expressions_pb2 import VariableAssignment, VariableMutation
 from konik.api.pb.wf_spec_pb2 import WfSpec
@@ -10,12 +9,10 @@ from konik.statemachine.values.expressions.walk import walk
 from konik.statemachine.values.json_path.access import compile_path
 from konik.statemachine.values.json_path.dialects import Dialect
 
-LITTLEHORSE_DIALECT_SINCE: Final = 2
 
-
-def dialect_for(spec: WfSpec, machine_version: int) -> Dialect:
+def dialect_for(spec: WfSpec) -> Dialect:
     """The dialect to store. It is only set where it matters, so that other WfSpecs are stored as LittleHorse does."""
-    if machine_version >= LITTLEHORSE_DIALECT_SINCE and any(map(_depends_on_dialect, _paths(spec))):
+    if any(map(_depends_on_dialect, _paths(spec))):
         return Dialect.LITTLEHORSE
     return Dialect.VERSION_1
 

@@ -101,7 +101,7 @@ def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = Fa
 
 def _is_handed_over(context: Context, event: CorrelatedEvent, *, has_waiters: bool) -> bool:
     """Starts a handover of the event, or queues it behind a running one. Returns False if it needs neither."""
-    if version.active(context.txn) == version.FIRST:
+    if not version.EVENT_OFFERS.is_active(context.txn):
         return False
     if queues.find(context, event.id) is not None:
         queues.append(context, event, limit=1)

@@ -29,7 +29,7 @@ _POSITION_BYTES: Final = len(keys.number(0))
 def applies(context: Context, config: CorrelatedEventConfig) -> bool:
     """Returns whether events with these settings are handed over. Version 1 forwards them unchecked."""
     is_consumed = config.delete_after_first_correlation and not config.queue_limit
-    return is_consumed and version.active(context.txn) > version.FIRST
+    return is_consumed and version.EVENT_OFFERS.is_active(context.txn)
 
 
 def begin(context: Context, event: CorrelatedEvent, queue: EventQueue) -> None:

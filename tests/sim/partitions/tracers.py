@@ -15,10 +15,11 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, ExternalEventId, WfRunId
-from konik.statemachine import messages, version
+from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import outbox, ownership, slots
 from konik.statemachine.registry import METHODS, Kind, Method
+from konik.statemachine.release import THIS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFERRED, EXTERNAL_EVENTS, external_event_key
 from konik.statemachine.storage.transaction import View
@@ -88,7 +89,7 @@ def in_transit(state: View) -> list[str]:
     return [ExternalEvent.FromString(message.request).id.guid for message in waiting if message.kind == _KIND]
 
 
-RELEASE: Final = version.THIS._replace(
+RELEASE: Final = THIS._replace(
     methods=ChainMap({SEND: Method(SEND, Kind.INTERNAL, ExternalEvent, None, lambda letter: letter, _send)}, METHODS)
 )
 

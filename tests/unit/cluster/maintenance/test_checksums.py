@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from konik.cluster.maintenance.checksums import Checksums, fingerprint
-from konik.statemachine import version
+from konik.statemachine import release, version
 from konik.statemachine.limits import CHECKSUM_EVERY_ENTRIES
 from tests.unit.cluster.hand_clock import HandClock
 
@@ -163,7 +163,7 @@ def test_what_the_machine_knows_does_not_keep_replicas_from_comparing(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(version, "KNOWN", version.KNOWN + 1)
-    monkeypatch.setattr(version, "THIS", version.THIS._replace(known=version.KNOWN))
+    monkeypatch.setattr(release, "THIS", release.THIS._replace(known=version.KNOWN))
     later = fingerprint()
     monkeypatch.undo()
     world.mark()

@@ -1,0 +1,129 @@
+"""What this release's code supports: its methods, and the request fields and indexes that earlier versions lack."""
+
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import Any, Final, NamedTuple
+
+from konik.statemachine.registry import METHODS, Method
+from konik.statemachine.storage.tables import Table
+from konik.statemachine.storage.transaction import Readable
+from konik.statemachine.version import KNOWN, Change
+
+_ADDED_IN_2: Final = {
+    "AbortWfRunRequest": "wf_run_id reason",
+    "Acknowledgement": "backup messages definitions",
+    "AdvanceSplit": "plan child_serves",
+    "BackfillScheduleRequest": "id start end",
+    "BeginBackup": "number",
+    "BeginSplit": "parent voters",
+    "ClusterNode": "name peer client zone",
+    "ConfigureCluster": "fail_at_thread_limit",
+    "CopyAllDefinitions": "after",
+    "CorrelatedEventConfig": "queue_limit",
+    "DefinitionChange": "tenant key value",
+    "DefinitionUpdate": "sequence previous changes all_keys",
+    "DeleteExternalEventDefRequest": "force",
+    "DeleteStructDefRequest": "force",
+    "DeleteTaskDefRequest": "force",
+    "DeleteUserTaskDefRequest": "force",
+    "DeleteWfSpecRequest": "force",
+    "DeleteWorkflowEventDefRequest": "force",
+    "DrainNode": "node draining",
+    "Edge": "label",
+    "ExponentialBackoffRetryPolicy": "jitter",
+    "FailureEdge": "classes sink_node_name only_if",
+    "IncidentTotals": "state wf_runs rescuable",
+    "IndexedInput": "path keys form default_value",
+    "InitialisePartition": "partition table",
+    "InputIndex": "fields unindexed",
+    "InterruptDef": "replies",
+    "LHTaskError": "classes text",
+    "LHTaskException": "classes",
+    "ListNodes": "members table_version",
+    "MessageBatch": "receiver sender updates messages",
+    "Node": "places failure_edges timeout deadline shielded compensates source",
+    "NopNode": "program source masked",
+    "OutgoingMessage": "origin sequence slot partition tenant kind request",
+    "PartitionProgress": "table_version definitions backup version",
+    "PlacePartition": "partition before after",
+    "Placement": "nodes joining leaving founding",
+    "PutRequestRequest": "wf_run_id external_event_def_id guid content",
+    "PutStructDefRequest": "unless_known",
+    "PutTaskDefRequest": "merge_masks fingerprint signature follows_revision",
+    "PutWfSpecRequest": "module input_index sources fingerprint unless_known",
+    "RefreshTimeZoneRequest": "id time_zone",
+    "ReportCopy": "split node directory error term",
+    "ResolveIncidentRequest": "wf_spec_name id action reason totals",
+    "RoutingTable": "version ranges placements nodes draining rebalancing",
+    "RunChildWfNode": "detached revision",
+    "RunWfRequest": "if_exists trace_parent event_def_id event_content event_guid",
+    "ScheduleOptions": "time_zone overlap catch_up_seconds time_variable",
+    "ScheduleWfRequest": "options",
+    "SetRandomSecret": "secret",
+    "SetRebalancing": "rebalancing",
+    "SlotRange": "first_slot partition",
+    "SourceText": "name file first_line text",
+    "Split": "id partition new_partition first_slot end_slot phase copying keys_read reason",
+    "SplitPlan": "id parent child first_slot end_slot table",
+    "StartMultipleThreadsNode": "group",
+    "TaskNode": "retries_from timeout_from unlimited_retries non_retryable task_def_revision",
+    "TerminateWfRunRequest": "wf_run_id reason",
+    "ThreadGroup": "branches count limit first",
+    "ThreadSpec": "temporaries",
+    "Ticket": "task_def_revision",
+    "TimeZone": "name version transitions offsets",
+    "VariableAssignment": "program masked",
+    "VariableValue": "time_zone",
+    "WorkflowRetentionPolicy": "steps_kept",
+}
+
+_ADDED_IN_3: Final[dict[str, str]] = {}
+
+FIELDS: Final[Mapping[str, int]] = MappingProxyType(
+    {
+        f"konik.v1.{message}.{field}": version
+        for version, added in ((2, _ADDED_IN_2), (3, _ADDED_IN_3))
+        for message, fields in added.items()
+        for field in fields.split()
+    }
+)
+"""Maps the full name of each request field that version 1 lacks to the version that added it.
+
+Never remove a field from this table: old log entries must keep their meaning.
+"""
+
+
+class NewIndex(NamedTuple):
+    """An index that version 1 lacks."""
+
+    since: Change
+    """The change that added it. When that becomes active, the index is backfilled from the stored objects."""
+    table: Table[Any]
+    """The table that it indexes."""
+    stored: bytes
+    """The first byte of that table's keys."""
+
+
+INDEXES: Final[Mapping[bytes, NewIndex]] = MappingProxyType({})
+"""The new indexes, by the byte that identifies each in keys. As with `FIELDS`, never remove one."""
+
+
+class Release(NamedTuple):
+    """What a process's code supports. Replicas with different releases still apply entries identically."""
+
+    known: int
+    """The latest supported version. `methods` must not behave as that version until it is active."""
+    methods: Mapping[str, Method]
+    fields: Mapping[str, int] = FIELDS
+    """See `FIELDS`. A field is ignored until its version is active."""
+    indexes: Mapping[bytes, NewIndex] = INDEXES
+    """See `INDEXES`. An index has no entries until its version is active."""
+
+    def inactive_indexes(self, state: Readable) -> frozenset[bytes]:
+        """Returns the indexes whose version is not active yet."""
+        if not self.indexes:
+            return frozenset()
+        return frozenset(letter for letter, index in self.indexes.items() if not index.since.is_active(state))
+
+
+THIS: Final = Release(KNOWN, METHODS)
