@@ -1,7 +1,7 @@
-"""A bank: a transfer debits one account and credits another one, and is made up for if that is closed.
+"""The bank workload: a transfer debits one account and credits another, and is refunded if that one is closed.
 
-The accounts are the workers'. They book a task once, however often it is attempted, and fail now and then: before they
-have booked, or behind it. So money that goes astray is the cluster's doing: a task left out, done twice, or undone.
+The workers hold the accounts. They book each task idempotently, and sometimes fail before or after the booking. Wrong
+balances therefore show that the cluster has skipped or repeated a task.
 """
 
 import threading
@@ -16,7 +16,7 @@ from littlehorse.worker import WorkerContext
 
 from konik.sdk import Client, Task, TaskContext, TaskException, ThreadBuilder
 from tests.chaos.users import User
-from tests.chaos.workloads import COMPLETED, RETRIES, TASK_TIMEOUT_SECONDS, Workload, ended
+from tests.chaos.workloads import COMPLETED, RETRIES, TASK_TIMEOUT_SECONDS, Workload, final_statuses
 
 TRANSFER = "transfer"
 DEBIT, CREDIT, REFUND = "debit", "credit", "refund"
@@ -24,8 +24,8 @@ ACCOUNT_CLOSED = "account-closed"
 
 ACCOUNTS, CLOSED = range(10), frozenset({7, 9})
 AMOUNT_MAX = 100
-FAILURES = 0.1
-"""Share of attempts that fail before they have booked, and again of those that have."""
+FAILURE_PROBABILITY = 0.1
+"""The probability that an attempt fails before its booking, and again after it."""
 
 
 def transfer(wf: ThreadBuilder) -> None:
@@ -45,35 +45,35 @@ class Booking:
 
 
 class Bank:
-    """The accounts, and the tasks of two workers on them, one with each client. They may come from several threads."""
+    """The accounts, and the tasks of Konik's and LittleHorse's workers. The tasks may run in several threads."""
 
-    def __init__(self, chance: Random) -> None:
-        self._chance, self._lock = chance, threading.Lock()
+    def __init__(self, rng: Random) -> None:
+        self._rng, self._lock = rng, threading.Lock()
         self.bookings: dict[tuple[str, str], Booking] = {}
-        """By WfRun and task guid."""
+        """The bookings by run id and task guid."""
         self.attempts: Counter[tuple[str, str, int]] = Counter()
 
     def _book(self, context: TaskContext | WorkerContext, task: str, account: int, amount: int) -> None:
         run, guid = context.task_run_id.wf_run_id.id, context.task_run_id.task_guid
         with self._lock:
             self.attempts[run, guid, context.attempt_number] += 1
-            self._fail_at_times()
+            self._maybe_fail()
             self.bookings.setdefault((run, guid), Booking(run, task, account, amount))
-            self._fail_at_times()
+            self._maybe_fail()
 
-    def _fail_at_times(self) -> None:
-        if self._chance.random() < FAILURES:
-            raise RuntimeError("the bank's computer is down")
+    def _maybe_fail(self) -> None:
+        if self._rng.random() < FAILURE_PROBABILITY:
+            raise RuntimeError("an injected failure")
 
     def tasks(self) -> list[Task[Any]]:
-        """Those of Konik's worker, which opens a broken stream again at once."""
+        """Returns the tasks for Konik's worker, which reopens a broken stream at once."""
 
         async def debit(account: int, amount: int, context: TaskContext) -> None:
             self._book(context, DEBIT, account, -amount)
 
         async def credit(account: int, amount: int, context: TaskContext) -> None:
             if account in CLOSED:
-                raise TaskException(ACCOUNT_CLOSED, f"account {account} takes no money")
+                raise TaskException(ACCOUNT_CLOSED, f"account {account} is closed")
             self._book(context, CREDIT, account, amount)
 
         async def refund(account: int, amount: int, context: TaskContext) -> None:
@@ -82,23 +82,22 @@ class Bank:
         return [Task(debit), Task(credit), Task(refund)]
 
     def credit(self) -> Callable[[int, int, WorkerContext], Awaitable[None]]:
-        """The same as the published worker has it. That one opens a broken stream again with its next heartbeat, which
-        is a minute later at most."""
+        """Returns the task for LittleHorse's worker, which may take a minute to reopen a broken stream."""
 
         async def credit(account: int, amount: int, context: WorkerContext) -> None:
             if account in CLOSED:
-                raise LHTaskException(ACCOUNT_CLOSED, f"account {account} takes no money")
+                raise LHTaskException(ACCOUNT_CLOSED, f"account {account} is closed")
             self._book(context, CREDIT, account, amount)
 
         return credit
 
     @property
     def sum(self) -> int:
-        """Of what all accounts have gained; nothing, when no transfer is under way."""
+        """The sum of all balances. It is zero when no transfer is in progress."""
         return sum(booking.amount for booking in self.bookings.values())
 
     def of(self, run: str) -> list[Booking]:
-        """A transfer's bookings, in the order in which they were made."""
+        """Returns a transfer's bookings in order."""
         return [booking for booking in self.bookings.values() if booking.run == run]
 
 
@@ -110,28 +109,28 @@ class Order:
 
 
 class Transfers(Workload):
-    def __init__(self, chance: Random, bank: Bank) -> None:
-        super().__init__(chance)
+    def __init__(self, rng: Random, bank: Bank) -> None:
+        super().__init__(rng)
         self._bank = bank
         self._orders: dict[str, Order] = {}
 
     async def act(self, user: User) -> None:
-        source, target = self.chance.sample([*ACCOUNTS], 2)
-        run, order = self.new_id(), Order(source, target, self.chance.randint(1, AMOUNT_MAX))
+        source, target = self.rng.sample([*ACCOUNTS], 2)
+        run, order = self.new_id(), Order(source, target, self.rng.randint(1, AMOUNT_MAX))
         self._orders[run] = order
         await user.run(TRANSFER, run, vars(order))
 
     def expected(self, run: str) -> list[Booking]:
-        """What has to come of a transfer."""
+        """Returns the bookings that a transfer must make."""
         order = self._orders[run]
         debit = Booking(run, DEBIT, order.source, -order.amount)
         if order.target in CLOSED:
             return [debit, Booking(run, REFUND, order.source, order.amount)]
         return [debit, Booking(run, CREDIT, order.target, order.amount)]
 
-    async def findings(self, client: Client) -> list[str]:
+    async def violations(self, client: Client) -> list[str]:
         found = []
-        for run, status in (await ended(client, [*self._orders])).items():
+        for run, status in (await final_statuses(client, [*self._orders])).items():
             if status != COMPLETED:
                 found.append(f"transfer {run} is {status}")
             expected, booked = self.expected(run), self._bank.of(run)

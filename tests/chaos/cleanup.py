@@ -1,4 +1,4 @@
-"""What is left of a round goes, so that a late one meets no larger state than an early one."""
+"""Deletes a round's runs, so that all rounds have a state of similar size."""
 
 import asyncio
 from collections.abc import Iterable
@@ -14,7 +14,7 @@ PAGE = 100
 
 
 async def remove_wf_runs(client: Client, workflows: Iterable[str]) -> int:
-    """Deletes all of theirs, and says how many there were."""
+    """Deletes all runs of these workflows, and returns their number."""
     removed = 0
     for workflow in workflows:
         search = SearchWfRunRequest(wf_spec_name=workflow, limit=PAGE)

@@ -1,4 +1,4 @@
-"""What the commands of this folder share: machines for as long as they run, and logs that outlive them."""
+"""What the commands of this package share: their arguments, the machines, and a directory for logs."""
 
 import argparse
 import asyncio
@@ -10,29 +10,29 @@ from collections.abc import Callable, Coroutine, Mapping
 from pathlib import Path
 from typing import Any, TypeVar
 
-from tests.chaos.machines import HASTY, Machines
+from tests.chaos.machines import FREQUENT_CHECKPOINTS, Machines
 from tests.processes.small_disks import NotPermitted
 
 NOT_PERMITTED = 2
-"""Exit code."""
+"""The exit code if this machine does not permit the faults."""
 
-Found = TypeVar("Found")
+Result = TypeVar("Result")
 
 
 def arguments(about: str) -> argparse.ArgumentParser:
-    """With those that every command has."""
+    """Returns a parser with the arguments that every command has."""
     parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--logs", type=Path, help="where the nodes' logs and the clients' are left")
-    parser.add_argument("--write", action="store_true", help="the table goes into docs/reliability.md")
+    parser.add_argument("--logs", type=Path, help="the directory for the logs of nodes and clients")
+    parser.add_argument("--write", action="store_true", help="write the table into docs/reliability.md")
     return parser
 
 
-def disturb(
+def run_on_machines(
     logs: Path | None,
-    story: Callable[[Machines], Coroutine[Any, Any, Found]],
-    settings: Mapping[str, object] = HASTY,
-) -> Found:
-    """Sets the machines up for a story, and removes them whatever comes of it. Exits if they are not permitted."""
+    scenario: Callable[[Machines], Coroutine[Any, Any, Result]],
+    settings: Mapping[str, object] = FREQUENT_CHECKPOINTS,
+) -> Result:
+    """Sets up the machines, runs the scenario, and removes them. Exits if this machine does not permit them."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     logs = logs or Path(tempfile.mkdtemp(prefix="konik-logs-"))
     logs.mkdir(parents=True, exist_ok=True)
@@ -41,12 +41,12 @@ def disturb(
     print(f"logs will be in {logs}", flush=True)
     try:
         with Machines(logs, settings) as machines:
-            return asyncio.run(story(machines))
+            return asyncio.run(scenario(machines))
     except NotPermitted as refusal:
         print(f"not permitted on this machine: {refusal}", file=sys.stderr)
         sys.exit(NOT_PERMITTED)
 
 
 def _is_no_spurious_wakeup(record: logging.LogRecord) -> bool:
-    """Loops of several threads share one poller of grpcio: each is woken for what another one takes, and complains."""
+    """The event loops of several threads share grpcio's poller, and each logs an error when another takes its event."""
     return "PollerCompletionQueue._handle_events" not in record.getMessage()

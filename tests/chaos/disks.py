@@ -1,7 +1,7 @@
-"""A disk for each node: an ext4 file system in a file, which can be filled, frozen, and slowed down.
+"""A disk for each node: an ext4 file system in a file, which can be filled, frozen and throttled.
 
-It is slow for a process in a group of its own (`blkio`, the first kind of control groups), which the kernel allows few
-writes per second: every sync waits. Where there are no such groups that fault is left out.
+Throttling puts the node's processes into a `blkio` control group (cgroup v1) with a limit of writes per second, so that
+every sync waits. Without such groups, that fault is left out.
 """
 
 import os
@@ -15,7 +15,7 @@ from pathlib import Path
 from tests.processes.small_disks import SmallDisk
 
 SIZE_BYTES = 4 << 30
-"""The file is sparse: it takes what is written to it."""
+"""The file is sparse, so it uses only the space that is written."""
 
 GROUPS = Path("/sys/fs/cgroup/blkio")
 GROUP = "konik"
@@ -37,7 +37,7 @@ class Disk(SmallDisk):
 
     @contextmanager
     def frozen(self) -> Iterator[None]:
-        """Whoever writes to it meanwhile waits, also by way of memory that is mapped."""
+        """Blocks all writes, including those through memory maps."""
         subprocess.run(["fsfreeze", "--freeze", str(self.place)], check=True)
         try:
             yield
@@ -45,7 +45,7 @@ class Disk(SmallDisk):
             subprocess.run(["fsfreeze", "--unfreeze", str(self.place)], check=True)
 
     def empty(self) -> None:
-        """All that the node has kept is gone."""
+        """Deletes the node's data."""
         for kept in self.place.glob("*.lmdb"):
             shutil.rmtree(kept)
 
@@ -59,7 +59,7 @@ def can_be_slow() -> bool:
 
 
 class SlowDisk:
-    """Lets the processes write so many times per second to a disk."""
+    """Limits how often per second some processes may write to a disk."""
 
     def __init__(self, disk: Disk, writes_per_second: int) -> None:
         device = os.stat(disk.place).st_dev
@@ -84,9 +84,9 @@ class SlowDisk:
 
 
 def remove_leftovers(directories: str) -> None:
-    """Unmounts the disks of processes that are no more, and removes their groups.
+    """Unmounts the disks of dead processes, and removes their control groups.
 
-    `directories` is a pattern of the directories that they lie in, with the process as its group.
+    `directories` is a regular expression for the disks' parent directories. Its group is the process id.
     """
     for line in Path("/proc/mounts").read_text().splitlines():
         place = line.split()[1]

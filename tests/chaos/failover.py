@@ -1,10 +1,10 @@
-"""Ways in which a cluster loses its leader, and how long clients of the other nodes wait for an answer then.
+"""Measures how long clients of the other nodes wait when the leader is lost, in five ways.
 
 usage: python -m tests.chaos.failover --times 50 [--logs DIRECTORY] [--write]
 
-Steady callers of the two other nodes send at their own pace; what counts is the longest time in which none of them got
-an acknowledgement. Then the leader is healed, and comes back before the next one goes. Exit code 1 if anything was lost
-or happened twice; 2 if this machine does not permit it.
+Callers send to the two other nodes at a fixed rate. The result is the longest time in which none of them got an
+acknowledgement. The old leader rejoins before the next fault. The exit code is 1 if a command was lost or duplicated,
+and 2 if this machine does not permit the faults.
 """
 
 import asyncio
@@ -21,34 +21,34 @@ from konik.bench.scenarios import failover as steady
 from konik.bench.workers import PollingWorker
 from konik.sdk import Client, Workflow
 from tests.chaos import report
-from tests.chaos.command_line import arguments, disturb
-from tests.chaos.faults import Fault, KillLeader, LeaderFromBoth, PauseLeader, PowerOffLeader, StopLeader
+from tests.chaos.command_line import arguments, run_on_machines
+from tests.chaos.faults import Fault, IsolateLeader, KillLeader, PauseLeader, PowerOffLeader, StopLeader
 from tests.chaos.machines import Machines
 
 MOVE_SECONDS = 1.0
-"""Between moving the callers away from the leader and its end, so that none of their calls is still there."""
+"""The time between moving the callers away from the leader and the fault, so that none has a call open there."""
 
 WATCH_SECONDS = 3.0
-"""From the end of the leader on."""
+"""How long the callers are observed after the fault."""
 
-WHOLE_SECONDS_MAX = 60.0
+RECOVERY_SECONDS_MAX = 60.0
 CALLERS = steady.Settings(kills=0, rate=200.0, callers=8, graceful=False)
 
 
 @dataclass(frozen=True)
-class Aim:
-    """Seconds without an answer; None if nothing is said."""
+class Target:
+    """The target for the seconds without an answer. None means that there is none."""
 
     median: float
     worst: float | None
 
 
-WAYS: tuple[tuple[type[Fault], Aim], ...] = (
-    (KillLeader, Aim(0.1, 0.5)),
-    (PowerOffLeader, Aim(0.7, 1.5)),
-    (PauseLeader, Aim(0.7, 1.5)),
-    (LeaderFromBoth, Aim(0.7, 1.5)),
-    (StopLeader, Aim(0.05, None)),
+FAULTS: tuple[tuple[type[Fault], Target], ...] = (
+    (KillLeader, Target(0.1, 0.5)),
+    (PowerOffLeader, Target(0.7, 1.5)),
+    (PauseLeader, Target(0.7, 1.5)),
+    (IsolateLeader, Target(0.7, 1.5)),
+    (StopLeader, Target(0.05, None)),
 )
 
 
@@ -56,7 +56,7 @@ def main() -> int:
     parser = arguments(__doc__)
     parser.add_argument("--times", type=int, default=50)
     given = parser.parse_args()
-    rows, is_clean = disturb(given.logs, lambda machines: _measure(machines, given.times), settings={})
+    rows, is_clean = run_on_machines(given.logs, lambda machines: _measure(machines, given.times), settings={})
     print("\n".join(rows))
     if given.write:
         report.write("make failovers", rows)
@@ -71,21 +71,21 @@ async def _measure(machines: Machines, times: int) -> tuple[list[str], bool]:
         "|---|---|---|---|---|---|---|---|",
     ]
     is_clean = True
-    for kind, aim in WAYS:
+    for kind, target in FAULTS:
         gaps, verdict, refused = await _lose_leaders(machines, kind, times)
-        worst = "" if aim.worst is None else f"{aim.worst} s"
+        worst = "" if target.worst is None else f"{target.worst} s"
         rows.append(
-            f"| {kind.name} | {times} | {median(gaps):.3f} s | {aim.median} s | {max(gaps):.3f} s | {worst} "
+            f"| {kind.name} | {times} | {median(gaps):.3f} s | {target.median} s | {max(gaps):.3f} s | {worst} "
             f"| {len(verdict.lost)} | {len(verdict.duplicated)} |"
         )
-        for finding in (*verdict.lost, *verdict.duplicated, *refused):
+        for violation in (*verdict.lost, *verdict.duplicated, *refused):
             is_clean = False
-            print(f"    {finding}", flush=True)
+            print(f"    {violation}", flush=True)
     return rows, is_clean
 
 
 async def _lose_leaders(machines: Machines, kind: type[Fault], times: int) -> tuple[list[float], Verdict, list[str]]:
-    """The longest silence of each time, what the audit of all commands says, and what was refused."""
+    """Returns the longest gap of each fault, the audit of all commands, and the refused calls."""
     addresses = [node.client for node in machines.cluster.nodes]
     async with Client(addresses) as client:
         await client.put_external_event_def(PutExternalEventDefRequest(name=steady.EVENT))
@@ -109,19 +109,19 @@ async def _lose_leaders(machines: Machines, kind: type[Fault], times: int) -> tu
 
 async def _lose_leader(machines: Machines, kind: type[Fault], load: steady.Load, number: int) -> float:
     fault = await _choose(machines, kind, load)
-    began = time.monotonic()
-    ending = asyncio.create_task(asyncio.to_thread(fault.start))
+    started = time.monotonic()
+    injection = asyncio.create_task(asyncio.to_thread(fault.start))
     await load.watch(WATCH_SECONDS)
-    await ending
-    longest = gap(load.journal.acknowledged_at, began, began + WATCH_SECONDS)
+    await injection
+    longest = gap(load.journal.acknowledged_at, started, started + WATCH_SECONDS)
     await asyncio.to_thread(fault.heal)
-    await asyncio.to_thread(machines.cluster.whole, WHOLE_SECONDS_MAX)
+    await asyncio.to_thread(machines.cluster.whole, RECOVERY_SECONDS_MAX)
     print(f"{time.strftime('%H:%M:%S')} {kind.name} #{number + 1}: {longest:.3f} s", flush=True)
     return longest
 
 
 async def _choose(machines: Machines, kind: type[Fault], load: steady.Load) -> Fault:
-    """The fault of a leader that has stayed while its callers left it."""
+    """Moves the callers away from the leader, and returns the fault once the leader has not changed meanwhile."""
     while True:
         fault = await asyncio.to_thread(kind, machines, Random())
         load.use([node.client for node in machines.others(fault.leader)])

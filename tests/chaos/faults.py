@@ -1,7 +1,7 @@
-"""What happens to a cluster of three machines, kind by kind: how it begins, and how it is healed.
+"""The kinds of faults for a cluster of three machines.
 
-A fault is drawn when it is made (`chance` decides what is left open), begins with `start`, and is over with `heal`. Its
-`victims` are the nodes whose own clients it may well cut off: availability is looked at from the others.
+The constructor draws a fault's details, `start` injects it, and `heal` ends it. Clients of its `victims` may lose their
+service, so availability is measured at the other nodes.
 """
 
 import signal
@@ -18,11 +18,11 @@ from tests.processes.partitioned import children_of
 from tests.processes.server_processes import Node, eventually
 from tests.processes.small_disks import is_out_of_space, is_short
 
-FELT_SECONDS_MAX = 10.0
-"""Until then a node whose disk is full has tried to write what does not fit, or its files have room of their own."""
+DETECTION_SECONDS_MAX = 10.0
+"""A node with a full disk fails a write within this time, unless its files still have free pages."""
 
 JOIN_SECONDS_MAX = 120.0
-TAKE_IN = """
+ADD_MEMBER = """
 import sys, grpc
 from konik.api.pb.cluster_pb2 import AddMemberRequest, ChangeOfMembers
 with grpc.insecure_channel(sys.argv[1]) as channel:
@@ -30,41 +30,41 @@ with grpc.insecure_channel(sys.argv[1]) as channel:
     answer = channel.unary_unary("/konik.v1.Cluster/AddMember")(request, timeout=5)
 sys.exit(0 if ChangeOfMembers.FromString(answer).done else 1)
 """
-"""Exit code 0 once it is done; otherwise it is under way, or another node leads by now."""
+"""Exits with 0 once the node is a voter. Otherwise the change is in progress, or the leader has changed."""
 
 
 class Fault(ABC):
-    """One fault of a certain kind, `name`, that lasts for `seconds`."""
+    """One fault, which lasts for `seconds`."""
 
     name: ClassVar[str]
     seconds: float
     seconds_min: ClassVar[float] = 1.5
     seconds_max: ClassVar[float] = 4.0
     long_seconds: ClassVar[float] = 5.0
-    """One fault in four lasts longer by that: long enough for a node to be given up as lost."""
+    """One fault in four lasts this much longer, so that the leader declares the node lost."""
 
-    def __init__(self, machines: Machines, chance: Random) -> None:
-        self.machines, self.chance = machines, chance
-        self.seconds = chance.uniform(self.seconds_min, self.seconds_max) + chance.choice((0, 0, 0, self.long_seconds))
+    def __init__(self, machines: Machines, rng: Random) -> None:
+        self.machines, self.rng = machines, rng
+        self.seconds = rng.uniform(self.seconds_min, self.seconds_max) + rng.choice((0, 0, 0, self.long_seconds))
         self.leader = machines.cluster.leader()
         self.followers = machines.others(self.leader)
-        self.chance.shuffle(self.followers)
-        self.victims = self.strike()
+        self.rng.shuffle(self.followers)
+        self.victims = self.choose_victims()
 
     @classmethod
     def is_permitted(cls) -> bool:
-        """Whether this machine lets it happen."""
+        """Returns whether this machine permits the fault."""
         return True
 
     @property
     def victim(self) -> Node:
-        """If there is one alone."""
+        """The victim of a fault that has exactly one."""
         (victim,) = self.victims
         return victim
 
     @abstractmethod
-    def strike(self) -> list[Node]:
-        """Chooses the victims."""
+    def choose_victims(self) -> list[Node]:
+        """Returns the nodes that the fault affects."""
 
     @abstractmethod
     def start(self) -> None: ...
@@ -73,19 +73,19 @@ class Fault(ABC):
     def heal(self) -> None: ...
 
 
-class _OfTheLeader(Fault):
-    def strike(self) -> list[Node]:
+class _OnLeader(Fault):
+    def choose_victims(self) -> list[Node]:
         return [self.leader]
 
 
-class _OfAFollower(Fault):
-    def strike(self) -> list[Node]:
+class _OnFollower(Fault):
+    def choose_victims(self) -> list[Node]:
         return self.followers[:1]
 
 
-class _OfAny(Fault):
-    def strike(self) -> list[Node]:
-        return [self.chance.choice(self.machines.cluster.nodes)]
+class _OnAnyNode(Fault):
+    def choose_victims(self) -> list[Node]:
+        return [self.rng.choice(self.machines.cluster.nodes)]
 
 
 class _Kill(Fault):
@@ -102,11 +102,11 @@ class _Kill(Fault):
             node.start()
 
 
-class KillLeader(_Kill, _OfTheLeader):
+class KillLeader(_Kill, _OnLeader):
     name = "`kill -9` of the leader"
 
 
-class KillFollower(_Kill, _OfAFollower):
+class KillFollower(_Kill, _OnFollower):
     name = "`kill -9` of a follower"
 
 
@@ -114,12 +114,12 @@ class KillAll(_Kill):
     name = "`kill -9` of all nodes"
     seconds_min = seconds_max = long_seconds = 0.0
 
-    def strike(self) -> list[Node]:
+    def choose_victims(self) -> list[Node]:
         return list(self.machines.cluster.nodes)
 
 
-class StopLeader(_OfTheLeader):
-    """SIGTERM: it hands over its office before it goes."""
+class StopLeader(_OnLeader):
+    """SIGTERM. The leader transfers its leadership before it exits."""
 
     name = "graceful stop of the leader"
 
@@ -131,7 +131,7 @@ class StopLeader(_OfTheLeader):
 
 
 class _PowerOff(_Kill):
-    """First the cable: nobody is told that the process has died."""
+    """Unplugs the node before it is killed, so that its peers see no connection reset."""
 
     def start(self) -> None:
         self.machines.network.unplug(self.victim.name)
@@ -142,11 +142,11 @@ class _PowerOff(_Kill):
         super().heal()
 
 
-class PowerOffLeader(_PowerOff, _OfTheLeader):
+class PowerOffLeader(_PowerOff, _OnLeader):
     name = "power-off of the leader"
 
 
-class PowerOffFollower(_PowerOff, _OfAFollower):
+class PowerOffFollower(_PowerOff, _OnFollower):
     name = "power-off of a follower"
 
 
@@ -165,88 +165,90 @@ class _Pause(Fault):
         self.victim.signal(signal.SIGCONT)
 
 
-class PauseLeader(_Pause, _OfTheLeader):
+class PauseLeader(_Pause, _OnLeader):
     name = "pause of the leader"
 
 
-class PauseFollower(_Pause, _OfAFollower):
+class PauseFollower(_Pause, _OnFollower):
     name = "pause of a follower"
 
 
-class _Deaf(Fault):
-    """Some nodes do not hear some others."""
+class _Partition(Fault):
+    """Drops the packets between some nodes, in given directions."""
 
-    ways: list[tuple[Node, Node]]
-    """Who does not hear whom."""
+    directions: list[tuple[Node, Node]]
+    """The pairs of receiver and sender whose packets are dropped."""
 
     def start(self) -> None:
-        for deaf, source in self.ways:
-            self.machines.network.deafen(deaf.name, source.name)
+        for receiver, source in self.directions:
+            self.machines.network.block(receiver.name, source.name)
 
     def heal(self) -> None:
-        for deaf, source in self.ways:
-            self.machines.network.listen(deaf.name, source.name)
+        for receiver, source in self.directions:
+            self.machines.network.unblock(receiver.name, source.name)
 
 
-class LeaderFromBoth(_Deaf):
+class IsolateLeader(_Partition):
     name = "partition: the leader from both followers"
 
-    def strike(self) -> list[Node]:
-        self.ways = [way for other in self.followers for way in ((self.leader, other), (other, self.leader))]
+    def choose_victims(self) -> list[Node]:
+        self.directions = [
+            direction for other in self.followers for direction in ((self.leader, other), (other, self.leader))
+        ]
         return [self.leader]
 
 
-class LeaderFromOne(_Deaf):
+class CutLeaderFromOne(_Partition):
     name = "partition: the leader from one follower"
 
-    def strike(self) -> list[Node]:
+    def choose_victims(self) -> list[Node]:
         other = self.followers[0]
-        self.ways = [(self.leader, other), (other, self.leader)]
+        self.directions = [(self.leader, other), (other, self.leader)]
         return [self.leader, other]
 
 
-class DeafLeader(_Deaf):
+class DropToLeader(_Partition):
     name = "one-way partition: all traffic to the leader"
 
-    def strike(self) -> list[Node]:
-        self.ways = [(self.leader, other) for other in self.followers]
+    def choose_victims(self) -> list[Node]:
+        self.directions = [(self.leader, other) for other in self.followers]
         return [self.leader]
 
 
-class MuteLeader(_Deaf):
+class DropFromLeader(_Partition):
     name = "one-way partition: all traffic from the leader"
 
-    def strike(self) -> list[Node]:
-        self.ways = [(other, self.leader) for other in self.followers]
+    def choose_victims(self) -> list[Node]:
+        self.directions = [(other, self.leader) for other in self.followers]
         return [self.leader]
 
 
-class DeafFollower(_Deaf):
+class DropToFollower(_Partition):
     name = "one-way partition: leader to one follower"
 
-    def strike(self) -> list[Node]:
-        self.ways = [(self.followers[0], self.leader)]
+    def choose_victims(self) -> list[Node]:
+        self.directions = [(self.followers[0], self.leader)]
         return [self.followers[0]]
 
 
-class MuteFollower(_Deaf):
+class DropFromFollower(_Partition):
     name = "one-way partition: one follower to the leader"
 
-    def strike(self) -> list[Node]:
-        self.ways = [(self.leader, self.followers[0])]
+    def choose_victims(self) -> list[Node]:
+        self.directions = [(self.leader, self.followers[0])]
         return [self.followers[0]]
 
 
 class SlowNetwork(Fault):
-    """Of one node or of all; clients' packets to it and from it, too."""
+    """Delays and drops the packets of one node or of all, including those of clients."""
 
     name = "slow network"
 
-    def strike(self) -> list[Node]:
-        self.slow = self.chance.choice(([self.leader], self.followers[:1], self.machines.cluster.nodes))
-        self.delay_ms = self.chance.uniform(5, 50)
-        self.jitter_ms = self.delay_ms * self.chance.random()
-        self.loss = self.chance.choice((0.0, 0.01, 0.03))
+    def choose_victims(self) -> list[Node]:
+        self.slow = self.rng.choice(([self.leader], self.followers[:1], self.machines.cluster.nodes))
+        self.delay_ms = self.rng.uniform(5, 50)
+        self.jitter_ms = self.delay_ms * self.rng.random()
+        self.loss = self.rng.choice((0.0, 0.01, 0.03))
         return []
 
     def start(self) -> None:
@@ -258,23 +260,23 @@ class SlowNetwork(Fault):
             self.machines.network.fast(node.name)
 
 
-class FullDisk(_OfAny):
+class FullDisk(_OnAnyNode):
     name = "full disk"
 
     def start(self) -> None:
         self.machines.disks[self.victim.name].fill()
-        cluster, name, felt_by = self.machines.cluster, self.victim.name, time.monotonic() + FELT_SECONDS_MAX
+        cluster, name, deadline = self.machines.cluster, self.victim.name, time.monotonic() + DETECTION_SECONDS_MAX
 
-        def is_said() -> bool:
-            return is_out_of_space(cluster, name) or (time.monotonic() > felt_by and is_short(cluster, name))
+        def is_reported() -> bool:
+            return is_out_of_space(cluster, name) or (time.monotonic() > deadline and is_short(cluster, name))
 
-        eventually(is_said, "the node says that its disk is full")
+        eventually(is_reported, "the node reports its full disk")
 
     def heal(self) -> None:
         self.machines.disks[self.victim.name].make_room()
 
 
-class SlowDiskOfOne(_OfAny):
+class ThrottledDisk(_OnAnyNode):
     name = "slow disk"
 
     @classmethod
@@ -282,32 +284,32 @@ class SlowDiskOfOne(_OfAny):
         return can_be_slow()
 
     def start(self) -> None:
-        self._slow = SlowDisk(self.machines.disks[self.victim.name], self.chance.choice((5, 10, 20)))
+        self._slow = SlowDisk(self.machines.disks[self.victim.name], self.rng.choice((5, 10, 20)))
         self._slow.start([self.victim.pid, *(child.pid for child in children_of(self.victim).values())])
 
     def heal(self) -> None:
         self._slow.end()
 
 
-class ClockStep(_OfAny):
-    """The node's clock jumps, and jumps back."""
+class ClockStep(_OnAnyNode):
+    """Steps the node's clock, and later steps it back."""
 
     name = "clock step"
 
     def start(self) -> None:
-        self.machines.clocks[self.victim.name].seconds = self.chance.choice((-3_600.0, -10.0, 2.0, 10.0))
+        self.machines.clocks[self.victim.name].seconds = self.rng.choice((-3_600.0, -10.0, 2.0, 10.0))
 
     def heal(self) -> None:
         self.machines.clocks[self.victim.name].seconds = 0.0
 
 
 class RollingRestart(Fault):
-    """SIGTERM to one after the other; each has come back before the next one goes."""
+    """Restarts one node after the other with SIGTERM, and waits for each to rejoin."""
 
     name = "rolling restart"
     seconds_min = seconds_max = long_seconds = 0.0
 
-    def strike(self) -> list[Node]:
+    def choose_victims(self) -> list[Node]:
         return list(self.machines.cluster.nodes)
 
     def start(self) -> None:
@@ -320,8 +322,8 @@ class RollingRestart(Fault):
         """Nothing is left to do."""
 
 
-class LostDisk(_OfAny):
-    """The node dies, its disk is emptied, and it joins as somebody new."""
+class LostDisk(_OnAnyNode):
+    """Kills the node and empties its disk. It joins as a new member."""
 
     name = "node replaced with an empty disk"
     seconds_min, seconds_max, long_seconds = 0.0, 2.0, 0.0
@@ -332,15 +334,15 @@ class LostDisk(_OfAny):
 
     def heal(self) -> None:
         self.victim.start("--join")
-        eventually(self._is_taken_in, f"{self.victim.name} is a member again", JOIN_SECONDS_MAX)
+        eventually(self._is_member, f"{self.victim.name} is a member again", JOIN_SECONDS_MAX)
 
-    def _is_taken_in(self) -> bool:
-        """Asks on the leader's machine: from others nobody unknown may."""
+    def _is_member(self) -> bool:
+        """Calls from the leader's own machine, because anonymous callers may add members only over loopback."""
         leader = self.machines.cluster.leader()
         _, _, port = leader.client.rpartition(":")
-        there = self.machines.network.command(leader.name)
-        asking = [*there, sys.executable, "-c", TAKE_IN, f"127.0.0.1:{port}", self.victim.name]
-        return subprocess.run(asking, capture_output=True).returncode == 0
+        prefix = self.machines.network.command(leader.name)
+        command = [*prefix, sys.executable, "-c", ADD_MEMBER, f"127.0.0.1:{port}", self.victim.name]
+        return subprocess.run(command, capture_output=True).returncode == 0
 
 
 FAULTS: tuple[type[Fault], ...] = (
@@ -352,20 +354,20 @@ FAULTS: tuple[type[Fault], ...] = (
     PowerOffFollower,
     PauseLeader,
     PauseFollower,
-    LeaderFromBoth,
-    LeaderFromOne,
-    DeafLeader,
-    MuteLeader,
-    DeafFollower,
-    MuteFollower,
+    IsolateLeader,
+    CutLeaderFromOne,
+    DropToLeader,
+    DropFromLeader,
+    DropToFollower,
+    DropFromFollower,
     SlowNetwork,
     FullDisk,
-    SlowDiskOfOne,
+    ThrottledDisk,
     ClockStep,
     RollingRestart,
     LostDisk,
 )
-"""In order: processes, machines, network, disks, clocks, operators."""
+"""The faults of processes, machines, networks, disks, clocks and operators."""
 
 
 def permitted() -> list[type[Fault]]:

@@ -1,4 +1,4 @@
-"""Lists to which a user appends one number after the other, by events that the WfRun takes into a variable."""
+"""The list workload: a client appends numbers to a run's variable by sending events."""
 
 import json
 from random import Random
@@ -8,7 +8,7 @@ from konik.api.pb.ids_pb2 import VariableId, WfRunId
 from konik.api.pb.variable_pb2 import Variable
 from konik.sdk import Client, ThreadBuilder
 from tests.chaos.users import User
-from tests.chaos.workloads import COMPLETED, UNKNOWN, Workload, ended
+from tests.chaos.workloads import COMPLETED, UNKNOWN, Workload, final_statuses
 
 LIST = "append-only-list"
 NUMBER = "number"
@@ -22,21 +22,21 @@ def append_only_list(wf: ThreadBuilder) -> None:
 
 
 class Lists(Workload):
-    def __init__(self, chance: Random) -> None:
-        super().__init__(chance)
+    def __init__(self, rng: Random) -> None:
+        super().__init__(rng)
         self._sent: dict[str, list[int]] = {}
 
     async def act(self, user: User) -> None:
-        """Each number follows when the one before is acknowledged, so their order is certain."""
+        """Sends each number after the previous one is acknowledged, which defines their order."""
         run = self.new_id()
-        self._sent[run] = [self.chance.randrange(1_000) for _ in range(LENGTH)]
+        self._sent[run] = [self.rng.randrange(1_000) for _ in range(LENGTH)]
         await user.run(LIST, run, {})
         for place, number in enumerate(self._sent[run]):
             await user.send(run, NUMBER, f"{run}-{place}", [number])
 
-    async def findings(self, client: Client) -> list[str]:
+    async def violations(self, client: Client) -> list[str]:
         found = []
-        for run, status in (await ended(client, [*self._sent])).items():
+        for run, status in (await final_statuses(client, [*self._sent])).items():
             id, kept = VariableId(wf_run_id=WfRunId(id=run), thread_run_number=0, name="numbers"), None
             if status != UNKNOWN:
                 kept = json.loads((await client.call("GetVariable", id, Variable)).value.json_arr)

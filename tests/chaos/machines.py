@@ -1,4 +1,4 @@
-"""Three machines to be disturbed: for each node a network namespace, a disk, a clock that can be set, and a server."""
+"""Three machines for fault injection. Each has a network namespace, a disk, a settable clock and a server."""
 
 import os
 import shutil
@@ -18,17 +18,15 @@ from tests.processes.server_processes import PORTS, Cluster, Node
 
 NODES = ("node-1", "node-2", "node-3")
 DIRECTORY = "konik-chaos-"
-HASTY = {"checkpoint_commands": 1_000, "log_tail_entries": 100}
-"""Settings with which faults meet checkpoints, and nodes that were away need a copy of the state."""
+FREQUENT_CHECKPOINTS = {"checkpoint_commands": 1_000, "log_tail_entries": 100}
+"""Settings with which faults hit checkpoints, and a node that was down needs a snapshot."""
 
 
 class Machines:
-    """Use it as a context manager: nothing of it is left, but the nodes' logs if `keep` says where. Raises
-    NotPermitted.
-    """
+    """A context manager that removes everything at its end, but copies the logs to `keep`. Raises NotPermitted."""
 
-    def __init__(self, keep: Path | None = None, settings: Mapping[str, object] = HASTY) -> None:
-        """`settings` are what the nodes' configurations have beside their members and disks."""
+    def __init__(self, keep: Path | None = None, settings: Mapping[str, object] = FREQUENT_CHECKPOINTS) -> None:
+        """`settings` are added to each node's configuration."""
         self.network = Network(NODES)
         self._keep, self._settings = keep, settings
         self.has_partitions = "partitions" in settings
@@ -42,7 +40,7 @@ class Machines:
             directory = Path(tempfile.mkdtemp(prefix=f"{DIRECTORY}{os.getpid()}-"))
             stack.callback(shutil.rmtree, directory)
             stack.enter_context(self.network)
-            remove_leftovers()  # after the processes that the network has ended
+            remove_leftovers()  # Only now, because the network has killed the processes that used them.
             self.disks = {node: stack.enter_context(Disk(directory / node)) for node in NODES}
             self.clocks = {node: ClockStep(directory / f"{node}.clock") for node in NODES}
             stack.callback(self._keep_logs, directory)
@@ -52,7 +50,7 @@ class Machines:
                 tables=Authority(directory / "authority").table,
                 hosts=self.network.hosts,
                 allow_anonymous=True,
-                listen=f"0.0.0.0:{PORTS[0]}",  # on 127.0.0.1, too, where operators call
+                listen=f"0.0.0.0:{PORTS[0]}",  # Operators call over loopback.
                 command=lambda node: (*self.network.command(node), *command(directory / f"{node}.clock")),
                 **self._settings,
             )
@@ -75,7 +73,7 @@ class Machines:
 
 
 def remove_leftovers() -> None:
-    """Unmounts and removes what processes have left that were killed; their networks are `Network`'s to remove."""
+    """Removes the disks and directories of killed processes. `Network` removes their networks."""
     base = Path(tempfile.gettempdir())
     disks.remove_leftovers(rf"{base}/{DIRECTORY}(\d+)-")
     for directory in base.glob(f"{DIRECTORY}*"):

@@ -1,12 +1,11 @@
-"""A network for nodes that believe to be on three machines: a namespace each, joined by cables to one switch.
+"""A network with one namespace for each node, each connected to a bridge by a veth pair.
 
-The switch is a bridge, whose own address is the clients'. A cable is a veth pair. To unplug one takes it from the
-switch: nothing gets through, and nobody is told, as when a machine loses its power. A node that is deaf to another one
-drops what comes from there by a routing rule of its own namespace; the sender does not notice. A slow cable leads
+Clients use the bridge's own address. Unplugging a node removes its link from the bridge, so packets vanish without an
+error, as after a power failure. A one-way partition is a blackhole rule in the receiver's namespace. A slow link goes
 through `slow_link.py`.
 
-Everything is named for the process that made it, in the addresses that RFC 2544 keeps for tests of networks, so that
-several networks can live side by side. What a process leaves that was killed the next one removes.
+All names contain the process id, and the addresses are from the range that RFC 2544 reserves for tests, so several
+networks can exist concurrently. Each new network removes those of killed processes.
 """
 
 import json
@@ -23,16 +22,16 @@ from tests.processes.small_disks import NotPermitted
 
 PREFIX = "konik"
 NETWORKS = 1 << 14
-"""Rows of eight addresses in 198.18.0.0/15."""
+"""The number of blocks of eight addresses in 198.18.0.0/15."""
 
 RULES_FIRST, RULES_LOCAL = 10, 100
-"""Order of the routing rules: what is dropped is looked at before what is for this node."""
+"""The priorities of the routing rules. Blackhole rules must precede the local table."""
 
-SLOW_CABLE = (sys.executable, str(Path(__file__).parent / "slow_link.py"))
+SLOW_LINK = (sys.executable, str(Path(__file__).parent / "slow_link.py"))
 
 
 class Network:
-    """Use it as a context manager: nothing of it is left. Raises NotPermitted."""
+    """A context manager that removes everything at its end. Raises NotPermitted."""
 
     def __init__(self, nodes: Sequence[str]) -> None:
         pid = os.getpid()
@@ -41,7 +40,7 @@ class Network:
         self.clients = _dotted(base + 6)
         """The address from which clients call."""
         self.hosts = {node: _dotted(base + number) for number, node in enumerate(nodes, 1)}
-        self._cables = {node: f"{self.switch}-{number}" for number, node in enumerate(nodes, 1)}
+        self._links = {node: f"{self.switch}-{number}" for number, node in enumerate(nodes, 1)}
         self._slow: dict[str, subprocess.Popen[bytes]] = {}
 
     def __enter__(self) -> "Network":
@@ -62,61 +61,63 @@ class Network:
         _ip("link", "add", self.switch, "type", "bridge")
         _ip("address", "add", f"{self.clients}/29", "dev", self.switch)
         _ip("link", "set", self.switch, "up")
-        for node, cable in self._cables.items():
-            _ip("netns", "add", cable)
-            _ip("link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", cable)
-            _ip("link", "set", cable, "master", self.switch, "up")
-            _ip("-n", cable, "address", "add", f"{self.hosts[node]}/29", "dev", "eth0")
-            _ip("-n", cable, "link", "set", "eth0", "up")
-            _ip("-n", cable, "link", "set", "lo", "up")
-            _ip("-n", cable, "rule", "add", "pref", str(RULES_LOCAL), "lookup", "local")
-            _ip("-n", cable, "rule", "delete", "pref", "0")
+        for node, link in self._links.items():
+            _ip("netns", "add", link)
+            _ip("link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", link)
+            _ip("link", "set", link, "master", self.switch, "up")
+            _ip("-n", link, "address", "add", f"{self.hosts[node]}/29", "dev", "eth0")
+            _ip("-n", link, "link", "set", "eth0", "up")
+            _ip("-n", link, "link", "set", "lo", "up")
+            _ip("-n", link, "rule", "add", "pref", str(RULES_LOCAL), "lookup", "local")
+            _ip("-n", link, "rule", "delete", "pref", "0")
 
     def command(self, node: str) -> tuple[str, ...]:
-        """What a command begins with that is to run on that node's machine. It becomes that command."""
-        return ("ip", "netns", "exec", self._cables[node])
+        """Returns the prefix that runs a command in the node's namespace, without an extra process."""
+        return ("ip", "netns", "exec", self._links[node])
 
     def unplug(self, node: str) -> None:
-        """Neither the other nodes nor clients reach it from now on."""
-        _ip("link", "set", self._cables[node], "nomaster")
+        """Cuts the node off from the other nodes and from clients."""
+        _ip("link", "set", self._links[node], "nomaster")
 
     def plug(self, node: str) -> None:
-        _ip("link", "set", self._cables[node], "master", self.switch)
+        _ip("link", "set", self._links[node], "master", self.switch)
 
-    def deafen(self, node: str, source: str) -> None:
-        """What another node sends to it is dropped from now on; not what it sends itself."""
-        _ip("-n", self._cables[node], *self._rule("add", source))
+    def block(self, node: str, source: str) -> None:
+        """Drops the packets from `source` to `node`, but not those in the other direction."""
+        _ip("-n", self._links[node], *self._rule("add", source))
 
-    def listen(self, node: str, source: str) -> None:
-        """Ends that."""
-        _ip("-n", self._cables[node], *self._rule("delete", source))
+    def unblock(self, node: str, source: str) -> None:
+        """Reverses `block`."""
+        _ip("-n", self._links[node], *self._rule("delete", source))
 
     def _rule(self, change: str, source: str) -> tuple[str, ...]:
         return ("rule", change, "pref", str(RULES_FIRST), "from", self.hosts[source], "blackhole")
 
     def slow(self, node: str, delay_ms: float, jitter_ms: float, loss: float) -> None:
-        """From now on each packet to it and from it takes that long, more or less, or is lost."""
-        outer, inner = f"{self._cables[node]}o", f"{self._cables[node]}i"
+        """Delays or drops each packet from and to the node."""
+        outer, inner = f"{self._links[node]}o", f"{self._links[node]}i"
         _ip("link", "add", outer, "type", "veth", "peer", "name", inner)
         _ip("link", "set", inner, "up")
-        figures = (str(delay_ms), str(jitter_ms), str(loss))
-        carrying = [*SLOW_CABLE, inner, self._cables[node], *figures]
-        self._slow[node] = relay = subprocess.Popen(carrying, stdout=subprocess.PIPE)
-        assert relay.stdout is not None and relay.stdout.readline(), "the slow cable is there before the fast one goes"
+        settings = (str(delay_ms), str(jitter_ms), str(loss))
+        command = [*SLOW_LINK, inner, self._links[node], *settings]
+        self._slow[node] = relay = subprocess.Popen(command, stdout=subprocess.PIPE)
+        assert relay.stdout is not None and relay.stdout.readline(), (
+            "the slow link must be ready before the fast one is removed"
+        )
         self.unplug(node)
         _ip("link", "set", outer, "master", self.switch, "up")
 
     def fast(self, node: str) -> None:
-        """Ends that."""
+        """Reverses `slow`."""
         relay = self._slow.pop(node)
-        _ip("link", "delete", f"{self._cables[node]}o")
+        _ip("link", "delete", f"{self._links[node]}o")
         with relay:
             relay.kill()
         self.plug(node)
 
 
 def remove_leftovers() -> None:
-    """Removes networks of processes that are no more."""
+    """Removes the networks of dead processes."""
     for link in json.loads(_ip("-json", "link", "show", "type", "bridge") or "[]"):
         made_by = re.fullmatch(rf"{PREFIX}(\d+)", link.get("ifname", ""))
         if made_by and not Path(f"/proc/{made_by[1]}").exists():
@@ -124,9 +125,10 @@ def remove_leftovers() -> None:
 
 
 def _remove(switch: str) -> None:
-    """Takes down all that bears this name, with the processes that still run there.
+    """Removes the network of this name, and kills the processes in it.
 
-    Cables first: with its namespace one would go, too, but not at once, and the next network of this name finds it.
+    Links are deleted first. The kernel would delete them with their namespace, but so late that the next network of
+    this name could collide with them.
     """
     for link in json.loads(_ip("-json", "link", "show") or "[]"):
         if re.fullmatch(rf"{switch}(-\d+o?)?", link["ifname"]):
@@ -140,7 +142,7 @@ def _remove(switch: str) -> None:
 
 
 def _ip(*arguments: str) -> str:
-    """Runs iproute2. Raises NotPermitted with what it complains about."""
+    """Runs `ip`. Raises NotPermitted with its error message."""
     try:
         done = subprocess.run(["ip", *arguments], capture_output=True, text=True, check=False)
     except FileNotFoundError:

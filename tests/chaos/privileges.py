@@ -1,4 +1,4 @@
-"""Tests that need what not every machine permits: they are skipped there, but for those who rely on them."""
+"""Skips tests whose privileges this machine does not grant."""
 
 import os
 from collections.abc import Callable, Iterator
@@ -10,18 +10,18 @@ import pytest
 from tests.processes.small_disks import NotPermitted
 
 REQUIRED = "KONIK_CHAOS_REQUIRED"
-"""Whoever sets it takes it for a failure if a test cannot be run."""
+"""If this environment variable is set, such tests fail instead."""
 
-Made = TypeVar("Made")
+Resource = TypeVar("Resource")
 
 
-def permitted_or_skipped(make: Callable[[], AbstractContextManager[Made]]) -> Iterator[Made]:
-    """What is made, for as long as the test takes that asks for it."""
+def permitted_or_skipped(make: Callable[[], AbstractContextManager[Resource]]) -> Iterator[Resource]:
+    """Yields the resource for the duration of a fixture."""
     with ExitStack() as stack:
         try:
-            made = stack.enter_context(make())
+            resource = stack.enter_context(make())
         except NotPermitted as refusal:
             if REQUIRED in os.environ:
                 pytest.fail(f"{REQUIRED} is set, but this machine does not permit it: {refusal}")
             pytest.skip(f"not permitted on this machine: {refusal}")
-        yield made
+        yield resource

@@ -1,4 +1,4 @@
-"""Figures of disasters as tables, on the screen and between their markers in docs/reliability.md."""
+"""Formats the results of fault injection as tables, and writes them between their markers in docs/reliability.md."""
 
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
@@ -12,36 +12,36 @@ DOCUMENT = Path(__file__).parents[2] / "docs" / "reliability.md"
 END = "<!-- to here -->"
 
 
-def disasters(rounds: Sequence[Round], kinds: Sequence[str]) -> list[str]:
-    """By kind of fault: how often, how long nobody answered, and what the audits of those rounds say.
+def fault_table(rounds: Sequence[Round], kinds: Sequence[str]) -> list[str]:
+    """Returns a table with a row for each kind of fault: its count, its gaps, and the audits of its rounds.
 
-    "Lost" and "duplicated" count the steady callers' commands. "Violations" counts these and all other findings.
+    "Lost" and "duplicated" count the steady callers' commands. "Violations" counts these and all other violations.
     """
     rows = [
         "| fault | times | unavailable, median | worst | lost | duplicated | violations |",
         "|---|---|---|---|---|---|---|",
     ]
     for kind in kinds:
-        gaps = [strike.gap_s for round in rounds for strike in round.strikes if strike.fault == kind]
-        among = [round for round in rounds if any(strike.fault == kind for strike in round.strikes)]
+        gaps = [injection.gap_s for round in rounds for injection in round.injections if injection.fault == kind]
+        among = [round for round in rounds if any(injection.fault == kind for injection in round.injections)]
         if gaps:
             lost, twice = sum(round.lost for round in among), sum(round.duplicated for round in among)
-            findings = sum(len(round.findings) for round in among)
+            violations = sum(len(round.violations) for round in among)
             rows.append(
-                f"| {kind} | {len(gaps)} | {median(gaps):.2f} s | {max(gaps):.2f} s | {lost} | {twice} | {findings} |"
+                f"| {kind} | {len(gaps)} | {median(gaps):.2f} s | {max(gaps):.2f} s | {lost} | {twice} | {violations} |"
             )
     return rows
 
 
-def circumstances() -> str:
-    """When, and on what."""
+def date_and_machine() -> str:
+    """Describes the date and the machine."""
     about = ", ".join(f"{name} {value}" for name, value in machine().items())
     return f"On {datetime.now(UTC).date()}, everything on one machine: {about}."
 
 
 def write(command: str, lines: Iterable[str]) -> None:
-    """Replaces what that command wrote before, and says when and on what it was measured."""
+    """Replaces the command's earlier table, and states the date and the machine."""
     begin = f"<!-- written by {command} -->"
     before, found, rest = DOCUMENT.read_text().partition(begin)
-    assert found, f"{DOCUMENT} has no place for {command}"
-    DOCUMENT.write_text("\n".join([before + begin, circumstances(), "", *lines, END]) + rest.partition(END)[2])
+    assert found, f"{DOCUMENT} has no marker for {command}"
+    DOCUMENT.write_text("\n".join([before + begin, date_and_machine(), "", *lines, END]) + rest.partition(END)[2])

@@ -1,8 +1,8 @@
-"""One fault after the other under users of every kind, and an audit after each.
+"""Rounds of fault injection under all workloads, each followed by an audit.
 
-A round: users and steady callers begin, a fault strikes, lasts, is healed, the cluster becomes whole; then everything
-that was asked for has to end well, and is deleted. Steady callers use nodes that are not the fault's victims; their
-longest time without an acknowledgement is what the fault costs others.
+In a round, the clients start, a fault is injected and healed, and the cluster recovers. Then every run must finish
+correctly, and is deleted. The steady callers use nodes that are not the fault's victims. Their longest time without an
+acknowledgement is the fault's cost.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ from tests.chaos.bank import CREDIT, TRANSFER, Bank, Transfers, transfer
 from tests.chaos.cleanup import remove_wf_runs
 from tests.chaos.faults import Fault
 from tests.chaos.lists import LIST, Lists, append_only_list
-from tests.chaos.long_runs import JOURNEY, STEADY, Journeys, Steps, journey
+from tests.chaos.long_runs import LONG_RUN, STEADY, LongRuns, Steps, long_run
 from tests.chaos.machines import Machines
 from tests.chaos.splits import Split
 from tests.chaos.users import KonikUser, PublishedUser, User
@@ -34,77 +34,77 @@ from tests.chaos.workloads import Workload
 from tests.linearisability.checker import Operation, Outcome, check
 from tests.linearisability.ledger import Ledger
 from tests.processes.callers import assert_states_agree, waits_for_go
-from tests.processes.ledger_clients import EVENT, Scribe
+from tests.processes.ledger_clients import EVENT, LedgerClient
 from tests.processes.published_client import PublishedClient
 
 CALM = "waits-for-go"
 """A workflow that drives the cluster to its next state checksum."""
 
 CALM_SECONDS = 1.0
-"""Under load, before the fault and again when it is over."""
+"""The time under load before a fault, and again after it."""
 
-WHOLE_SECONDS_MAX = 60.0
+RECOVERY_SECONDS_MAX = 60.0
 USERS_PAUSE_SECONDS = 0.2
-SCRIBES, SCRIBES_PAUSE_SECONDS = 4, 0.1
+LEDGER_CLIENTS, LEDGER_PAUSE_SECONDS = 4, 0.1
 CALL_SECONDS_MAX = 20.0
 THREADS = 16
 
 STEADY_CALLERS = steady.Settings(kills=0, rate=60.0, callers=4, graceful=False, streams=2)
 
-Done = TypeVar("Done")
+Result = TypeVar("Result")
 
 
 @dataclass(frozen=True)
-class Strike:
-    """One fault, and what it cost."""
+class Injection:
+    """One injected fault, and its cost."""
 
     fault: str
     seconds: float
-    """For how long it lasted."""
+    """Its duration."""
     gap_s: float
     """The longest time without an answer to a steady caller."""
-    whole_s: float
-    """Until the cluster was whole again, once it was healed."""
+    recovery_s: float
+    """The time from its end until all nodes had caught up."""
     terms: int
-    """Terms that have begun meanwhile."""
+    """The number of new Raft terms."""
 
     def __str__(self) -> str:
         return (
-            f"{self.fault}, {self.seconds:.1f} s: nobody answered for {self.gap_s:.3f} s, "
-            f"whole {self.whole_s:.1f} s after its end, {self.terms} new terms"
+            f"{self.fault}, {self.seconds:.1f} s: no answer for {self.gap_s:.3f} s, "
+            f"recovered {self.recovery_s:.1f} s after its end, {self.terms} new terms"
         )
 
 
 @dataclass
 class Round:
-    """What came of some faults. Whatever should not be is in `findings`."""
+    """The result of one round."""
 
-    strikes: list[Strike] = field(default_factory=list)
+    injections: list[Injection] = field(default_factory=list)
     splits: list[str] = field(default_factory=list)
     acknowledged: int = 0
     lost: int = 0
     duplicated: int = 0
-    findings: list[str] = field(default_factory=list)
+    violations: list[str] = field(default_factory=list)
 
     def __str__(self) -> str:
-        audited = f"{self.acknowledged} acknowledged, {self.lost} lost, {self.duplicated} twice"
-        return "; ".join([*self.splits, f"{audited}, {len(self.findings)} findings"])
+        audited = f"{self.acknowledged} acknowledged, {self.lost} lost, {self.duplicated} duplicated"
+        return "; ".join([*self.splits, f"{audited}, {len(self.violations)} violations"])
 
 
 class Rounds:
-    """Use it as an async context manager: users and workers end with it."""
+    """An async context manager that owns the clients and workers."""
 
     def __init__(
         self, machines: Machines, seed: int, seconds_max: float = inf, calm_seconds: float = CALM_SECONDS
     ) -> None:
-        """`seed` decides on all that is left to chance. No fault lasts for longer than `seconds_max`."""
+        """`seed` determines all random choices. No fault lasts longer than `seconds_max`."""
         self._machines = machines
-        self._of_faults, self._of_users = Random(f"faults {seed}"), Random(f"users {seed}")
+        self._fault_rng, self._user_rng = Random(f"faults {seed}"), Random(f"users {seed}")
         self._seconds_max, self._calm_seconds = seconds_max, calm_seconds
         self._slowdown = machines.partitions + 1 if machines.has_partitions else 1
         """The load is divided by the processes of a node, which share its cores. Overload would hide the faults."""
         self._addresses = [node.client for node in machines.cluster.nodes]
-        self._bank, self._steps = Bank(self._of_users), Steps()
+        self._bank, self._steps = Bank(self._user_rng), Steps()
         self._threads = ThreadPoolExecutor(THREADS)
         self._stack = AsyncExitStack()
 
@@ -114,7 +114,7 @@ class Rounds:
             self._wire = RawClient()
             stack.push_async_callback(self._wire.close)
             self._client = await stack.enter_async_context(self._new_client())
-            self._scribes = [await stack.enter_async_context(self._new_client()) for _ in range(SCRIBES)]
+            self._ledger_clients = [await stack.enter_async_context(self._new_client()) for _ in range(LEDGER_CLIENTS)]
             self._published = [PublishedClient(address) for address in self._addresses]
             for published in self._published:
                 await self._in_thread(published.__enter__)
@@ -130,7 +130,7 @@ class Rounds:
     def _new_client(self) -> Client:
         return Client(self._addresses, timeout_s=CALL_SECONDS_MAX)
 
-    async def _in_thread(self, do: Callable[..., Done], *arguments: object) -> Done:
+    async def _in_thread(self, do: Callable[..., Result], *arguments: object) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._threads, do, *arguments)
 
     async def _define(self) -> None:
@@ -152,13 +152,13 @@ class Rounds:
             await working
 
         stack.push_async_callback(end)
-        for name, program in ((TRANSFER, transfer), (LIST, append_only_list), (JOURNEY, journey)):
+        for name, program in ((TRANSFER, transfer), (LIST, append_only_list), (LONG_RUN, long_run)):
             await Workflow(name, program).register(self._client)
 
     async def round(self, *kinds: type[Fault], splits: int = 0) -> Round:
-        """Injects one fault after the other, and then audits. Violations are not raised, but listed as findings.
+        """Injects one fault after the other, and then audits. Violations are listed in the result, and not raised.
 
-        The first `splits` faults each strike while the largest partition is being split.
+        The first `splits` faults each occur while the largest partition is being split.
         """
         round = Round()
         histories: dict[str, list[Operation]] = {}
@@ -169,61 +169,65 @@ class Rounds:
         over = asyncio.Event()
         user = KonikUser(self._client)
         workloads = (
-            Transfers(self._of_users, self._bank),
-            Lists(self._of_users),
-            Journeys(self._of_users, self._steps),
+            Transfers(self._user_rng, self._bank),
+            Lists(self._user_rng),
+            LongRuns(self._user_rng, self._steps),
         )
-        users = self._use(workloads, [user, *(PublishedUser(each, self._threads) for each in self._published)], over)
-        scribes = self._write(histories, over)
+        users = self._start_workloads(
+            workloads, [user, *(PublishedUser(each, self._threads) for each in self._published)], over
+        )
+        ledgers = self._start_ledger_clients(histories, over)
         try:
             load.start()
             for number, kind in enumerate(kinds):
-                await self._strike(kind, load, round, splits=number < splits)
+                await self._inject(kind, load, round, splits=number < splits)
             over.set()
-            await asyncio.gather(users, scribes)
+            await asyncio.gather(users, ledgers)
             await load.stop()
             await self._audit(load, round)
         finally:
             over.set()
             users.cancel()
-            scribes.cancel()
-            await asyncio.gather(users, scribes, return_exceptions=True)
+            ledgers.cancel()
+            await asyncio.gather(users, ledgers, return_exceptions=True)
             await poller.stop()
             await load.cancel()
         for workload in workloads:
-            round.findings += await workload.findings(self._client)
-        round.findings += [*user.findings, *_violations(histories)]
+            round.violations += await workload.violations(self._client)
+        round.violations += [*user.violations, *_not_linearisable(histories)]
         try:
             await self._in_thread(assert_states_agree, self._machines.cluster, CALM)
         except AssertionError as difference:
-            round.findings.append(str(difference))
-        if not round.findings:
-            await remove_wf_runs(self._client, (steady.WORKFLOW, CALM, TRANSFER, LIST, JOURNEY))
+            round.violations.append(str(difference))
+        if not round.violations:
+            await remove_wf_runs(self._client, (steady.WORKFLOW, CALM, TRANSFER, LIST, LONG_RUN))
         return round
 
-    def _use(
+    def _start_workloads(
         self, workloads: Sequence[Workload], users: Sequence[User], over: asyncio.Event
     ) -> "asyncio.Future[list[None]]":
         pause = USERS_PAUSE_SECONDS * self._slowdown
-        return asyncio.gather(*(workload.keep_going(user, over, pause) for workload in workloads for user in users))
+        return asyncio.gather(*(workload.repeat(user, over, pause) for workload in workloads for user in users))
 
-    def _write(self, histories: dict[str, list[Operation]], over: asyncio.Event) -> "asyncio.Future[list[None]]":
-        prefix, pause = f"scribe-{secrets.token_hex(4)}", SCRIBES_PAUSE_SECONDS * self._slowdown
+    def _start_ledger_clients(
+        self, histories: dict[str, list[Operation]], over: asyncio.Event
+    ) -> "asyncio.Future[list[None]]":
+        prefix, pause = f"client-{secrets.token_hex(4)}", LEDGER_PAUSE_SECONDS * self._slowdown
         return asyncio.gather(
             *(
-                Scribe(f"{prefix}-{number}", client, self._addresses, histories, pause).live(over)
-                for number, client in enumerate(self._scribes)
+                LedgerClient(f"{prefix}-{number}", client, self._addresses, histories, pause).run(over)
+                for number, client in enumerate(self._ledger_clients)
             )
         )
 
-    async def _strike(self, kind: type[Fault], load: steady.Load, round: Round, *, splits: bool) -> None:
-        """From the calm before the fault to the calm after it."""
+    async def _inject(self, kind: type[Fault], load: steady.Load, round: Round, *, splits: bool) -> None:
+        """Injects and heals one fault, with a calm period before and after it."""
         cluster = self._machines.cluster
         fault = await self._choose(kind, load)
         seconds, term = min(fault.seconds, self._seconds_max), await self._in_thread(self._term)
         errors = len(load.journal.unknown)
-        split = await self._in_thread(Split, self._machines, self._of_faults) if splits else None
-        began = time.monotonic()
+        split = await self._in_thread(Split, self._machines, self._fault_rng) if splits else None
+        started = time.monotonic()
         await self._in_thread(fault.start)
         await load.watch(seconds)
         await self._in_thread(fault.heal)
@@ -231,27 +235,27 @@ class Rounds:
         try:
             if split is not None:
                 round.splits.append(await self._in_thread(split.outcome))
-            await self._in_thread(cluster.whole, WHOLE_SECONDS_MAX)
+            await self._in_thread(cluster.whole, RECOVERY_SECONDS_MAX)
         except AssertionError as failure:
-            round.findings.append(str(failure))
-        round.findings += [f"{node.name} has ended:\n{node.tail()}" for node in cluster.nodes if not node.is_running]
+            round.violations.append(str(failure))
+        round.violations += [f"{node.name} has exited:\n{node.tail()}" for node in cluster.nodes if not node.is_running]
         whole = time.monotonic()
         await load.watch(self._calm_seconds)
-        longest = gap(load.journal.acknowledged_at, began, time.monotonic())
+        longest = gap(load.journal.acknowledged_at, started, time.monotonic())
         terms = await self._in_thread(self._term) - term
-        round.strikes.append(Strike(fault.name, seconds, longest, whole - healed, terms))
-        print(f"{time.strftime('%H:%M:%S')}   {round.strikes[-1]}", flush=True)
+        round.injections.append(Injection(fault.name, seconds, longest, whole - healed, terms))
+        print(f"{time.strftime('%H:%M:%S')}   {round.injections[-1]}", flush=True)
         if self._machines.others(*fault.victims):
-            round.findings += [f"{fault.name}: a surviving node failed {it}" for it in load.journal.unknown[errors:]]
+            round.violations += [f"{fault.name}: a surviving node failed {it}" for it in load.journal.unknown[errors:]]
 
     def _term(self) -> int:
         return max(status.term for status in self._machines.cluster.statuses())
 
     async def _choose(self, kind: type[Fault], load: steady.Load) -> Fault:
-        """Draws the fault when the callers have left its victims, under a leader that has stayed."""
+        """Draws a fault and moves the callers away from its victims. Repeats that if the leader has changed."""
         await asyncio.gather(*map(self._wire.connect, self._addresses))
         while True:
-            fault = await self._in_thread(kind, self._machines, self._of_faults)
+            fault = await self._in_thread(kind, self._machines, self._fault_rng)
             load.use([node.client for node in self._machines.others(*fault.victims)] or self._addresses)
             await load.watch(self._calm_seconds)
             if await self._in_thread(self._machines.cluster.leader) is fault.leader:
@@ -263,12 +267,12 @@ class Rounds:
         verdict = audit(journal, await steady.read_back(self._client, journal))
         round.acknowledged = journal.acknowledged
         round.lost, round.duplicated = len(verdict.lost), len(verdict.duplicated)
-        round.findings += [f"lost: {each}" for each in verdict.lost]
-        round.findings += [f"twice: {each}" for each in verdict.duplicated]
-        round.findings += [f"refused: {each}" for each in journal.refused]
+        round.violations += [f"lost: {each}" for each in verdict.lost]
+        round.violations += [f"duplicated: {each}" for each in verdict.duplicated]
+        round.violations += [f"refused: {each}" for each in journal.refused]
 
 
-def _violations(histories: dict[str, list[Operation]]) -> list[str]:
+def _not_linearisable(histories: dict[str, list[Operation]]) -> list[str]:
     verdicts = {ledger: check(Ledger(), history) for ledger, history in histories.items()}
     return [
         f"{ledger}: {verdict}" for ledger, verdict in verdicts.items() if verdict.outcome is not Outcome.LINEARISABLE

@@ -1,10 +1,9 @@
-"""Joins two network interfaces by a slow cable: `slow_link.py ONE OTHER DELAY_MS JITTER_MS LOSS`.
+"""Connects two network interfaces by a slow link: `slow_link.py ONE OTHER DELAY_MS JITTER_MS LOSS`.
 
-A packet takes between DELAY - JITTER and DELAY + JITTER milliseconds, and the share LOSS of them never arrives. Packets
-that take different times overtake each other. The kernel's own means to that end (netem) is missing from many kernels.
+A packet takes between DELAY - JITTER and DELAY + JITTER milliseconds, so packets are reordered. The fraction LOSS of
+them is dropped. netem would do the same, but many kernels lack it.
 
-Frames are carried with the header in which the kernel says what is still to be done about them (checksums, cutting into
-segments), so that big ones get through as they are.
+Frames keep their virtio header, which describes pending checksums and segmentation, so large frames pass unchanged.
 """
 
 import asyncio
@@ -18,8 +17,8 @@ EVERY_PROTOCOL = 3
 FRAME_BYTES_MAX = 1 << 17
 
 
-def end(interface: str) -> socket.socket:
-    """Gets what comes out of an interface, and puts frames into it."""
+def open_socket(interface: str) -> socket.socket:
+    """Opens a raw socket that receives and sends the interface's frames."""
     raw = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
     raw.setsockopt(SOL_PACKET, VNET_HDR, 1)
     raw.setsockopt(SOL_PACKET, IGNORE_OUTGOING, 1)
@@ -28,12 +27,12 @@ def end(interface: str) -> socket.socket:
     return raw
 
 
-async def carry(one: socket.socket, other: socket.socket, delay: float, jitter: float, loss: float) -> None:
-    """Takes frames from one end to the other. Times in seconds."""
+async def forward(one: socket.socket, other: socket.socket, delay: float, jitter: float, loss: float) -> None:
+    """Forwards frames in one direction. The times are in seconds."""
     loop = asyncio.get_running_loop()
 
     def put(frame: bytes) -> None:
-        with suppress(OSError):  # a full buffer loses packets, too
+        with suppress(OSError):  # A full buffer drops the packet.
             other.send(frame)
 
     while True:
@@ -43,12 +42,14 @@ async def carry(one: socket.socket, other: socket.socket, delay: float, jitter: 
 
 
 async def join(one: str, other: str, delay_ms: float, jitter_ms: float, loss: float) -> None:
-    """Until an interface is gone. Says so when it begins."""
-    ends = end(one), end(other)
+    """Prints "ready", and forwards frames until an interface is deleted."""
+    sockets = open_socket(one), open_socket(other)
     print("ready", flush=True)
-    ways = (ends, ends[::-1])
+    directions = (sockets, sockets[::-1])
     with suppress(OSError):
-        await asyncio.gather(*(carry(*way, delay_ms / 1000, jitter_ms / 1000, loss) for way in ways))
+        await asyncio.gather(
+            *(forward(*direction, delay_ms / 1000, jitter_ms / 1000, loss) for direction in directions)
+        )
 
 
 if __name__ == "__main__":

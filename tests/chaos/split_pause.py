@@ -1,4 +1,4 @@
-"""Measures how long a split makes callers wait, on one node with so many stored WfRuns.
+"""Measures how long a split makes callers wait, on one node with RUNS stored WfRuns.
 
 usage: python -m tests.chaos.split_pause [RUNS ...]
 

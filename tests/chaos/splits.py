@@ -1,4 +1,4 @@
-"""An operator who splits a partition just before a fault strikes."""
+"""An operator who splits a partition just before a fault is injected."""
 
 import subprocess
 import sys
@@ -19,14 +19,14 @@ def _largest(machines: Machines) -> int:
 class Split:
     """One `konik partition split` of the largest partition, on a node's own machine."""
 
-    def __init__(self, machines: Machines, chance: Random) -> None:
+    def __init__(self, machines: Machines, rng: Random) -> None:
         """Returns when a node has started its copy or, in half of the cases, when one has forked."""
         nodes, partition = machines.cluster.nodes, _largest(machines)
         child = len(machines.cluster.leader().figures.partitions) or 1
-        konik = (*machines.network.command(chance.choice(nodes).name), sys.executable, "-m", "konik.sdk.cli")
+        konik = (*machines.network.command(rng.choice(nodes).name), sys.executable, "-m", "konik.sdk.cli")
         arguments = ("partition", "split", str(partition), "--yes", "--server", f"127.0.0.1:{PORTS[0]}")
         self._process = subprocess.Popen([*konik, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        awaited = [f"partitions/{child}", *chance.choice(([], [f"**/fork-{child}-*"]))]
+        awaited = [f"partitions/{child}", *rng.choice(([], [f"**/fork-{child}-*"]))]
         eventually(
             lambda: (
                 self._process.poll() is not None or any(any(it.data.glob(path)) for it in nodes for path in awaited)
@@ -38,6 +38,6 @@ class Split:
     def outcome(self) -> str:
         """Waits for the command, and returns its last line. Asserts that the split has finished or rolled back."""
         eventually(lambda: self._process.poll() is not None, "the split ends", SECONDS_MAX)
-        said = self._process.communicate()[0].decode().strip()
-        assert self._process.returncode == 0 or "was rolled back" in said, said
-        return said.splitlines()[-1]
+        output = self._process.communicate()[0].decode().strip()
+        assert self._process.returncode == 0 or "was rolled back" in output, output
+        return output.splitlines()[-1]

@@ -1,10 +1,9 @@
-"""How often a cluster that nothing disturbs but its own load takes its leader for lost, by how long it waits.
+"""Counts needless elections under full load, for several election timeouts.
 
 usage: python -m tests.chaos.steady --minutes 30 [--shorter MINUTES] [--write]
 
-Three nodes share the machine with a load that keeps it busy. The timeouts that nodes have unless they are told
-otherwise are tried for `--minutes`, shorter ones for `--shorter`, to see what they would cost. Exit code 1 if there was
-an election with the former.
+Three nodes share the machine with a load that saturates it. The default timeouts run for `--minutes`, and each shorter
+setting for `--shorter`. The exit code is 1 if the defaults caused an election.
 """
 
 import argparse
@@ -35,7 +34,7 @@ IDLE_SECONDS = 20.0
 
 @dataclass(frozen=True)
 class Timing:
-    """When a node takes the leader for lost, and how often a leader lets it hear something; in seconds."""
+    """The election timeouts and the heartbeat interval, in seconds."""
 
     min_election_timeout_s: float
     max_election_timeout_s: float
@@ -45,13 +44,13 @@ class Timing:
         return f"{self.min_election_timeout_s:g}-{self.max_election_timeout_s:g} s | {self.heartbeat_s:g} s"
 
 
-USUAL = Timing(*(Config.model_fields[field.name].default for field in fields(Timing)))
+DEFAULT = Timing(*(Config.model_fields[field.name].default for field in fields(Timing)))
 SHORTER = (Timing(0.15, 0.3, 0.05), Timing(0.05, 0.1, 0.02))
 
 
 @dataclass(frozen=True)
-class Found:
-    """`idle_cpu` is what three nodes that have nothing to do take of a core; the report is of a full load."""
+class Measurement:
+    """`idle_cpu` is the fraction of a core that three idle nodes use. `report` describes the full load."""
 
     timing: Timing
     idle_cpu: float
@@ -76,35 +75,35 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=30.0)
     parser.add_argument("--shorter", type=float, default=5.0, metavar="MINUTES")
-    parser.add_argument("--write", action="store_true", help="the table goes into docs/reliability.md")
+    parser.add_argument("--write", action="store_true", help="write the table into docs/reliability.md")
     given = parser.parse_args()
-    plan = [(USUAL, 60.0 * given.minutes), *((timing, 60.0 * given.shorter) for timing in SHORTER)]
-    found = asyncio.run(_tried(plan))
-    rows = [*HEAD, *map(str, found)]
+    plan = [(DEFAULT, 60.0 * given.minutes), *((timing, 60.0 * given.shorter) for timing in SHORTER)]
+    results = asyncio.run(_measure_all(plan))
+    rows = [*HEAD, *map(str, results)]
     print("\n".join(rows))
     if given.write:
         report.write("make steady", rows)
-    return 1 if found[0].report.elections else 0
+    return 1 if results[0].report.elections else 0
 
 
-async def _tried(plan: Sequence[tuple[Timing, float]]) -> list[Found]:
-    return [await tried(timing, seconds, IDLE_SECONDS) for timing, seconds in plan]
+async def _measure_all(plan: Sequence[tuple[Timing, float]]) -> list[Measurement]:
+    return [await measure(timing, seconds, IDLE_SECONDS) for timing, seconds in plan]
 
 
-async def tried(timing: Timing, seconds: float, idle_seconds: float) -> Found:
-    """What a new cluster does with that timing while it is idle, and then busy, for so long."""
+async def measure(timing: Timing, seconds: float, idle_seconds: float) -> Measurement:
+    """Measures a new cluster with that timing, first idle and then under full load."""
     settings = replace(LOAD, seconds=seconds, seconds_max=seconds + CHECKPOINT_SECONDS_MAX)
     async with _cluster(timing) as cluster:
         idle_cpu = await _idle_cpu(cluster, idle_seconds)
         with progress(Console()) as bars:
-            return Found(timing, idle_cpu, await throughput.measure(cluster, settings, bars))
+            return Measurement(timing, idle_cpu, await throughput.measure(cluster, settings, bars))
 
 
 @asynccontextmanager
 async def _cluster(timing: Timing) -> AsyncIterator[Cluster]:
-    """Nodes read what they are not told from the environment."""
-    told = {f"KONIK_{name.upper()}": str(value) for name, value in vars(timing).items()}
-    with patch.dict(os.environ, told), tempfile.TemporaryDirectory(dir=ROOT, prefix=".steady-") as directory:
+    """Starts a cluster, and passes the timing through environment variables."""
+    variables = {f"KONIK_{name.upper()}": str(value) for name, value in vars(timing).items()}
+    with patch.dict(os.environ, variables), tempfile.TemporaryDirectory(dir=ROOT, prefix=".steady-") as directory:
         async with started(3, Path(directory)) as cluster:
             yield cluster
 

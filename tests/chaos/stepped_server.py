@@ -1,7 +1,6 @@
-"""A node whose clock can be set: `stepped_server.py FILE --config …`, otherwise `konik server`.
+"""`konik server` with a settable clock: `stepped_server.py FILE --config …`.
 
-The machine's own clock belongs to everybody on it. So it is this process's view of it that steps, by as many seconds as
-FILE holds, whenever that changes.
+Other processes share the machine's clock, so only this process's view of it changes. FILE holds the offset in seconds.
 """
 
 import mmap
@@ -18,7 +17,7 @@ SECONDS = struct.Struct("d")
 
 
 class ClockStep:
-    """How far a node's clock is from the machine's, in seconds: read by the node, set by whoever disturbs it."""
+    """The offset of a node's clock in seconds, in a file that the node reads and the test writes."""
 
     def __init__(self, file: Path) -> None:
         if not file.exists():
@@ -36,7 +35,7 @@ class ClockStep:
 
 
 def command(file: Path) -> tuple[str, ...]:
-    """To be followed by the flags of `konik server`."""
+    """Returns the command, to which the flags of `konik server` are appended."""
     return (sys.executable, __file__, str(file))
 
 

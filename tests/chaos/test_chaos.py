@@ -1,4 +1,4 @@
-"""A short story of disasters: real nodes, cut off, slowed down and killed, lose nothing and do nothing twice."""
+"""Real nodes lose and duplicate nothing during one fault of each kind."""
 
 import asyncio
 from collections.abc import Iterator
@@ -12,7 +12,7 @@ from tests.chaos.rounds import Round, Rounds
 
 SEED = 1
 SECONDS_MAX, CALM_SECONDS = 1.0, 0.3
-"""Of each fault, and before and after it."""
+"""The duration of each fault, and of the calm period before and after it."""
 
 
 @pytest.fixture(scope="module")
@@ -21,16 +21,16 @@ def machines() -> Iterator[Machines]:
 
 
 @pytest.mark.thorough
-def test_disasters_of_every_kind_cost_time_and_nothing_else(machines: Machines) -> None:
-    async def story() -> Round:
+def test_no_kind_of_fault_causes_a_violation(machines: Machines) -> None:
+    async def scenario() -> Round:
         async with Rounds(machines, SEED, SECONDS_MAX, CALM_SECONDS) as rounds:
             return await rounds.round(*permitted())
 
-    round = asyncio.run(story())
-    assert round.findings == [], "\n".join([*map(str, round.strikes), str(round), *round.findings])
-    assert [strike.fault for strike in round.strikes] == [kind.name for kind in permitted()]
+    round = asyncio.run(scenario())
+    assert round.violations == [], "\n".join([*map(str, round.injections), str(round), *round.violations])
+    assert [injection.fault for injection in round.injections] == [kind.name for kind in permitted()]
     assert round.acknowledged > 0
 
 
-def test_a_fault_of_each_kind_bears_a_name_of_its_own() -> None:
+def test_each_kind_of_fault_has_its_own_name() -> None:
     assert len({kind.name for kind in FAULTS}) == len(FAULTS)

@@ -1,4 +1,4 @@
-"""Nothing of a round is left for the next one."""
+"""A round leaves no runs for the next one."""
 
 import asyncio
 from typing import Any, cast
@@ -11,8 +11,8 @@ from konik.sdk import Client
 from tests.chaos.cleanup import PAGE, remove_wf_runs
 
 
-class Shelf:
-    """Holds WfRuns by the names of their workflows."""
+class FakeClient:
+    """A client that holds run ids by workflow name."""
 
     def __init__(self, **counts: int) -> None:
         self.runs = {name: [f"{name}-{number}" for number in range(count)] for name, count in counts.items()}
@@ -25,7 +25,7 @@ class Shelf:
         return Empty()
 
 
-def test_all_wf_runs_go_however_many_they_are_and_others_stay() -> None:
-    shelf = Shelf(many=2 * PAGE + 1, none=0, other=3)
-    assert asyncio.run(remove_wf_runs(cast(Client, shelf), ("many", "none"))) == 2 * PAGE + 1
-    assert {name: len(runs) for name, runs in shelf.runs.items()} == {"many": 0, "none": 0, "other": 3}
+def test_all_runs_of_the_named_workflows_are_deleted_and_no_others() -> None:
+    client = FakeClient(many=2 * PAGE + 1, none=0, other=3)
+    assert asyncio.run(remove_wf_runs(cast(Client, client), ("many", "none"))) == 2 * PAGE + 1
+    assert {name: len(runs) for name, runs in client.runs.items()} == {"many": 0, "none": 0, "other": 3}

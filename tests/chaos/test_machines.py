@@ -1,4 +1,4 @@
-"""What the faults are made of does what it is named for: without that, nodes that survive them show nothing."""
+"""The mechanisms of the faults work. Otherwise a cluster that survives them would prove nothing."""
 
 import os
 import socket
@@ -22,23 +22,23 @@ ROOT = Path(__file__).parents[2]
 PORT = 7
 ANSWER_SECONDS_MAX = 0.5
 
-HEAR = f"""
+RECEIVE = f"""
 import socket
-ear = socket.socket(type=socket.SOCK_DGRAM)
-ear.bind(("", {PORT}))
-ear.settimeout({ANSWER_SECONDS_MAX})
+receiver = socket.socket(type=socket.SOCK_DGRAM)
+receiver.bind(("", {PORT}))
+receiver.settimeout({ANSWER_SECONDS_MAX})
 print("ready", flush=True)
 try:
-    print(ear.recv(10).decode())
+    print(receiver.recv(10).decode())
 except TimeoutError:
     print("nothing")
 """
-SAY = f"""
+SEND = f"""
 import socket, sys
 socket.socket(type=socket.SOCK_DGRAM).sendto(b"hello", (sys.argv[1], {PORT}))
 """
 
-LEAVE = """
+LEAK_NETWORK = """
 import os, signal
 from tests.chaos.network import Network
 Network(["node-1"]).__enter__()
@@ -56,81 +56,81 @@ def disk(tmp_path: Path) -> Iterator[Disk]:
     yield from permitted_or_skipped(lambda: Disk(tmp_path / "disk"))
 
 
-def hears(network: Network, node: str, source: str) -> bool:
-    """Whether the node gets what that one sends to it."""
-    hearing = [*network.command(node), sys.executable, "-c", HEAR]
-    with subprocess.Popen(hearing, stdout=subprocess.PIPE, text=True) as ear:
-        assert ear.stdout is not None and ear.stdout.readline() == "ready\n"
-        subprocess.run([*network.command(source), sys.executable, "-c", SAY, network.hosts[node]], check=True)
-        return ear.stdout.readline() == "hello\n"
+def receives(network: Network, node: str, source: str) -> bool:
+    """Returns whether the node receives a packet from `source`."""
+    command = [*network.command(node), sys.executable, "-c", RECEIVE]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as receiver:
+        assert receiver.stdout is not None and receiver.stdout.readline() == "ready\n"
+        subprocess.run([*network.command(source), sys.executable, "-c", SEND, network.hosts[node]], check=True)
+        return receiver.stdout.readline() == "hello\n"
 
 
 def round_trip(network: Network, node: str) -> float | None:
-    """Seconds until a client learns that nobody listens there; None if it learns nothing."""
-    began = time.monotonic()
+    """Returns the seconds until a connection to a closed port is refused, or None if it times out."""
+    started = time.monotonic()
     try:
         socket.create_connection((network.hosts[node], PORT), ANSWER_SECONDS_MAX)
     except ConnectionRefusedError:
-        return time.monotonic() - began
+        return time.monotonic() - started
     except TimeoutError:
         return None
-    raise AssertionError("somebody listens there")
+    raise AssertionError("the port is unexpectedly open")
 
 
 def test_nodes_and_clients_reach_each_other(network: Network) -> None:
-    assert hears(network, ONE, OTHER) and hears(network, OTHER, ONE)
+    assert receives(network, ONE, OTHER) and receives(network, OTHER, ONE)
     assert round_trip(network, ONE) is not None
 
 
 def test_a_node_that_is_unplugged_is_out_of_reach_until_it_is_plugged_in(network: Network) -> None:
     network.unplug(ONE)
     assert round_trip(network, ONE) is None
-    assert not hears(network, ONE, OTHER) and not hears(network, OTHER, ONE)
-    assert hears(network, THIRD, OTHER)
+    assert not receives(network, ONE, OTHER) and not receives(network, OTHER, ONE)
+    assert receives(network, THIRD, OTHER)
     network.plug(ONE)
     assert round_trip(network, ONE) is not None
 
 
-def test_a_deaf_node_does_not_hear_one_other_and_is_heard(network: Network) -> None:
-    network.deafen(ONE, OTHER)
-    assert not hears(network, ONE, OTHER)
-    assert hears(network, OTHER, ONE) and hears(network, ONE, THIRD)
-    network.listen(ONE, OTHER)
-    assert hears(network, ONE, OTHER)
+def test_a_block_drops_one_direction_between_two_nodes(network: Network) -> None:
+    network.block(ONE, OTHER)
+    assert not receives(network, ONE, OTHER)
+    assert receives(network, OTHER, ONE) and receives(network, ONE, THIRD)
+    network.unblock(ONE, OTHER)
+    assert receives(network, ONE, OTHER)
 
 
-def test_a_slow_cable_takes_its_time_in_both_directions(network: Network) -> None:
+def test_a_slow_link_delays_both_directions(network: Network) -> None:
     network.slow(ONE, delay_ms=40, jitter_ms=10, loss=0.0)
     # An earlier test may have left the address unresolved, and resolving it takes round trips of its own.
-    eventually(lambda: round_trip(network, ONE) is not None, "an answer through the slow cable")
+    eventually(lambda: round_trip(network, ONE) is not None, "an answer through the slow link")
     took = [round_trip(network, ONE) for _ in range(5)]
     network.fast(ONE)
     assert all(seconds is not None and seconds >= 0.06 for seconds in took), took
     eventually(lambda: (round_trip(network, ONE) or ANSWER_SECONDS_MAX) < 0.06, "a round trip without the delay")
 
 
-def test_a_slow_cable_loses_what_it_is_told_to(network: Network) -> None:
+def test_a_slow_link_drops_packets(network: Network) -> None:
     network.slow(ONE, delay_ms=0, jitter_ms=0, loss=1.0)
     assert round_trip(network, ONE) is None
     network.fast(ONE)
 
 
-def test_what_a_process_has_left_that_was_killed_is_removed(network: Network) -> None:
+def test_the_network_of_a_killed_process_is_removed(network: Network) -> None:
     before = _names()
-    subprocess.run([sys.executable, "-c", LEAVE], cwd=ROOT)
+    subprocess.run([sys.executable, "-c", LEAK_NETWORK], cwd=ROOT)
     assert _names() > before
     remove_leftovers()
     assert _names() == before
 
 
 def _names() -> set[str]:
-    """Of all namespaces and interfaces."""
+    """Returns the names of all namespaces and interfaces."""
     listed = [subprocess.check_output(["ip", *what], text=True) for what in (["netns"], ["-brief", "link"])]
     return {line.split()[0].partition("@")[0] for lines in listed for line in lines.splitlines()}
 
 
-@pytest.mark.skipif(not can_be_slow(), reason="needs control groups for disks of the first kind")
-def test_a_slow_disk_writes_as_often_as_it_is_told_to(disk: Disk) -> None:
+@pytest.mark.skipif(not can_be_slow(), reason="needs the blkio controller of cgroup v1")
+def test_a_slow_disk_throttles_syncs(disk: Disk) -> None:
     eventually(lambda: _seconds_to_sync(disk) < 0.1, "a sync that is not throttled")
     slow = SlowDisk(disk, writes_per_second=5)
     slow.start([os.getpid()])
@@ -141,18 +141,18 @@ def test_a_slow_disk_writes_as_often_as_it_is_told_to(disk: Disk) -> None:
 
 
 def _seconds_to_sync(disk: Disk) -> float:
-    """The longer one of two: the first may come at once."""
+    """Returns the longer of two syncs, because the first may not be throttled yet."""
     took = []
     with (disk.place / "file").open("wb", buffering=0) as file:
         for _ in range(2):
-            began = time.monotonic()
+            started = time.monotonic()
             file.write(os.urandom(10_000))
             os.fdatasync(file.fileno())
-            took.append(time.monotonic() - began)
+            took.append(time.monotonic() - started)
     return max(took)
 
 
-def test_a_full_disk_takes_nothing_until_there_is_room(disk: Disk) -> None:
+def test_a_full_disk_refuses_writes_until_space_is_freed(disk: Disk) -> None:
     disk.fill()
     with pytest.raises(OSError, match="No space left"):
         (disk.place / "file").write_bytes(bytes(10_000))
@@ -160,8 +160,8 @@ def test_a_full_disk_takes_nothing_until_there_is_room(disk: Disk) -> None:
     assert (disk.place / "file").write_bytes(bytes(10_000))
 
 
-def test_a_step_of_a_clock_is_seen_by_whoever_looks_at_its_file(tmp_path: Path) -> None:
-    set_here, seen_there = ClockStep(tmp_path / "clock"), ClockStep(tmp_path / "clock")
-    assert seen_there.seconds == 0.0
-    set_here.seconds = -3_600.0
-    assert seen_there.seconds == -3_600.0
+def test_a_clock_step_is_visible_to_every_reader_of_its_file(tmp_path: Path) -> None:
+    writer, reader = ClockStep(tmp_path / "clock"), ClockStep(tmp_path / "clock")
+    assert reader.seconds == 0.0
+    writer.seconds = -3_600.0
+    assert reader.seconds == -3_600.0

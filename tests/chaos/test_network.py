@@ -1,4 +1,4 @@
-"""A network that was taken down is gone: the next one of its name is in nobody's way."""
+"""A network is removed completely, so the next one can have the same name."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The workloads' own audit: what should not be is found, and nothing else."""
+"""The workloads' audits find each kind of violation, and report none for a correct cluster."""
 
 import asyncio
 import json
@@ -17,12 +17,12 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.errors import NotFound
 from tests.chaos.bank import Bank, Transfers
 from tests.chaos.lists import Lists
-from tests.chaos.long_runs import Journeys, Steps
+from tests.chaos.long_runs import LongRuns, Steps
 from tests.chaos.workloads import Workload
 
 
-class Told:
-    """A user who writes down what a workload has it do."""
+class RecordingUser:
+    """A user that records a workload's calls."""
 
     def __init__(self) -> None:
         self.runs = {}
@@ -35,8 +35,8 @@ class Told:
         self.sent.setdefault(run, []).extend(content)
 
 
-class Cluster:
-    """A client of a cluster in which all WfRuns have ended like this."""
+class FakeClient:
+    """A client of a cluster in which all runs have finished with the given outcome."""
 
     def __init__(self, status=LHStatus.COMPLETED, lists=None, slept_ms=1_000):
         self._status, self._lists, self._slept_ms = status, lists, slept_ms
@@ -56,15 +56,15 @@ class Cluster:
         return NodeRunList(results=[node])
 
 
-def act(workload: Workload, times: int = 20) -> Told:
-    told = Told()
+def act(workload: Workload, times: int = 20) -> RecordingUser:
+    user = RecordingUser()
     for _ in range(times):
-        asyncio.run(workload.act(told))
-    return told
+        asyncio.run(workload.act(user))
+    return user
 
 
-def findings(workload: Workload, cluster: Cluster) -> list[str]:
-    return asyncio.run(workload.findings(cluster))
+def violations(workload: Workload, cluster: FakeClient) -> list[str]:
+    return asyncio.run(workload.violations(cluster))
 
 
 @pytest.fixture
@@ -74,7 +74,7 @@ def bank() -> Bank:
 
 @pytest.fixture
 def transfers(bank: Bank) -> Transfers:
-    """Some, all of which the bank has booked as it should."""
+    """Some transfers, all booked correctly."""
     transfers = Transfers(Random(1), bank)
     for run in act(transfers).runs:
         for booking in transfers.expected(run):
@@ -83,52 +83,52 @@ def transfers(bank: Bank) -> Transfers:
 
 
 def test_transfers_that_were_booked_once_are_fine(transfers: Transfers) -> None:
-    assert findings(transfers, Cluster()) == []
+    assert violations(transfers, FakeClient()) == []
 
 
 def test_a_transfer_that_did_not_complete_is_found(transfers: Transfers) -> None:
-    assert "is ERROR" in findings(transfers, Cluster(LHStatus.ERROR))[0]
+    assert "is ERROR" in violations(transfers, FakeClient(LHStatus.ERROR))[0]
 
 
-def test_a_transfer_of_which_nobody_knows_is_found(transfers: Transfers) -> None:
-    assert "is unknown to the cluster" in findings(transfers, Cluster(None))[0]
+def test_a_transfer_that_the_cluster_has_lost_is_found(transfers: Transfers) -> None:
+    assert "is unknown to the cluster" in violations(transfers, FakeClient(None))[0]
 
 
 def test_a_booking_that_is_missing_is_found_and_so_is_the_sum(bank: Bank, transfers: Transfers) -> None:
     bank.bookings.popitem()
-    of_transfer, of_sum = findings(transfers, Cluster())
-    assert "booked" in of_transfer and "off by" in of_sum
+    transfer_violation, sum_violation = violations(transfers, FakeClient())
+    assert "booked" in transfer_violation and "off by" in sum_violation
 
 
 def test_a_booking_under_another_task_of_the_same_transfer_is_found(bank: Bank, transfers: Transfers) -> None:
     (run, _), booking = next(iter(bank.bookings.items()))
     bank.bookings[run, "another"] = replace(booking)
-    assert len(findings(transfers, Cluster())) == 2
+    assert len(violations(transfers, FakeClient())) == 2
 
 
 def test_an_attempt_that_was_executed_twice_is_found(bank: Bank, transfers: Transfers) -> None:
     bank.attempts["run", "task", 0] = 2
-    assert findings(transfers, Cluster()) == ["attempt ('run', 'task', 0) was executed twice"]
+    assert violations(transfers, FakeClient()) == ["attempt ('run', 'task', 0) was executed twice"]
 
 
 def test_a_list_is_fine_only_as_it_was_sent() -> None:
     lists = Lists(Random(1))
     sent = act(lists).sent
-    assert findings(lists, Cluster(lists=sent)) == []
+    assert violations(lists, FakeClient(lists=sent)) == []
     first, *_ = sent
     for wrong in (sent[first][::-1], sent[first][:-1], [*sent[first], 0]):
-        assert len(findings(lists, Cluster(lists=sent | {first: wrong}))) == 1
+        assert len(violations(lists, FakeClient(lists=sent | {first: wrong}))) == 1
 
 
-def test_a_journey_ends_as_it_was_planned() -> None:
-    journeys = Journeys(Random(1), Steps())
-    bound_to_fail = [run for run, given in act(journeys).runs.items() if given["failures"] > 2]
+def test_a_long_run_must_finish_as_planned() -> None:
+    long_runs = LongRuns(Random(1), Steps())
+    bound_to_fail = [run for run, given in act(long_runs).runs.items() if given["failures"] > 2]
     assert 0 < len(bound_to_fail) < 20
-    assert len(findings(journeys, Cluster(LHStatus.COMPLETED))) == len(bound_to_fail)
-    assert len(findings(journeys, Cluster(LHStatus.ERROR))) == 20 - len(bound_to_fail)
+    assert len(violations(long_runs, FakeClient(LHStatus.COMPLETED))) == len(bound_to_fail)
+    assert len(violations(long_runs, FakeClient(LHStatus.ERROR))) == 20 - len(bound_to_fail)
 
 
 def test_a_timer_that_was_early_is_found() -> None:
-    journeys = Journeys(Random(2), Steps())
-    act(journeys, 1)
-    assert any("slept 0.999 s" in finding for finding in findings(journeys, Cluster(slept_ms=999)))
+    long_runs = LongRuns(Random(2), Steps())
+    act(long_runs, 1)
+    assert any("slept 0.999 s" in violation for violation in violations(long_runs, FakeClient(slept_ms=999)))

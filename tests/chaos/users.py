@@ -1,7 +1,7 @@
-"""Users outside the cluster, with Konik's client and with the published one, who do not give up.
+"""Users of Konik's client and of LittleHorse's published client, which retry until a call succeeds.
 
-All ids are theirs, so a call of which they do not know what came of it is simply made again. `run` and `send` return
-once it is certain that it was done.
+They choose all ids themselves, so they can repeat a call whose outcome is unknown. `run` and `send` return once the
+command has certainly taken effect.
 """
 
 import asyncio
@@ -21,7 +21,7 @@ from konik.sdk.errors import AlreadyExists, DeadlineExceeded, OutcomeUnknown, Un
 from tests.processes.published_client import PublishedClient
 
 CALL_SECONDS_MAX = 20.0
-AGAIN_SECONDS = 0.2
+RETRY_SECONDS = 0.2
 
 
 class User(Protocol):
@@ -33,45 +33,45 @@ class User(Protocol):
 
 
 class KonikUser:
-    """Whose calls carry request ids. What it finds strange is in `findings`."""
+    """A user whose calls have request ids. It lists wrong answers in `violations`."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self.findings: list[str] = []
+        self.violations: list[str] = []
 
     async def run(self, workflow: str, id: str, variables: Mapping[str, object]) -> None:
-        await self._do(f"RunWf {id}", lambda: self._client.run_wf(workflow, variables, id=id))
+        await self._retry(f"RunWf {id}", lambda: self._client.run_wf(workflow, variables, id=id))
 
     async def send(self, run: str, event: str, guid: str, content: object) -> None:
-        await self._do(
+        await self._retry(
             f"PutExternalEvent {run}/{guid}", lambda: self._client.put_external_event(run, event, content, guid=guid)
         )
 
-    async def _do(self, what: str, call: Callable[[], object]) -> None:
+    async def _retry(self, what: str, call: Callable[[], object]) -> None:
         is_first = True
         while True:
             try:
                 await call()  # type: ignore[misc]
             except AlreadyExists:
                 if is_first:
-                    self.findings.append(f"{what}: refused as existing although it was asked for once")
+                    self.violations.append(f"{what}: the first attempt was refused with ALREADY_EXISTS")
                 return
             except (Unavailable, DeadlineExceeded, OutcomeUnknown):
                 is_first = False
-                await asyncio.sleep(AGAIN_SECONDS)
+                await asyncio.sleep(RETRY_SECONDS)
             else:
                 return
 
 
 class PublishedUser:
-    """It knows one node, and waits for that one if it is away."""
+    """A user that knows one node, and waits for it while it is down."""
 
     def __init__(self, client: PublishedClient, threads: ThreadPoolExecutor) -> None:
         self._client, self._threads = client, threads
 
     async def run(self, workflow: str, id: str, variables: Mapping[str, object]) -> None:
         given = {name: published(value) for name, value in variables.items()}
-        await self._do(self._client.stub.RunWf, RunWfRequest(wf_spec_name=workflow, id=id, variables=given))
+        await self._retry(self._client.stub.RunWf, RunWfRequest(wf_spec_name=workflow, id=id, variables=given))
 
     async def send(self, run: str, event: str, guid: str, content: object) -> None:
         request = PutExternalEventRequest(
@@ -80,9 +80,9 @@ class PublishedUser:
             guid=guid,
             content=published(content),
         )
-        await self._do(self._client.stub.PutExternalEvent, request)
+        await self._retry(self._client.stub.PutExternalEvent, request)
 
-    async def _do(self, method: Callable[..., object], request: object) -> None:
+    async def _retry(self, method: Callable[..., object], request: object) -> None:
         loop = asyncio.get_running_loop()
         while True:
             try:
@@ -92,11 +92,11 @@ class PublishedUser:
                     return
                 if error.code() not in OUTCOME_UNKNOWN:
                     raise
-                await asyncio.sleep(AGAIN_SECONDS)
+                await asyncio.sleep(RETRY_SECONDS)
             else:
                 return
 
 
 def published(value: object) -> PublishedValue:
-    """The value as the published client's own messages have it, which are the same on the wire."""
+    """Converts a value to the published client's message, which has the same wire format."""
     return PublishedValue.FromString(to_value(value).SerializeToString())

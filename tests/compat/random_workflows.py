@@ -23,7 +23,7 @@ from tests.compat.asking import Server
 from tests.compat.deviations import Deviation, everywhere
 from tests.compat.filling import request
 from tests.compat.reference import AT_ONCE, LAG_SECONDS
-from tests.compat.runner import Told, parting
+from tests.compat.runner import Transcript, diff
 from tests.compat.story import Story
 from tests.processes.server_processes import Cluster
 
@@ -125,8 +125,8 @@ class Inventor:
             handle(node, lambda handler: self.body(handler, depth + 1, handler=True))
 
 
-def told(seed: int, server: Server) -> Told:
-    """The story of one WfRun, which goes on until nobody has anything to do for it."""
+def run_seed(seed: int, server: Server) -> Transcript:
+    """Runs one random workflow until it waits for nothing that a client could do."""
     lh, inventor = Story(server), Inventor(Random(seed))
     define(lh, inventor)
     lh.run()
@@ -139,7 +139,7 @@ def told(seed: int, server: Server) -> Told:
         lh.record.lines.append(f"-- {what}")
         act()
     lh.conclude()
-    return Told(str(lh.record), frozenset(lh.own_words))
+    return Transcript(str(lh.record), frozenset(lh.own_words))
 
 
 def define(lh: Story, inventor: Inventor) -> None:
@@ -214,7 +214,7 @@ def inner_tasks(lh: Story) -> Possible:
         )
 
 
-def went_astray(there: Told, here: Told) -> bool:
+def went_astray(there: Transcript, here: Transcript) -> bool:
     """Whether LittleHorse has done what it is known for, from which much may follow.
 
     A thread there may be stopping for ever that has stopped here. And one that is about to end does not wait for a
@@ -229,9 +229,9 @@ def went_astray(there: Told, here: Told) -> bool:
     )
 
 
-def _threads(told: Told) -> dict[str, tuple[str, set[str], set[str]]]:
+def _threads(transcript: Transcript) -> dict[str, tuple[str, set[str], set[str]]]:
     """The status of each thread at the end, its children, and those for which it does not answer."""
-    state = told.text.partition("\nWfRun {id: run,")[2].partition("\nNodeRun ")[0]
+    state = transcript.text.partition("\nWfRun {id: run,")[2].partition("\nNodeRun ")[0]
     return {
         number or "0": (status, set(children.split(", ")) - {""}, set(handled.split(", ")))
         for number, status, children, handled in THREAD.findall(state)
@@ -249,10 +249,10 @@ def main() -> int:
         servers = Server(given.server, LAG_SECONDS), Server(konik.bootstrap().addresses[0])
         with ThreadPoolExecutor(AT_ONCE) as pool:
             seeds = range(given.first, given.first + given.seeds)
-            for seed, there, here in pool.map(lambda seed: (seed, *(told(seed, one) for one in servers)), seeds):
+            for seed, there, here in pool.map(lambda seed: (seed, *(run_seed(seed, one) for one in servers)), seeds):
                 if went_astray(there, here):
                     astray += 1
-                elif lines := parting(there.text, here, everywhere() + SEEN_HERE_ALONE):
+                elif lines := diff(there.text, here, everywhere() + SEEN_HERE_ALONE):
                     different += 1
                     print(f"seed {seed}\n{lines}\n")
     alike = given.seeds - different - astray

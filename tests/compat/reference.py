@@ -15,7 +15,7 @@ from pathlib import Path
 from tests.compat.asking import Server
 from tests.compat.catalogue import Scenario, scenarios
 from tests.compat.page import PAGE, written
-from tests.compat.runner import recorded, tell, write_records
+from tests.compat.runner import recorded, run_scenario, write_records
 from tests.processes.server_processes import Cluster
 
 LAG_SECONDS = 0.25
@@ -26,17 +26,17 @@ AT_ONCE = 3
 
 
 def record(chosen: list[Scenario], server: Server) -> int:
-    """Writes the scenarios' records; how many could not be told."""
+    """Writes the scenarios' records, and returns how many scenarios have failed."""
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        telling = {scenario: pool.submit(tell, scenario, server) for scenario in chosen}
+        futures = {scenario: pool.submit(run_scenario, scenario, server) for scenario in chosen}
     failed = 0
     texts = {}
-    for scenario, told in telling.items():
-        if error := told.exception():
+    for scenario, future in futures.items():
+        if error := future.exception():
             failed += 1
             print(f"{scenario.name}: {error!r}", file=sys.stderr)
         else:
-            texts[scenario.name] = told.result().text
+            texts[scenario.name] = future.result().text
     for feature in {scenario.feature for scenario in chosen}:
         write_records(feature, scenarios(), recorded(feature) | texts)
     return failed

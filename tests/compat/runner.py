@@ -1,4 +1,4 @@
-"""Tells scenarios to a server, and keeps what it answers: one file per feature, one part per scenario."""
+"""Runs scenarios against a server, and compares its answers with the records: one file for each feature."""
 
 import difflib
 import re
@@ -16,22 +16,22 @@ MESSAGE = re.compile(r'(message|error_message): "((?:[^"\\]|\\.)*)"')
 
 
 @dataclass(frozen=True)
-class Told:
-    """What a server has answered in one scenario."""
+class Transcript:
+    """A server's answers in one scenario."""
 
     text: str
     own_words: frozenset[str]
 
 
-def tell(scenario: Scenario, server: Server) -> Told:
+def run_scenario(scenario: Scenario, server: Server) -> Transcript:
     story = Story(server)
     scenario.tell(story)
     story.conclude()
-    return Told(str(story.record), frozenset(story.own_words))
+    return Transcript(str(story.record), frozenset(story.own_words))
 
 
 def recorded(feature: str) -> dict[str, str]:
-    """The records of a feature by scenario."""
+    """Returns the records of a feature, by scenario name."""
     file = _file(feature)
     parts = re.split(f"^{HEAD}", file.read_text(), flags=re.MULTILINE)[1:] if file.exists() else []
     texts = (part.partition("\n") for part in parts)
@@ -39,7 +39,7 @@ def recorded(feature: str) -> dict[str, str]:
 
 
 def write_records(feature: str, scenarios: list[Scenario], texts: dict[str, str]) -> None:
-    """Writes the records of a feature, those of Konik marked as such."""
+    """Writes the records of a feature, and marks those that were recorded from Konik."""
     parts = [
         f"{HEAD}{scenario.name}{' (recorded from Konik)' if scenario.own else ''}\n{texts[scenario.name]}"
         for scenario in scenarios
@@ -52,26 +52,26 @@ def _file(feature: str) -> Path:
     return RECORDS / f"{feature}.txt"
 
 
-def differences(scenario: Scenario, told: Told, partitions: int = 1) -> str:
-    """Where the server has answered otherwise than the record says, deviations apart; empty if nowhere."""
+def differences(scenario: Scenario, transcript: Transcript, partitions: int = 1) -> str:
+    """Returns a diff of the answers against the record, without known deviations. It is empty if they match."""
     expected = recorded(scenario.feature).get(scenario.name)
     if expected is None:
         return f"{scenario.name} is not recorded yet: make reference"
     if partitions > 1 and (blur := PARTITIONED.get(scenario.name)) is not None:
-        expected, told = blur(expected), Told(blur(told.text), told.own_words)
-    return parting(expected, told, of(scenario.name))
+        expected, transcript = blur(expected), Transcript(blur(transcript.text), transcript.own_words)
+    return diff(expected, transcript, of(scenario.name))
 
 
-def parting(expected: str, told: Told, deviations: list[Deviation]) -> str:
-    """The lines in which a record and what was told differ, but for these deviations."""
+def diff(expected: str, transcript: Transcript, deviations: list[Deviation]) -> str:
+    """Returns a diff of the answers against the expected text, to which the deviations are applied first."""
     for deviation in deviations:
         expected = deviation.applied(expected)
-    before, now = (_comparable(text, told.own_words) for text in (expected, told.text))
+    before, now = (_comparable(text, transcript.own_words) for text in (expected, transcript.text))
     return "\n".join(difflib.unified_diff(before, now, "recorded", "answered", lineterm="", n=1))
 
 
 def _comparable(text: str, own_words: frozenset[str]) -> list[str]:
-    """Servers word their messages as they like; what a scenario has said itself must be in them."""
+    """Reduces each error message to the phrases that the scenario requires, because servers word them differently."""
 
     def words(found: re.Match[str]) -> str:
         return f"{found[1]}: {sorted(word for word in own_words if word in found[2])}"

@@ -1,4 +1,4 @@
-"""Konik answers as LittleHorse does: every scenario is told to one node, and compared with its record."""
+"""Konik answers as LittleHorse does: every scenario runs against one node, and compared with its record."""
 
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
@@ -10,35 +10,37 @@ from tests.compat.catalogue import Scenario, scenarios
 from tests.compat.coverage import CLIENT_ONLY, ELSEWHERE, uncovered
 from tests.compat.deviations import DEVIATIONS
 from tests.compat.page import PAGE, ROOT, written
-from tests.compat.runner import Told, differences, recorded, tell
+from tests.compat.runner import Transcript, differences, recorded, run_scenario
 from tests.compat.sections import SECTIONS
 from tests.processes.client_clusters import PARTITIONS, client_cluster
 
 AT_ONCE = 8
 """Most scenarios wait for something now and then."""
 
-Telling = dict[str, Future[Told]]
+Transcripts = dict[str, Future[Transcript]]
 
 
 @pytest.fixture(scope="module")
-def telling(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Telling]:
-    """All scenarios that were chosen, told side by side.
+def transcripts(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Transcripts]:
+    """Runs all selected scenarios concurrently.
 
-    The tests begin when all are told: the published client reads the whole environment, in which pytest notes each
-    test that begins and ends.
+    The tests start only when all have finished, because the published client reads the whole environment, which pytest
+    changes at the start and the end of each test.
     """
     here = (item for item in request.session.items if item.path == request.path)
-    chosen = {item.callspec.params["scenario"] for item in here if "telling" in item.fixturenames}
+    chosen = {item.callspec.params["scenario"] for item in here if "transcripts" in item.fixturenames}
     with client_cluster(tmp_path_factory.mktemp("compat"), size=1) as node, ThreadPoolExecutor(AT_ONCE) as pool:
         server = Server(node.bootstrap().addresses[0])
-        told = {scenario.name: pool.submit(tell, scenario, server) for scenario in scenarios() if scenario in chosen}
-        wait(told.values())
-        yield told
+        futures = {
+            scenario.name: pool.submit(run_scenario, scenario, server) for scenario in scenarios() if scenario in chosen
+        }
+        wait(futures.values())
+        yield futures
 
 
 @pytest.mark.parametrize("scenario", [pytest.param(scenario, id=scenario.name) for scenario in scenarios()])
-def test_konik_answers_as_recorded(scenario: Scenario, telling: Telling) -> None:
-    different = differences(scenario, telling[scenario.name].result(), PARTITIONS)
+def test_konik_answers_as_recorded(scenario: Scenario, transcripts: Transcripts) -> None:
+    different = differences(scenario, transcripts[scenario.name].result(), PARTITIONS)
     if different:
         pytest.fail(f"{scenario.feature}: {scenario.sentence}\n{different}", pytrace=False)
 

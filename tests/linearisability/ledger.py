@@ -1,7 +1,7 @@
 """A ledger: an object that several clients change and read at once, so that its history can be checked.
 
 It is the external events under one WfRunId: PutExternalEvent writes a guid once, ListExternalEvents reads all,
-DeleteWfRun strikes everything. What is found in it after a disaster counts from then on.
+DeleteWfRun clears it. After a recovery or a restore, the operation `found` sets it to the surviving contents.
 """
 
 from collections.abc import Hashable
@@ -10,7 +10,7 @@ Entries = frozenset[str]
 
 
 class Ledger:
-    """What it would be without concurrency."""
+    """The sequential specification of a ledger."""
 
     initial: Entries = frozenset()
 
@@ -18,8 +18,8 @@ class Ledger:
         match input:
             case ("write", str(guid)):
                 return ("exists", state) if guid in state else ("written", state | {guid})
-            case "strike":
-                return "struck", self.initial
+            case "clear":
+                return "cleared", self.initial
             case ("found", frozenset() as left):
                 return "found", left
             case "read":

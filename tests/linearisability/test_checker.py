@@ -23,7 +23,7 @@ def read(who, called, returned, *guids):
 
 
 def strike(who, called, returned):
-    return operation(who, called, returned, "strike", "struck")
+    return operation(who, called, returned, "clear", "cleared")
 
 
 GOOD = {
@@ -109,7 +109,7 @@ def drawn(random):
     ledger, state, moments = Ledger(), frozenset(), sorted(random.random() * 10 for _ in range(random.randint(1, 6)))
     history = []
     for number, moment in enumerate(moments):
-        input = random.choice([("write", random.choice("xy")), "strike", "read", "read"])
+        input = random.choice([("write", random.choice("xy")), "clear", "read", "read"])
         output, state = ledger.step(state, input)
         if random.random() < 0.15:
             output = random.choice(["written", "exists", (), ("x",), ("x", "y")])

@@ -166,7 +166,7 @@ _DIRECTORY = (
         "konik.cluster.maintenance.leader_duties",
         "        self._members.name_founders()\n",
         "",
-        "sim/test_founders.py::test_who_is_founded_anew_counts_nothing_for_a_node_that_has_never_met_it",
+        "sim/test_founders.py::test_a_founder_that_is_bootstrapped_again_does_not_count_for_a_node_that_never_met_it",
     ),
     Mutant(
         "who is founded anew has no later list of this cluster",

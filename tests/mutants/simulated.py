@@ -2,11 +2,11 @@
 
 from tests.mutants.mutant import Mutant
 
-REPLICAS = "sim/test_raft.py::test_no_promise_is_broken"
-NODES = "sim/test_nodes.py::test_no_promise_is_broken"
-HISTORIES = "sim/test_histories.py::test_histories_alone_find_no_promise_broken"
-UPGRADES = "sim/test_upgrade.py::test_no_promise_is_broken_by_an_upgrade"
-DEFECTS = "sim/test_internal_errors.py::test_no_promise_is_broken_by_a_defect"
+REPLICAS = "sim/test_raft.py::test_no_guarantee_is_broken"
+NODES = "sim/test_nodes.py::test_no_guarantee_is_broken"
+HISTORIES = "sim/test_histories.py::test_histories_are_linearisable"
+UPGRADES = "sim/test_upgrade.py::test_no_guarantee_is_broken_by_an_upgrade"
+DEFECTS = "sim/test_internal_errors.py::test_no_guarantee_is_broken_by_an_internal_error"
 RECOVERIES = "sim/test_recovery.py::test_nothing_is_lost_that_the_node_had_received"
 RESTORATIONS = "sim/test_backups.py::test_nothing_is_missing_in_a_backup"
 

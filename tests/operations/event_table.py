@@ -1,4 +1,4 @@
-"""What happens to a cluster while clients call, as the rows of a table."""
+"""Runs operational events while clients call, and reports each one as a row of a table."""
 
 import time
 from collections import Counter
@@ -9,13 +9,13 @@ from rich.console import Console
 from tests.operations.clients import Clients, WasGone, longest, that_count
 
 QUIET_SECONDS = 5.0
-"""How long to look on after each event."""
+"""How long the clients are observed after each event."""
 
 console = Console(highlight=False)
 
 
 class Table:
-    """Grows with each event."""
+    """The table, with one row for each event."""
 
     def __init__(self, **more_clients: str) -> None:
         """`more_clients` are the headings of further columns, by the name of their client."""
@@ -25,23 +25,23 @@ class Table:
         self.errors = 0
 
     def without_calls(self, what: str, event: Callable[[], None]) -> None:
-        """Has something happen while nobody calls."""
+        """Runs an event while no client calls, and adds a row."""
         console.print(f"{what} …")
-        began = time.time()
+        started = time.time()
         event()
-        self.rows.append(f"| {what} | {time.time() - began:.0f} s |" + " |" * (len(self._clients) + 1))
+        self.rows.append(f"| {what} | {time.time() - started:.0f} s |" + " |" * (len(self._clients) + 1))
 
     def under_calls(
         self, event: Callable[[], None], clients: Clients, was_gone: WasGone, settle: Callable[[], None] = lambda: None
     ) -> None:
         """Runs an event, which its docstring names, and adds a row. `settle` waits for calls that are still pending."""
-        what, began = str(event.__doc__), time.time()
+        what, started = str(event.__doc__), time.time()
         console.print(f"{what} …")
         event()
-        took = time.time() - began
+        took = time.time() - started
         time.sleep(QUIET_SECONDS)
         settle()
-        calls = [call for call in that_count(clients.calls, was_gone) if call.at + call.took >= began]
+        calls = [call for call in that_count(clients.calls, was_gone) if call.at + call.took >= started]
         failed = Counter(f"{call.client} at {call.server}: {call.error}" for call in calls if call.error is not None)
         for error, times in failed.items():
             console.print(f"  {times} times {error}")
@@ -51,7 +51,7 @@ class Table:
         console.print(self.rows[-1], markup=False)
 
     def end(self, clients: Clients) -> bool:
-        """Notes what is lost of what was acknowledged; whether all was well."""
+        """Adds the number of lost runs, and returns whether there were no losses and no errors."""
         found = clients.ask("check")
         clients.end()
         self.rows += ["", f"Of {found['acknowledged']} WfRuns that were acknowledged {found['lost']} were lost."]

@@ -1,4 +1,4 @@
-"""Clients that share ledgers on real nodes, and write down what each call gave, so that the history can be checked."""
+"""Clients that share ledgers on real nodes, and record each call's result for the linearisability checker."""
 
 import asyncio
 import time
@@ -22,11 +22,11 @@ from tests.linearisability.checker import Operation
 
 EVENT = "entry"
 LEDGERS = 4
-"""Among which the clients of one name, up to its last hyphen, choose."""
+"""The number of ledgers. Clients share them if their names are equal up to the last hyphen."""
 
 
-class Scribe:
-    """One client, that asks any node first; what it saw is in `histories`, by ledger."""
+class LedgerClient:
+    """One client, which sends each call to a random node. It adds its operations to `histories`, by ledger."""
 
     def __init__(
         self,
@@ -36,24 +36,24 @@ class Scribe:
         histories: dict[str, list[Operation]],
         pause_seconds: float = 0.0,
     ) -> None:
-        """It rests for a moment after each call."""
+        """The client waits for `pause_seconds` after each call."""
         self._name, self._client, self._addresses, self._histories = name, client, addresses, histories
-        self._chance, self._numbers, self._pause_seconds = Random(name), count(), pause_seconds
+        self._rng, self._numbers, self._pause_seconds = Random(name), count(), pause_seconds
 
-    async def live(self, over: asyncio.Event) -> None:
+    async def run(self, over: asyncio.Event) -> None:
         while not over.is_set():
-            ledger = f"{self._name.rpartition('-')[0]}-ledger-{self._chance.randrange(LEDGERS)}"
-            what = self._chance.choice(("write", "write", "read", "read", "read", "strike"))
-            await {"write": self._write, "read": self._read, "strike": self._strike}[what](ledger)
+            ledger = f"{self._name.rpartition('-')[0]}-ledger-{self._rng.randrange(LEDGERS)}"
+            what = self._rng.choice(("write", "write", "read", "read", "read", "clear"))
+            await {"write": self._write, "read": self._read, "clear": self._clear}[what](ledger)
             await asyncio.sleep(self._pause_seconds)
 
     async def _call(self, method: str, request: Message, answer: type[Answer]) -> Answer:
-        first = self._chance.choice(self._addresses)
+        first = self._rng.choice(self._addresses)
         return await self._client.call(method, request, answer, first=first)
 
     async def _write(self, ledger: str) -> None:
-        """Mostly something new, at times what everybody writes."""
-        guid = "shared" if self._chance.random() < 0.2 else f"{self._name}-{next(self._numbers)}"
+        """Writes a new guid, or sometimes the one that all clients write."""
+        guid = "shared" if self._rng.random() < 0.2 else f"{self._name}-{next(self._numbers)}"
         request = PutExternalEventRequest(
             wf_run_id=WfRunId(id=ledger), external_event_def_id=ExternalEventDefId(name=EVENT), guid=guid
         )
@@ -61,31 +61,31 @@ class Scribe:
         try:
             await self._call("PutExternalEvent", request, ExternalEvent)
         except AlreadyExists:
-            self._note(ledger, called, ("write", guid), "exists")
+            self._record(ledger, called, ("write", guid), "exists")
         except RequestError:
-            self._note(ledger, called, ("write", guid), None)
+            self._record(ledger, called, ("write", guid), None)
         else:
-            self._note(ledger, called, ("write", guid), "written")
+            self._record(ledger, called, ("write", guid), "written")
 
-    async def _strike(self, ledger: str) -> None:
+    async def _clear(self, ledger: str) -> None:
         called = time.monotonic()
         try:
             await self._call("DeleteWfRun", DeleteWfRunRequest(id=WfRunId(id=ledger)), Empty)
         except RequestError:
-            self._note(ledger, called, "strike", None)
+            self._record(ledger, called, "clear", None)
         else:
-            self._note(ledger, called, "strike", "struck")
+            self._record(ledger, called, "clear", "cleared")
 
     async def _read(self, ledger: str) -> None:
-        """A read that fails says nothing."""
+        """Reads the ledger. A failed read is left out of the history."""
         called = time.monotonic()
         request = ListExternalEventsRequest(wf_run_id=WfRunId(id=ledger))
         try:
             found = await self._call("ListExternalEvents", request, ExternalEventList)
         except RequestError:
             return
-        self._note(ledger, called, "read", tuple(sorted(event.id.guid for event in found.results)))
+        self._record(ledger, called, "read", tuple(sorted(event.id.guid for event in found.results)))
 
-    def _note(self, ledger: str, called: float, input: Hashable, output: Hashable) -> None:
+    def _record(self, ledger: str, called: float, input: Hashable, output: Hashable) -> None:
         returned = inf if output is None else time.monotonic()
         self._histories.setdefault(ledger, []).append(Operation(self._name, called, returned, input, output))

@@ -1,4 +1,4 @@
-"""Ledgers that concurrent clients share on real nodes: what they saw is explained by one call after the other."""
+"""The histories of concurrent clients on real nodes are linearisable."""
 
 import asyncio
 import signal
@@ -12,14 +12,14 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.sdk import Client
 from tests.linearisability.checker import Operation, Outcome, Verdict, check
 from tests.linearisability.ledger import Entries, Ledger
-from tests.processes.ledger_clients import EVENT, LEDGERS, Scribe
+from tests.processes.ledger_clients import EVENT, LEDGERS, LedgerClient
 from tests.processes.server_processes import Cluster, Node, eventually
 
 CLIENTS, FAILURES = 6, 3
 CALLS_APART = 200
-"""That are answered between one failure and the next."""
+"""The number of calls that are answered between two failures."""
 
-STORIES_MAX = 50
+ATTEMPTS_MAX = 50
 CALL_SECONDS_MAX = 20.0
 
 
@@ -29,8 +29,8 @@ def whole(cluster: Cluster) -> None:
     cluster.whole()
 
 
-class Saying(Client):
-    """A client that sends more metadata with each call."""
+class ClientWithMetadata(Client):
+    """A client that adds metadata to each call."""
 
     def __init__(self, more: tuple[tuple[str, str], ...], servers: list[str], timeout_s: float) -> None:
         super().__init__(servers, timeout_s=timeout_s)
@@ -40,33 +40,33 @@ class Saying(Client):
         return (*await super().metadata(), *self._more)
 
 
-class Shared:
-    """What all clients of one story saw of each ledger."""
+class SharedLedgers:
+    """The histories of one group of clients, by ledger."""
 
     def __init__(self, cluster: Cluster, prefix: str) -> None:
         self.histories: dict[str, list[Operation]] = {}
         self._cluster, self._prefix = cluster, prefix
 
-    async def live(self, meanwhile: Callable[[], None], metadata: tuple[tuple[str, str], ...] = ()) -> None:
-        """The clients call until `meanwhile` returns, with that metadata beside their own."""
+    async def run(self, meanwhile: Callable[[], None], metadata: tuple[tuple[str, str], ...] = ()) -> None:
+        """Runs the clients, with that extra metadata, until `meanwhile` returns."""
         addresses = [node.client for node in self._cluster.nodes]
         async with AsyncExitStack() as stack:
-            clients = [Saying(metadata, addresses, timeout_s=CALL_SECONDS_MAX) for _ in range(CLIENTS)]
+            clients = [ClientWithMetadata(metadata, addresses, timeout_s=CALL_SECONDS_MAX) for _ in range(CLIENTS)]
             for client in clients:
                 await stack.enter_async_context(client)
             await clients[0].put_external_event_def(PutExternalEventDefRequest(name=EVENT))
             over = asyncio.Event()
-            scribes = [
-                Scribe(f"{self._prefix}-{number}", client, addresses, self.histories).live(over)
+            ledger_clients = [
+                LedgerClient(f"{self._prefix}-{number}", client, addresses, self.histories).run(over)
                 for number, client in enumerate(clients)
             ]
-            calling = asyncio.gather(*scribes)
+            calling = asyncio.gather(*ledger_clients)
             await asyncio.to_thread(meanwhile)
             over.set()
             await calling
 
     def await_calls(self) -> None:
-        """Until many more have been answered."""
+        """Waits until CALLS_APART more calls are answered."""
         before = self._calls()
         eventually(lambda: self._calls() > before + CALLS_APART, "calls are answered")
 
@@ -83,7 +83,7 @@ def kill(leader: Node, cluster: Cluster) -> None:
 
 
 def pause(leader: Node, cluster: Cluster) -> None:
-    """For so long that another one leads; when it goes on it believes for a moment that it still does."""
+    """Pauses the leader until another node leads. When it resumes, it briefly believes that it still leads."""
 
     def another_one_leads() -> bool:
         return any(status.role == LEADER and status.node != leader.name for status in cluster.statuses())
@@ -95,19 +95,19 @@ def pause(leader: Node, cluster: Cluster) -> None:
         leader.signal(signal.SIGCONT)
 
 
-@pytest.mark.parametrize("disturb", [kill, pytest.param(pause, marks=pytest.mark.thorough)])
+@pytest.mark.parametrize("fault", [kill, pytest.param(pause, marks=pytest.mark.thorough)])
 def test_what_clients_see_while_leaders_fail_is_linearisable(
-    cluster: Cluster, disturb: Callable[[Node, Cluster], None]
+    cluster: Cluster, fault: Callable[[Node, Cluster], None]
 ) -> None:
-    shared = Shared(cluster, disturb.__name__)
+    shared = SharedLedgers(cluster, fault.__name__)
 
     def fail() -> None:
         for _ in range(FAILURES):
             shared.await_calls()
-            disturb(cluster.leader(), cluster)
+            fault(cluster.leader(), cluster)
             cluster.whole()
 
-    asyncio.run(shared.live(fail))
+    asyncio.run(shared.run(fail))
     verdicts = shared.verdicts()
     assert len(verdicts) == LEDGERS
     for verdict in verdicts:
@@ -115,10 +115,10 @@ def test_what_clients_see_while_leaders_fail_is_linearisable(
 
 
 @pytest.mark.thorough
-def test_reads_that_ask_no_leader_are_not_and_that_is_seen(cluster: Cluster) -> None:
-    for story in range(STORIES_MAX):
-        shared = Shared(cluster, f"stale-{story}")
-        asyncio.run(shared.live(shared.await_calls, (("konik-read", "stale"),)))
+def test_the_checker_notices_stale_reads(cluster: Cluster) -> None:
+    for attempt in range(ATTEMPTS_MAX):
+        shared = SharedLedgers(cluster, f"stale-{attempt}")
+        asyncio.run(shared.run(shared.await_calls, (("konik-read", "stale"),)))
         if any(verdict.outcome is Outcome.VIOLATED for verdict in shared.verdicts()):
             return
-    pytest.fail(f"{STORIES_MAX} stories with stale reads made sense")
+    pytest.fail(f"{ATTEMPTS_MAX} histories with stale reads were all linearisable")

@@ -1,6 +1,6 @@
-"""Old messages of Raft that come again, over whatever connection and in whatever term: no promise is broken by them.
+"""Raft keeps its invariants when old messages are replayed, on any connection and in any term.
 
-TLS keeps strangers from it. A node that has been slow for long does it by itself.
+TLS prevents replays by attackers, but a node that was slow for a long time can cause them.
 """
 
 from collections import Counter, defaultdict
@@ -15,26 +15,26 @@ REPLAYED = 0.2
 
 
 class Replaying(Cluster):
-    """One in which every cable remembers what was said."""
+    """A cluster whose network replays earlier messages."""
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
-        self._said = defaultdict[tuple[str, str], list[Frame]](list)
+        self._sent = defaultdict[tuple[str, str], list[Frame]](list)
 
     def _deliver(self, to: str, sender: str, frame: Frame) -> None:
         super()._deliver(to, sender, frame)
         if isinstance(frame, Message) and self.is_faulty:
-            said = self._said[sender, to]
-            said.append(frame)
+            sent = self._sent[sender, to]
+            sent.append(frame)
             if self.world.chance(REPLAYED):
                 self.counts["messages replayed"] += 1
-                super()._deliver(to, sender, self.world.random.choice(said))
+                super()._deliver(to, sender, self.world.random.choice(sent))
 
 
-def test_messages_of_earlier_terms_and_connections_break_no_promise() -> None:
+def test_messages_of_earlier_terms_and_connections_break_no_invariant() -> None:
     counts = Counter[str]()
     for seed in range(6):
         cluster = Replaying(seed)
-        cluster.live(SECONDS)
+        cluster.simulate(SECONDS)
         counts += cluster.counts
     assert counts["messages replayed"] > 500 and counts["elections"] > 5, counts

@@ -1,6 +1,6 @@
-"""Those who use a cluster of whole nodes: callers who repeat what was not answered, and workers with open streams.
+"""The clients of a simulated cluster: callers that repeat unanswered calls, and workers with open streams.
 
-They stand outside. A node that dies answers nothing more, which they notice, and turn to another one.
+They run outside the nodes. When a node dies, they notice it and turn to another one.
 """
 
 from collections.abc import Callable
@@ -30,21 +30,21 @@ if TYPE_CHECKING:
     from tests.sim.nodes import Nodes
 
 ANSWER_SECONDS_MAX = 20.0
-"""No call takes longer on a node that lives, whatever happens to it: its clients would have gone."""
+"""A running node must answer every call within this time, under any fault."""
 
-AGAIN = frozenset((Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED, Code.DEADLINE_EXCEEDED))
-"""What a caller tries again after."""
+RETRYABLE = frozenset((Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED, Code.DEADLINE_EXCEEDED))
+"""The status codes after which a caller retries."""
 
 
 def event_for(cluster: "Nodes", wf_run: str) -> "Call":
-    """What a WfRun of the WfSpec WAITING waits for."""
+    """Returns the call that sends the event for which a run of WAITING waits."""
     event = PutExternalEventRequest(wf_run_id=WfRunId(id=wf_run), guid="the-one")
     event.external_event_def_id.name = "go"
     return Call(cluster, "PutExternalEvent", event, lambda _: None, once=True)
 
 
 def abort_for(cluster: "Nodes", wf_run: str) -> "Call":
-    """What a WfRun of the WfSpec ABORTED waits for. Repeating it has no effect, so it needs no request id."""
+    """Returns the call that aborts a run of ABORTED. It is idempotent, so it needs no request id."""
     return Call(cluster, "AbortWfRun", AbortWfRunRequest(wf_run_id=WfRunId(id=wf_run)), lambda _: None)
 
 
@@ -60,7 +60,7 @@ class Call:
         once: bool = False,
         tenant: str = FIRST,
     ) -> None:
-        """With `once` the request has an id of the caller's own, so that it is carried out once however often sent."""
+        """With `once`, the call has a request id, so it runs once however often it is sent."""
         self.cluster, self.method, self.then, self.tenant = cluster, method, then, tenant
         self.request = cluster.encoded(request)
         self.client_id: ClientId | None = None
@@ -78,14 +78,14 @@ class Call:
             cluster.requests[self.tenant] += 1
             self.client_id = ClientId(f"request-{cluster.requests[self.tenant]}", cluster.time_at(node))
         self.tries += 1
-        Try(self, node)
+        CallAttempt(self, node)
 
     def answered(self, sent_as: ClientId | None, result: Result) -> None:
-        """The request that was sent under that id has this result."""
-        result = self.cluster.understood(self, sent_as, result)
-        if result.code in AGAIN:
+        """Handles the result of the attempt that had this request id."""
+        result = self.cluster.interpret(self, sent_as, result)
+        if result.code in RETRYABLE:
             if result.code is Code.RESOURCE_EXHAUSTED and not result.retry_ms:
-                raise Violation(f"{self.method} is refused without a word of when to come again: {result}")
+                raise Violation(f"{self.method} is refused without a retry delay: {result}")
             self.cluster.world.after(result.retry_ms / 1000 or 0.2, self.send)
             return
         if result.code is Code.NOT_FOUND and self.method == "AbortWfRun":
@@ -93,15 +93,15 @@ class Call:
         if result.code not in (Code.OK, Code.ALREADY_EXISTS):
             raise Violation(f"{self.method} is answered {result}")
         if sent_as is not None:
-            self.cluster.promises.answered((self.tenant, sent_as.text), result)
+            self.cluster.guarantees.answered((self.tenant, sent_as.text), result)
         if not self.is_answered:
             self.is_answered = True
             self.cluster.counts["answers"] += 1
             self.then(result)
 
 
-class Try:
-    """One sending of a call: to one process, for some time."""
+class CallAttempt:
+    """One attempt of a call, at one process and with a deadline."""
 
     def __init__(self, call: Call, node: "Node") -> None:
         services, world = node.services, call.cluster.world
@@ -109,22 +109,22 @@ class Try:
         self.call, self.node, self.process, self.is_over = call, node, services.process, False
         self.sent_as = call.client_id
         self.sent_at = world.now
-        patience = world.random.choice((0.1, 1.0, ANSWER_SECONDS_MAX))
+        timeout = world.random.choice((0.1, 1.0, ANSWER_SECONDS_MAX))
         self.number = 0
-        with suppress(StoreError):  # of which the node has died
+        with suppress(StoreError):  # The node has died of this error.
             called = frontend.Call(call.method, call.tenant, "anonymous", call.client_id)
-            door = frontend.Frontend(cast(Any, node))
-            self.number = door.submit(called, call.request, self._answered, patience)
-        self._gives_up_at = world.now + patience
-        world.after(0.05, self._look)
+            server = frontend.Frontend(cast(Any, node))
+            self.number = server.submit(called, call.request, self._answered, timeout)
+        self._gives_up_at = world.now + timeout
+        world.after(0.05, self._check)
 
     def _answered(self, result: Result) -> None:
-        """Within the node: its answer is on its way."""
+        """Runs in the node, and sends the result to the caller."""
         if not self.is_over:
             self.is_over = True
             self.call.cluster.world.after(0.001, partial(self.call.answered, self.sent_as, result))
 
-    def _look(self) -> None:
+    def _check(self) -> None:
         world, services = self.call.cluster.world, self.node.services
         if self.is_over:
             return
@@ -138,11 +138,11 @@ class Try:
             services.proposer.abandon(self.number)
             self.call.send()
         else:
-            world.after(0.05, self._look)
+            world.after(0.05, self._check)
 
 
 class Caller:
-    """Starts one WfRun after the other, and looks whether it is there."""
+    """Starts one WfRun after the other, and reads each one back."""
 
     def __init__(self, cluster: "Nodes", pause: float) -> None:
         self.cluster, self._pause = cluster, pause
@@ -163,7 +163,7 @@ class Caller:
 
     def _started(self, id: str, number: int, wf_spec: str, call: Call) -> None:
         cluster, world = self.cluster, self.cluster.world
-        cluster.promises.started[id] = number
+        cluster.guarantees.started[id] = number
         for _ in range(2):
             self._read(id)
         if wf_spec == ABORTED:
@@ -177,14 +177,14 @@ class Caller:
 
     def _read(self, id: str) -> None:
         def then(node: "Node", found: Result) -> None:
-            self.cluster.promises.read(node.name, id, found)
+            self.cluster.guarantees.read(node.name, id, found)
             self.cluster.counts["reads"] += 1
 
         self.cluster.read("GetWfRun", WfRunId(id=id), then)
 
 
 class Worker:
-    """Holds one stream at a time, to whichever node runs; reports through any."""
+    """Holds one stream to a running node, and reports through any node."""
 
     def __init__(self, cluster: "Nodes", name: str, home: "Node") -> None:
         self.cluster, self.name, self.home = cluster, name, home
@@ -192,14 +192,14 @@ class Worker:
         self.process: Process | None = None
         self.stream: PollStream | None = None
 
-    def live(self) -> None:
-        """Looks after its stream."""
+    def run(self) -> None:
+        """Opens the stream again whenever it is lost, and sometimes closes it on purpose."""
         world, services = self.cluster.world, self.node.services
         if services is None or services.process != self.process:
             self._reopen()
         elif self.cluster.is_faulty and world.chance(0.01):
-            self._hang_up()
-        world.after(0.1, self.live)
+            self._disconnect()
+        world.after(0.1, self.run)
 
     def _reopen(self) -> None:
         self.stream = self.process = None
@@ -214,7 +214,7 @@ class Worker:
         for _ in range(self.cluster.world.random.randint(1, 3)):
             self._ask(stream)
 
-    def _hang_up(self) -> None:
+    def _disconnect(self) -> None:
         if self.stream is not None and self.node.is_awake:
             self.stream.close()
             self.stream = self.process = None
@@ -223,12 +223,12 @@ class Worker:
     # at the node
 
     def _ask(self, stream: PollStream) -> None:
-        if stream is self.stream and self._node_lives() and not stream.ended:
+        if stream is self.stream and self._is_node_running() and not stream.ended:
             request = PollTaskRequest(client_id=self.name)
             request.task_def_id.name = "add"
             stream.ask(request)
 
-    def _node_lives(self) -> bool:
+    def _is_node_running(self) -> bool:
         return self.node.services is not None and self.node.services.process == self.process
 
     def _wake(self) -> None:
@@ -236,16 +236,16 @@ class Worker:
 
     def _write_all(self) -> None:
         stream = self.stream
-        if stream is None or not self._node_lives():
+        if stream is None or not self._is_node_running():
             return
         world, time = self.cluster.world, self.node.time
         while (delivery := stream.take()) is not None:
             if self.cluster.is_faulty and world.chance(0.02):
                 stream.give_back(delivery)
-                self._hang_up()
+                self._disconnect()
                 self.cluster.counts["tasks given back"] += 1
                 return
-            self._work_at(delivery, stream)
+            self._execute(delivery, stream)
             time.after(world.random.choice((0.0, 0.001, 0.02)), partial(stream.written, delivery))
         if stream.ended:
             stream.close()
@@ -253,10 +253,10 @@ class Worker:
 
     # at the worker
 
-    def _work_at(self, delivery: Delivery, stream: PollStream) -> None:
+    def _execute(self, delivery: Delivery, stream: PollStream) -> None:
         task = PollTaskResponse.FromString(delivery.response()).result
         run, guid = task.task_run_id.wf_run_id.id, task.task_run_id.task_guid
-        self.cluster.promises.delivered((run, guid, task.attempt_number))
+        self.cluster.guarantees.delivered((run, guid, task.attempt_number))
         self.cluster.counts["tasks"] += 1
         world = self.cluster.world
         seconds = world.random.choice((0.0, 0.002, 0.05))

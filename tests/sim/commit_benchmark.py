@@ -1,6 +1,7 @@
-"""What a synced commit costs: three processes over LMDB and loopback TCP, and callers who wait for each command.
+"""Measures the cost of a synced commit, with three processes on LMDB and loopback TCP.
 
-`python -m tests.sim.commit_benchmark CALLERS [BYTES [SECONDS]]` starts the three and prints the leader's figures.
+`python -m tests.sim.commit_benchmark CALLERS [BYTES [SECONDS]]` prints the leader's figures. Each caller waits for its
+command before it sends the next.
 """
 
 import asyncio
@@ -71,7 +72,7 @@ class CountingReplica:
             core,
             self.journal,
             self.transport,
-            None,  # type: ignore[arg-type]  # no copy of the state is ever asked for here
+            None,  # type: ignore[arg-type]  # This benchmark needs no snapshots.
             clock=clock,
             scheduler=LoopScheduler(loop, clock),
             chance=random.random,
@@ -130,13 +131,13 @@ async def lead(node: CountingReplica, callers: int, size: int, seconds: float) -
     end = time.perf_counter() + seconds
 
     async def caller() -> None:
-        while (began := time.perf_counter()) < end:
+        while (started := time.perf_counter()) < end:
             await node.call(bytes(size))
-            latencies.append(time.perf_counter() - began)
+            latencies.append(time.perf_counter() - started)
 
-    cpu, began = time.process_time(), time.perf_counter()
+    cpu, started = time.process_time(), time.perf_counter()
     await asyncio.gather(*(caller() for _ in range(callers)))
-    cpu, took = time.process_time() - cpu, time.perf_counter() - began
+    cpu, took = time.process_time() - cpu, time.perf_counter() - started
     latencies.sort()
     print(
         f"{callers} callers of {size} bytes: {len(latencies) / took:.0f} commands/s, "

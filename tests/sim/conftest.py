@@ -1,4 +1,4 @@
-"""Simulations live a few seeds, or as many as KONIK_SEEDS says, from KONIK_FIRST_SEED on."""
+"""Selects the seeds of the simulations: KONIK_SEEDS of them, starting at KONIK_FIRST_SEED."""
 
 import os
 
@@ -9,6 +9,6 @@ COUNT = int(os.environ.get("KONIK_SEEDS", "2"))
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """A test that asks for a `seed` is one life for each."""
+    """Runs a test that has the parameter `seed` once for each seed."""
     if "seed" in metafunc.fixturenames:
         metafunc.parametrize("seed", range(FIRST, FIRST + COUNT))

@@ -1,6 +1,6 @@
-"""Disks on which something else stands than was written: of a minority of a cluster at a time.
+"""Corrupts disks, on at most a minority of the nodes at a time.
 
-Damage draws from a chance of its own, made of the seed: until it shows, a life goes on as it would without it.
+It has its own random number generator, so a simulation does not change until a node detects the corruption.
 """
 
 from collections import Counter
@@ -12,87 +12,87 @@ import lmdb
 
 from konik.cluster.journal.records import LOG, entry_key
 from konik.statemachine.storage import keys
-from tests.sim.disk import Disk, SimJournal, Spoiled
+from tests.sim.disk import CorruptedRecord, Disk, SimJournal
 from tests.sim.world import Violation
 
-BAD_DISKS = "disks that are damaged"
-"""Its name among the weathers that can be left out."""
+BAD_DISKS = "corrupted disks"
+"""The name of this background fault."""
 
 PROBABILITY = 0.3
-"""That a seed has bad disks."""
+"""The probability that a seed corrupts disks at all."""
 
 PER_CRASH, PER_CRASH_DURING_A_SYNC = 0.2, 0.7
-"""That a crash leaves damage, where disks are bad."""
+"""The probability that a crash corrupts the disk, in such a seed."""
 
 
-class Damage:
-    """Strikes disks of processes that are down."""
+class Corruption:
+    """Corrupts the disks of processes that are down."""
 
     def __init__(
-        self, seed: int, may_strike: Callable[[], bool], counts: "Counter[str]", is_left_out: bool = False
+        self, seed: int, may_corrupt: Callable[[], bool], counts: "Counter[str]", is_left_out: bool = False
     ) -> None:
-        """`may_strike()` says whether one disk more may be lost at the moment."""
-        self.chance = Random(f"{seed}/damage")
-        self._may_strike, self._counts = may_strike, counts
-        self._strikes = self.chance.random() < PROBABILITY and not is_left_out
+        """`may_corrupt()` returns whether the cluster can afford to lose one more disk now."""
+        self.rng = Random(f"{seed}/damage")
+        self._may_corrupt, self._counts = may_corrupt, counts
+        self._is_enabled = self.rng.random() < PROBABILITY and not is_left_out
 
     def crash(self, disk: Disk, journal: SimJournal, state: Path | None = None) -> str | None:
-        """The end of the process that had `journal`, and the directory `state`; what it leaves damaged, if anything."""
+        """Crashes the journal, and may corrupt it or the directory `state`. Describes the corruption, if any."""
         probability = PER_CRASH_DURING_A_SYNC if journal.is_syncing else PER_CRASH
-        strikes = self._strikes and not disk.is_damaged and self._may_strike()
-        if not strikes or self.chance.random() >= probability:
+        is_possible = self._is_enabled and not disk.is_corrupted and self._may_corrupt()
+        if not is_possible or self.rng.random() >= probability:
             journal.crash()
             return None
-        if state is not None and self.chance.random() < 0.5:
+        if state is not None and self.rng.random() < 0.5:
             journal.crash()
-            disk.spoiled = self._spoil(state)
-            return f"has a bit flipped under {disk.spoiled.key!r}"
-        journal.crash(torn_by=self.chance)
+            disk.corrupted = self._corrupt_state(state)
+            return f"has a bit flipped under {disk.corrupted.key!r}"
+        journal.crash(torn_by=self.rng)
         if disk.torn is not None:
             self._counts["transactions torn"] += 1
             return disk.torn
-        return self.strike(disk)
+        return self.corrupt_log(disk)
 
-    def strike(self, disk: Disk) -> str:
-        """A record of the log becomes another one, or none."""
+    def corrupt_log(self, disk: Disk) -> str:
+        """Changes or deletes one record of the log."""
         disk.had = dict(disk.records)
-        disk.damage = self.chance.choice((self._flip, self._misplace, self._lose))(disk)
-        return disk.damage
+        disk.corruption = self.rng.choice((self._flip, self._misplace, self._lose))(disk)
+        return disk.corruption
 
-    def survived(self, disk: Disk) -> None:
-        """The disk was taken for sound: so must it be."""
-        if disk.damage is not None:
-            raise Violation(f"nobody noticed that a disk {disk.damage}")
+    def on_accepted(self, disk: Disk) -> None:
+        """Checks that a disk which a node has accepted is intact."""
+        if disk.corruption is not None:
+            raise Violation(f"a node has accepted a disk that {disk.corruption}")
         if disk.torn is not None:
-            self._counts["torn transactions that do not matter"] += 1
+            self._counts["harmless torn transactions"] += 1
             disk.torn, disk.had = None, {}
 
-    def noticed(self, disk: Disk, error: Exception) -> None:
-        """The disk was refused: so must there be something wrong with it."""
-        if not disk.is_damaged:
-            raise Violation(f"a disk was refused that nothing had happened to: {error!r}") from error
+    def on_refused(self, disk: Disk, error: Exception) -> None:
+        """Checks that a disk which a node has refused is corrupted."""
+        if not disk.is_corrupted:
+            raise Violation(f"a node has refused an intact disk: {error!r}") from error
         self._counts["disks refused"] += 1
 
-    def scrubbed(self, disk: Disk, stored: Callable[[bytes], bytes | None]) -> None:
-        """All of the state was read and found sound, so must it be: another one may have taken its place."""
-        if disk.spoiled is not None and stored(disk.spoiled.key) == disk.spoiled.record:
-            raise Violation(f"nobody noticed that a bit was flipped under {disk.spoiled.key!r}")
-        disk.spoiled = None
+    def on_scrubbed(self, disk: Disk, stored: Callable[[bytes], bytes | None]) -> None:
+        """Checks that a state which has passed a scrub is intact. A snapshot may have replaced the corrupted one."""
+        if disk.corrupted is not None and stored(disk.corrupted.key) == disk.corrupted.record:
+            raise Violation(f"a scrub has missed the flipped bit under {disk.corrupted.key!r}")
+        disk.corrupted = None
 
     def _key(self, disk: Disk) -> bytes:
-        return self.chance.choice(list(disk.records.irange(LOG)))
+        return self.rng.choice(list(disk.records.irange(LOG)))
 
     def _flip(self, disk: Disk) -> str:
         key = self._key(disk)
         record = bytearray(disk.records[key])
-        bit = self.chance.randrange(8 * len(record))
+        bit = self.rng.randrange(8 * len(record))
         self._counts["bits flipped"] += 1
         record[bit // 8] ^= 1 << bit % 8
         disk.records[key] = bytes(record)
         return f"has bit {bit} of {key!r} flipped"
 
     def _misplace(self, disk: Disk) -> str:
-        """A write that lands elsewhere: of two records, one is there twice."""
+        """Simulates a misdirected write: one record overwrites another."""
         wrong, right = self._key(disk), self._key(disk)
         if wrong == right:
             return self._flip(disk)
@@ -101,29 +101,32 @@ class Damage:
         return f"has the record of {right!r} under {wrong!r}"
 
     def _lose(self, disk: Disk) -> str:
-        """A write that never lands, though it was synced.
+        """Simulates a lost write.
 
-        Not that of the first of several entries: what follows is a log that was cut behind it. All that is missing
-        there is in the checkpoint, or the node does not start.
+        It spares the first of several entries, because the result would look like a compacted log. The checkpoint then
+        has the missing entry, or the node refuses to start.
         """
         last = entry_key(disk.extent.last)
-        key = self.chance.choice((self._key(disk), last))
+        key = self.rng.choice((self._key(disk), last))
         if key == next(iter(disk.records.irange(LOG))):
             key = last
         self._counts["records lost"] += 1
         del disk.records[key]
         return f"has lost the record of {key!r}"
 
-    def _spoil(self, state: Path) -> Spoiled:
-        """Flips a bit of a stored value in the file. Not of the time: clients of the simulation ask for that."""
+    def _corrupt_state(self, state: Path) -> CorruptedRecord:
+        """Flips a bit of a stored value in the file.
+
+        It spares the cluster time, which the simulation's clients read.
+        """
         with lmdb.open(str(state), readonly=True) as environment, environment.begin() as transaction:
             records = [(bytes(key), bytes(record)) for key, record in transaction.cursor() if key[:1] != keys.META]
-        key, record = self.chance.choice(records)
-        spoiled = bytearray(record)
-        spoiled[self.chance.randrange(len(record))] ^= 1 << self.chance.randrange(8)
+        key, record = self.rng.choice(records)
+        corrupted = bytearray(record)
+        corrupted[self.rng.randrange(len(record))] ^= 1 << self.rng.randrange(8)
         file = state / "data.mdb"
         content = file.read_bytes()
         before = key if key + record in content else b""  # a long value has pages of its own
-        file.write_bytes(content.replace(before + record, before + spoiled))
-        self._counts["states spoiled"] += 1
-        return Spoiled(key, bytes(spoiled))
+        file.write_bytes(content.replace(before + record, before + corrupted))
+        self._counts["states corrupted"] += 1
+        return CorruptedRecord(key, bytes(corrupted))

@@ -1,4 +1,4 @@
-"""What a cluster counts and finds is what it has stored, in each tenant."""
+"""Compares each tenant's counts, metrics and search results with its stored runs."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -21,7 +21,7 @@ Part = TypeVar("Part", bound=Message)
 
 
 def stored(state: Readable, tenant: str, table: Table[Part]) -> list[Part]:
-    """All objects of that kind which belong to the tenant's WfRuns."""
+    """Returns the objects of that table which belong to the tenant's runs."""
     prefix = keys.WF_RUN + keys.text(tenant)
     parts = []
     for key, raw in state.scan(prefix, keys.after(prefix)):
@@ -31,8 +31,8 @@ def stored(state: Readable, tenant: str, table: Table[Part]) -> list[Part]:
     return parts
 
 
-def check_sums(machine: Machine, state: Readable) -> None:
-    """Of a cluster at rest."""
+def check_counts_and_metrics(machine: Machine, state: Readable) -> None:
+    """Checks an idle cluster with one partition."""
     check_counts(machine, state)
     check_metrics([(machine, state)])
 
@@ -42,55 +42,55 @@ def check_metrics(partitions: Sequence[tuple[Machine, Readable]]) -> None:
     wf_runs = [run for _, state in partitions for run in stored(state, FIRST, WF_RUNS)]
     task_runs = [task for _, state in partitions for task in stored(state, FIRST, TASK_RUNS)]
     replaced = sum(run.generation for run in wf_runs)
-    has = {
+    expected = {
         "started": len(wf_runs) + replaced,
         "running_to_completed": sum(run.status == COMPLETED for run in wf_runs),
     }
     if not replaced:  # The tasks of a replaced run were counted, and are gone.
-        has["taskrun_created_to_completed"] = sum(task.status == TASK_SUCCESS for task in task_runs)
-    happened = sum((_happened(machine, state, FIRST) for machine, state in partitions), Counter[str]())
-    if has != (says := {change: happened[change] for change in has}):
-        raise Violation(f"the tenant {FIRST} has {has}, and the metrics say {says}")
+        expected["taskrun_created_to_completed"] = sum(task.status == TASK_SUCCESS for task in task_runs)
+    changes = sum((_status_changes(machine, state, FIRST) for machine, state in partitions), Counter[str]())
+    if expected != (reported := {change: changes[change] for change in expected}):
+        raise Violation(f"the tenant {FIRST} has {expected}, and the metrics say {reported}")
 
 
 def check_counts(machine: Machine, state: Readable) -> None:
     """Compares the counts and the search of one partition with its stored runs."""
     for tenant in (FIRST, OTHER):
         wf_runs, task_runs = stored(state, tenant, WF_RUNS), stored(state, tenant, TASK_RUNS)
-        has: dict[str, object] = {
+        expected: dict[str, object] = {
             "WfRuns": {keys.wf_run_text(run.id) for run in wf_runs},
             "NodeRuns": len(stored(state, tenant, NODE_RUNS)),
             "TaskRuns that wait": sum(task.status == TASK_SCHEDULED for task in task_runs),
         }
-        says: dict[str, object] = {
+        reported: dict[str, object] = {
             "WfRuns": found(machine, SearchWfRunRequest(), tenant),
             "NodeRuns": _count(machine, "CountNodeRun", CountNodeRunRequest(), tenant),
             "TaskRuns that wait": _count(machine, "CountTaskRun", CountTaskRunRequest(task_def_name="add"), tenant),
         }
-        if has != says:
-            raise Violation(f"the tenant {tenant} has {has}, and the cluster says {says}")
+        if expected != reported:
+            raise Violation(f"the tenant {tenant} has {expected}, and the cluster says {reported}")
 
 
 def _count(machine: Machine, method: str, request: Message, tenant: str) -> int:
     return Count.FromString(query(machine, method, request, tenant).body).value
 
 
-def _happened(machine: Machine, state: Readable, tenant: str) -> Counter[str]:
-    """How often, by the metric windows of the tenant and what is still being counted for the next ones."""
-    happened = Counter[str]()
-    for window in (*_told(machine, tenant), *_under_way(state, tenant)):
+def _status_changes(machine: Machine, state: Readable, tenant: str) -> Counter[str]:
+    """Counts each kind of status change, in the tenant's closed and open metric windows."""
+    changes = Counter[str]()
+    for window in (*_closed_windows(machine, tenant), *_open_windows(state, tenant)):
         for figures in (window.workflow, window.task):
-            happened.update({field.name: timing.count for field, timing in figures.ListFields()})
-    return happened
+            changes.update({field.name: timing.count for field, timing in figures.ListFields()})
+    return changes
 
 
-def _told(machine: Machine, tenant: str) -> Iterator[MetricWindow]:
-    """The totals of all minutes that are over."""
+def _closed_windows(machine: Machine, tenant: str) -> Iterator[MetricWindow]:
+    """Yields the windows of all finished minutes."""
     for method, request in (("ListWfMetrics", ListWfMetricsRequest()), ("ListTaskMetrics", ListTaskMetricsRequest())):
         yield from MetricsList.FromString(query(machine, method, request, tenant).body).windows
 
 
-def _under_way(state: Readable, tenant: str) -> Iterator[MetricWindow]:
+def _open_windows(state: Readable, tenant: str) -> Iterator[MetricWindow]:
     for _, raw in state.scan(keys.METRIC_COUNT, keys.after(keys.METRIC_COUNT)):
         window = METRIC_WINDOWS.parse(raw)
         if window.id.tenant_id.id == tenant:

@@ -1,6 +1,6 @@
-"""The disk of a simulated node as a data directory, and back: what operators run on a node that is down knows no other.
+"""Converts a simulated node's disk to a data directory and back, for the operators' offline commands.
 
-The simulated log holds the very records that LMDB has, so nothing is translated.
+The simulated log has the same records as LMDB, so they are only copied.
 """
 
 import shutil
@@ -28,7 +28,7 @@ from tests.sim.node import MAP_BYTES, Node
 
 
 def configuration(node: Node, cluster_id: str, data: Path | None = None) -> Config:
-    """Of that node in a cluster of that id; with its own data directory, unless another one is named."""
+    """Returns the node's configuration for that cluster id. `data` replaces its own data directory."""
     members = {
         name: {"peer": f"127.0.0.1:{2 * number + 1}", "client": f"127.0.0.1:{2 * number + 2}"}
         for number, name in enumerate(node.cluster.names)
@@ -36,8 +36,8 @@ def configuration(node: Node, cluster_id: str, data: Path | None = None) -> Conf
     return load(cluster_id=cluster_id, node=node.name, data_dir=data or node.directory, members=members)
 
 
-def lay_out(node: Node) -> None:
-    """Puts the log of a node that is down beside its state."""
+def export_log(node: Node) -> None:
+    """Writes the log of a stopped node into its data directory."""
     path = node.directory / LOG_DIRECTORY
     shutil.rmtree(path, ignore_errors=True)
     bootstrap(str(path), Identity(node.belongs_to, node.name, node.identity), node.founders)
@@ -50,8 +50,8 @@ def lay_out(node: Node) -> None:
             transaction.put(key, record)
 
 
-def take_up(node: Node) -> None:
-    """The log beside its state is the node's from now on."""
+def import_log(node: Node) -> None:
+    """Makes the log in the node's data directory its simulated log."""
     path = str(node.directory / LOG_DIRECTORY)
     log = LmdbJournal.open(path, node.name, None, lambda work: None, lambda error: None)
     node.belongs_to, _, node.identity = log.identity
@@ -67,7 +67,7 @@ def take_up(node: Node) -> None:
 
 
 class Replayed:
-    """What a node has, worked out anew: its last checkpoint, and all of its log behind that."""
+    """A node's state, rebuilt from its last checkpoint and all later entries of its log."""
 
     def __init__(self, node: Node, scratch: Path) -> None:
         shutil.copytree(node.state, scratch)
@@ -76,7 +76,7 @@ class Replayed:
         found, stored = self.store.checkpoint, node.disk.load()
         self.log, _ = recover(stored.entries, found.index, found.term)
         self.committed = max(stored.hard_state.commit, found.index)
-        """As far as that node knows."""
+        """The highest commit index that the node knows."""
         self._apply([entry for entry in self.log if entry.index > found.index])
         fold = self.store.begin_checksum()
         for _ in fold:

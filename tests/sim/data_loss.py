@@ -1,4 +1,4 @@
-"""What clients do when a cluster goes on with less than they were promised: they begin with what is there."""
+"""How clients continue after a recovery or a restore, which may have lost acknowledged commands."""
 
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import WfRunId
@@ -7,7 +7,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.machine import Machine
 from tests.linearisability.checker import Operation
 from tests.sim.clients import abort_for, event_for
-from tests.sim.ledgers import under_way
+from tests.sim.ledgers import unanswered_commands
 from tests.sim.nodes import Nodes
 from tests.sim.workload import ABORTED, WAITING
 
@@ -19,7 +19,7 @@ def wf_run(machine: Machine, id: str) -> WfRun | None:
 
 def send_events_again(cluster: Nodes, machine: Machine) -> None:
     """Repeats each event and abort that a WfRun waits for, since it may have been lost. It takes effect only once."""
-    for id in cluster.promises.started:
+    for id in cluster.guarantees.started:
         run = wf_run(machine, id)
         if run is not None and run.wf_spec_id.name == WAITING and run.status != COMPLETED:
             event_for(cluster, id).send()
@@ -27,10 +27,12 @@ def send_events_again(cluster: Nodes, machine: Machine) -> None:
             abort_for(cluster, id).send()
 
 
-def find_in_ledgers(cluster: Nodes, machine: Machine, since: float) -> None:
-    """Whatever has stood in them, what is found counts from now on. A command that was not answered before may come
-    about twice: once in what was lost, and once from now on."""
-    for ledger, operation in under_way(cluster.scribes):
+def reset_ledgers(cluster: Nodes, machine: Machine, since: float) -> None:
+    """Resets the history of each ledger to the contents that have survived.
+
+    A command that was still unanswered may take effect twice: once in the lost state, and once in the new one.
+    """
+    for ledger, operation in unanswered_commands(cluster.ledger_clients):
         cluster.histories.setdefault(ledger, []).append(operation)
     for ledger, history in cluster.histories.items():
         found = frozenset(_events(machine, ledger))

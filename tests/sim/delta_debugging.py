@@ -1,5 +1,7 @@
-"""From a run that fails to the few causes that it takes: delta debugging (Zeller and Hildebrandt, "Simplifying and
-isolating failure-inducing input", 2002)."""
+"""Delta debugging, which finds the few causes that a failure needs.
+
+See Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", 2002.
+"""
 
 from collections.abc import Callable, Sequence
 from typing import TypeVar
@@ -8,9 +10,9 @@ Cause = TypeVar("Cause")
 
 
 def reduced(causes: Sequence[Cause], fails: Callable[[Sequence[Cause]], bool]) -> list[Cause]:
-    """Of `causes`, all together of which make it fail, some that still do and none of which can be left out alone.
+    """Returns a subset of `causes` that still fails, and from which no single cause can be removed.
 
-    One cause that suffices is looked for first, since that is what most failures take.
+    It tries each cause alone first, because most failures need only one.
     """
     for cause in causes:
         if fails([cause]):

@@ -1,6 +1,6 @@
-"""Disks that are slow, full, or lose what was not synced; and the state that a replica keeps on one.
+"""Simulated disks, which are slow, fill up and lose unsynced writes, and a minimal state machine on them.
 
-A `Disk` outlives crashes. `SimJournal` and `SimSnapshots` are what one process sees of it.
+A `Disk` survives crashes. `SimJournal` and `SimSnapshots` are one process's view of it.
 """
 
 import hashlib
@@ -26,7 +26,7 @@ CUT_ENTRIES_MAX = Limits().cut_entries_max
 
 
 class Checkpoint(NamedTuple):
-    """A state machine of one line: the hash of everything applied so far."""
+    """A minimal state machine: the hash of all applied entries."""
 
     index: int
     term: int
@@ -37,20 +37,20 @@ class Checkpoint(NamedTuple):
         return Checkpoint(entry.index, entry.term, hashlib.blake2b(material, digest_size=8).digest())
 
 
-class Spoiled(NamedTuple):
-    """What has become of a record of the state."""
+class CorruptedRecord(NamedTuple):
+    """A record of the state after its corruption."""
 
     key: bytes
     record: bytes
 
 
 class Staged:
-    """A transaction of the log, not carried out yet: a `layout.Transaction`."""
+    """An uncommitted transaction of the log. It implements `layout.Transaction`."""
 
     def __init__(self, records: Mapping[bytes, bytes]) -> None:
         self._records = records
         self.changes: dict[bytes, bytes | None] = {}
-        """In the order in which they were made; None: it is deleted."""
+        """The changes in their order. None deletes a record."""
 
     def get(self, key: bytes) -> bytes | None:
         return self.changes[key] if key in self.changes else self._records.get(key)
@@ -67,29 +67,29 @@ class Staged:
 
 
 class Disk:
-    """What is durable: a checkpoint, and the records of a log as LMDB has them."""
+    """The durable data of a node: a checkpoint, and the log's records as LMDB stores them."""
 
     def __init__(self) -> None:
         self.checkpoint = Checkpoint(0, 0, b"")
-        self.damage: str | None = None
-        """What has befallen it that must be noticed when it is opened."""
+        self.corruption: str | None = None
+        """Describes a corruption of the log that the node must detect when it opens the disk."""
         self.torn: str | None = None
-        """What it holds of a transaction that was never synced; that may be noticed."""
-        self.spoiled: Spoiled | None = None
-        """What has befallen the state beside it, which must be noticed when that is read."""
+        """Describes the remains of a torn transaction. The node may detect them, but need not."""
+        self.corrupted: CorruptedRecord | None = None
+        """A corruption of the state, which the node must detect when it reads that record."""
         self.had: Mapping[bytes, bytes] = {}
-        """The log's records before something befell them."""
+        """The log's records before the corruption."""
         self.records = SortedDict[bytes, bytes]()
         staged = Staged(self.records)
         self.extent = layout.begin(staged, Entry(0, 0, b""), HardState(0, None, 0))
-        self.carry_out(staged.changes.items(), self.extent)
+        self.store(staged.changes.items(), self.extent)
 
     @property
-    def is_damaged(self) -> bool:
-        return any((self.damage, self.torn, self.spoiled))
+    def is_corrupted(self) -> bool:
+        return any((self.corruption, self.torn, self.corrupted))
 
-    def carry_out(self, changes: Iterable[tuple[bytes, bytes | None]], extent: Extent) -> None:
-        """What the changes of a transaction lead to; a crash may leave some of them out."""
+    def store(self, changes: Iterable[tuple[bytes, bytes | None]], extent: Extent) -> None:
+        """Stores the changes of a transaction, or those of them that a crash has left."""
         for key, record in changes:
             if record is None:
                 self.records.pop(key, None)
@@ -115,7 +115,7 @@ class Disk:
         return entry
 
     def held(self, index: int, term: int) -> bool:
-        """The entry, or a checkpoint that has it applied; now, or before something befell it."""
+        """Returns whether the disk has the entry or a later checkpoint, or had the entry before a corruption."""
         if index <= self.checkpoint.index:
             return True
         entries = self._entry(index, self.records), self._entry(index, self.had)
@@ -133,9 +133,9 @@ class Disk:
 
 
 class SimJournal:
-    """A `disk.Journal`: a model of LmdbJournal. A sync takes its time; meanwhile what is asked for gathers.
+    """A model of LmdbJournal. A sync takes time, and later writes collect meanwhile.
 
-    `test_journal_contract.py` holds the two against each other.
+    `test_journal_contract.py` runs the same tests against both.
     """
 
     def __init__(
@@ -146,11 +146,11 @@ class SimJournal:
         sync_seconds: Callable[[], float],
         durable: Callable[[HardState, Sequence[Entry]], None],
     ) -> None:
-        """`durable` is shown each write that has reached the disk."""
+        """`durable` is called for each write that has reached the disk."""
         self._disk, self._time, self._world, self._sync_seconds = disk, time, world, sync_seconds
         self._durable = durable
         self._pending: list[Write] = []
-        self._flight: list[Write] = []
+        self._in_flight: list[Write] = []
         self._cut_to = 0
         self._busy = self.full = False
 
@@ -161,7 +161,7 @@ class SimJournal:
         hard_state = self._disk.hard_state._replace(commit=base.index)
         staged = Staged(self._disk.records)
         extent = layout.replace_log(staged, self._disk.extent, base, hard_state)
-        self._disk.carry_out(staged.changes.items(), extent)
+        self._disk.store(staged.changes.items(), extent)
         return Stored(hard_state, [base])
 
     def start(self, synced: Callable[[int], None], trouble: Callable[[str | None], None]) -> None:
@@ -178,7 +178,7 @@ class SimJournal:
         self._sync()
 
     def fill(self, seconds: float) -> None:
-        """No room for so long."""
+        """Makes the disk full for that long."""
         if not self.full:
             self.full = True
             self._time.call_soon(lambda: self._trouble("the disk is full"))
@@ -186,28 +186,28 @@ class SimJournal:
 
     @property
     def is_syncing(self) -> bool:
-        """A transaction with entries or a HardState is on its way to the disk."""
-        return bool(self._flight)
+        """Whether a transaction with entries or a HardState is in flight."""
+        return bool(self._in_flight)
 
     def crash(self, torn_by: Random | None = None) -> None:
-        """What was being synced may have made it, all of it or nothing; in part, if the disk gives LMDB the lie."""
-        if self._flight:
-            landed = self._world.chance(0.5)
+        """Keeps or loses the transaction in flight as a whole. With `torn_by`, the disk keeps a part of it."""
+        if self._in_flight:
+            is_committed = self._world.chance(0.5)
             if torn_by is not None:
                 self._tear(torn_by)
-            elif landed:
-                self._land(self._flight)
+            elif is_committed:
+                self._commit(self._in_flight)
 
-    def _tear(self, chance: Random) -> None:
-        """The first changes of the transaction are there, and perhaps the beginning of one more record."""
-        staged, extent = self._staged(self._flight)
+    def _tear(self, rng: Random) -> None:
+        """Stores the first changes of the transaction, and perhaps the start of one more record."""
+        staged, extent = self._staged(self._in_flight)
         changes = list(staged.changes.items())
-        there = chance.randrange(len(changes))
-        key, record = changes[there]
-        rest = [(key, record[: chance.randrange(len(record))])] if record and chance.random() < 0.5 else []
+        kept = rng.randrange(len(changes))
+        key, record = changes[kept]
+        rest = [(key, record[: rng.randrange(len(record))])] if record and rng.random() < 0.5 else []
         self._disk.had = dict(self._disk.records)
-        self._disk.carry_out([*changes[:there], *rest], extent)
-        self._disk.torn = f"has {there} of {len(changes)} changes, and {'half of' if rest else 'nothing of'} {key!r}"
+        self._disk.store([*changes[:kept], *rest], extent)
+        self._disk.torn = f"has {kept} of {len(changes)} changes, and {'half of' if rest else 'nothing of'} {key!r}"
 
     def _empty(self) -> None:
         self.full = False
@@ -218,16 +218,16 @@ class SimJournal:
         if self._busy or self.full or not (self._pending or self._may_cut()):
             return
         self._busy = True
-        self._flight, self._pending = self._pending, []
+        self._in_flight, self._pending = self._pending, []
         self._time.after(self._sync_seconds(), self._done)
 
     def _done(self) -> None:
         self._busy = False
         if self.full:
-            self._flight, self._pending = [], self._flight + self._pending
+            self._in_flight, self._pending = [], self._in_flight + self._pending
             return
-        flight, self._flight = self._flight, []
-        self._land(flight)
+        flight, self._in_flight = self._in_flight, []
+        self._commit(flight)
         if flight:
             self._synced(flight[-1].number)
         self._sync()
@@ -235,14 +235,14 @@ class SimJournal:
     def _may_cut(self) -> bool:
         return self._disk.extent.first < min(self._cut_to, self._disk.extent.last)
 
-    def _land(self, writes: Sequence[Write]) -> None:
+    def _commit(self, writes: Sequence[Write]) -> None:
         staged, extent = self._staged(writes)
-        self._disk.carry_out(staged.changes.items(), extent)
+        self._disk.store(staged.changes.items(), extent)
         for write in writes:
             self._durable(write.hard_state, write.entries)
 
     def _staged(self, writes: Sequence[Write]) -> tuple[Staged, Extent]:
-        """What carrying out all of it at once would change."""
+        """Returns one transaction with all these writes."""
         staged, extent = Staged(self._disk.records), self._disk.extent
         for write in writes:
             extent = layout.write(staged, extent, write)
@@ -250,7 +250,7 @@ class SimJournal:
 
 
 class SimSnapshot:
-    """A `disk.Snapshot`: the checkpoint, blown up to some chunks."""
+    """A `disk.Snapshot`: the checkpoint, repeated to fill several chunks."""
 
     def __init__(self, checkpoint: Checkpoint, repeats: int) -> None:
         self.index, self.term = checkpoint.index, checkpoint.term
@@ -267,7 +267,7 @@ class SimSnapshot:
 
 
 class SimInstallation:
-    """A `disk.Installation`. Now and then the disk spoils a copy, which must be noticed."""
+    """A `disk.Installation`. The disk sometimes corrupts the snapshot, which the checksum must reveal."""
 
     def __init__(self, snapshots: "SimSnapshots", index: int, term: int, checksum: bytes) -> None:
         self._snapshots, self._index, self._term, self._checksum = snapshots, index, term, checksum
@@ -279,7 +279,7 @@ class SimInstallation:
     def finish(self, done: Callable[[bool], None]) -> None:
         snapshots = self._snapshots
         snapshots.applier.pause()
-        if snapshots.world.chance(snapshots.spoil) and self._bytes:
+        if snapshots.world.chance(snapshots.failure_probability) and self._bytes:
             self._bytes = b"?" + self._bytes[1:]
         snapshots.time.after(snapshots.seconds(), lambda: self._finish(done))
 
@@ -299,7 +299,7 @@ class SimInstallation:
 
 
 class Applier:
-    """Applies what is committed, at once unless it is paused."""
+    """Applies committed entries at once, unless it is paused."""
 
     def __init__(self, state: Checkpoint, apply: Callable[[Entry], None]) -> None:
         self.state = state
@@ -337,7 +337,7 @@ class SimSnapshots:
     time: NodeTime
     world: World
     seconds: Callable[[], float]
-    spoil: float
+    failure_probability: float
     members: Membership
 
     @property
@@ -348,7 +348,7 @@ class SimSnapshots:
         return self.members
 
     def take(self, taken: Callable[[SimSnapshot | None], None]) -> None:
-        if self.world.chance(self.spoil):
+        if self.world.chance(self.failure_probability):
             self.time.after(self.seconds(), lambda: taken(None))
             return
         snapshot = SimSnapshot(self.disk.checkpoint, self.world.random.randint(1, 100))

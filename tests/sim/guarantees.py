@@ -1,4 +1,4 @@
-"""What a cluster promises to clients and workers, checked while it lives and when it has come to rest."""
+"""The guarantees for clients and workers, checked during the faults and when the cluster is idle."""
 
 from collections import Counter
 from typing import TYPE_CHECKING
@@ -25,70 +25,72 @@ if TYPE_CHECKING:
     from tests.sim.node import Node
 
 Attempt = tuple[str, str, int]
-"""WfRun, task, number."""
+"""The run's id, the task's guid and the attempt's number."""
 
-Asked = tuple[str, str]
-"""A request: its tenant, and its id there."""
+RequestKey = tuple[str, str]
+"""A tenant and a request id."""
 
 
-class Promises:
+class Guarantees:
     def __init__(self) -> None:
-        self._states: dict[int, int | None] = {}  # index -> hash of the state behind it
+        self._states: dict[int, int | None] = {}  # index -> the state checksum after that entry
         self._delivered: set[Attempt] = set()
         self._completed: set[str] = set()
         self.running: list[str] = []
-        self._results: dict[Asked, Result] = {}
-        self.started: dict[str, int] = {}  # WfRun whose start was acknowledged -> the number that it began with
-        self.lost: set[str] = set()  # WfRuns whose start was acknowledged, and nobody knows of it any more
+        self._results: dict[RequestKey, Result] = {}
+        self.started: dict[str, int] = {}  # acknowledged run -> its initial value of `n`
+        self.lost: set[str] = set()  # acknowledged runs that a recovery or a restore has lost
         self.lost_attempts: set[Attempt] = set()
 
-    # while it lives
+    # during the faults
 
     def state(self, node: str, index: int, sum: int | None) -> None:
         """The same log gives the same state."""
         known = self._states.setdefault(index, sum)
         if known != sum:
-            raise Violation(f"the state of {node} differs behind entry {index}")
+            raise Violation(f"the state of {node} differs after entry {index}")
 
     def delivered(self, attempt: Attempt) -> None:
-        """At most once."""
+        """An attempt is delivered at most once."""
         if attempt in self._delivered:
             raise Violation(f"{attempt} is delivered a second time")
         self._delivered.add(attempt)
 
-    def answered(self, request: Asked, result: Result) -> None:
-        """The same request has the same result, whoever answers."""
+    def answered(self, request: RequestKey, result: Result) -> None:
+        """A request id has one result, whichever node answers."""
         known = self._results.setdefault(request, result)
         if known != result:
             raise Violation(f"request {request} was answered {known} and now {result}")
 
     def read(self, node: str, wf_run: str, found: Result) -> None:
-        """What was acknowledged is there for everybody who asks afterwards."""
+        """Every read after an acknowledgement finds the run."""
         if found.code is not Code.OK:
-            raise Violation(f"{node} knows nothing of {wf_run}, which was acknowledged: {found}")
+            raise Violation(f"{node} does not find {wf_run}, which was acknowledged: {found}")
 
-    def only_this_is_left(self, index: int, committed: int, sum: int, state: Readable, machine: Machine) -> None:
-        """The cluster goes on with the state behind entry `index`, all that one node had received; it knew that the
-        history up to `committed` is that of all. What is not in that state is promised no more: nor is an answer, if
-        the node had only received the request by itself, and the others had run it without it."""
+    def limit_to_state(self, index: int, committed: int, sum: int, state: Readable, machine: Machine) -> None:
+        """Limits the guarantees to the surviving node's state after entry `index`.
+
+        Its log is known to equal the others' up to `committed`. A later request may have had another result in the old
+        cluster, so an answer stays guaranteed only if this state has it.
+        """
         self._states = {place: known for place, known in self._states.items() if place <= committed}
-        self.state("the node that is left", index, sum)
-        self._results = {id: result for id, result in self._results.items() if remembers(state, id, result)}
+        self.state("the surviving node", index, sum)
+        self._results = {id: result for id, result in self._results.items() if has_result(state, id, result)}
         lost = {id for id in self.started if query(machine, "GetWfRun", WfRunId(id=id)).code is not Code.OK}
-        self.started = {id: began for id, began in self.started.items() if id not in lost}
+        self.started = {id: initial for id, initial in self.started.items() if id not in lost}
         self.lost |= lost
         self.lost_attempts |= {attempt for attempt in self._delivered if not _was_assigned(machine, attempt)}
         self._delivered -= self.lost_attempts
         self._completed.clear()
 
     @property
-    def answers(self) -> dict[Asked, Result]:
+    def answers(self) -> dict[RequestKey, Result]:
         return dict(self._results)
 
     # at rest
 
     def is_done(self, machine: Machine) -> bool:
-        """Whether all that was started has completed."""
+        """Returns whether all acknowledged runs have completed."""
         self.running = [id for id in self.started if id not in self._completed]
         for id in self.running:
             if _status(machine, id) != COMPLETED:
@@ -97,57 +99,57 @@ class Promises:
         return True
 
     def at_rest(self, nodes: list["Node"], streams: list[tuple[Process, PollStream]]) -> None:
-        """Everything has been answered, done and told, everywhere alike."""
+        """Checks an idle cluster: equal states, no pending work, and correct results."""
         first, *others = [dict(_pairs(node)) for node in nodes]
         for node, pairs in zip(nodes[1:], others, strict=True):
             if pairs != first:
                 other = sorted(key for key in pairs.keys() | first.keys() if pairs.get(key) != first.get(key))
                 raise Violation(f"{node.name} differs from {nodes[0].name} in {other[:5]}")
         for node in nodes:
-            self._nothing_is_left(node)
-        self._tickets_are_those_of(streams, nodes[0])
-        undone = keys.ASSIGNED, keys.TASK_QUEUE + keys.text(FIRST)  # in the other tenant nobody works
-        if left := [key for key in first if key.startswith(undone)]:
-            raise Violation(f"tasks are neither done nor waited for: {left}")
-        for id, began in self.started.items():
-            self._ended_well(nodes[0], id, began)
+            self._check_nothing_is_pending(node)
+        self._check_tickets(streams, nodes[0])
+        pending = keys.ASSIGNED, keys.TASK_QUEUE + keys.text(FIRST)  # The other tenant has no workers.
+        if left := [key for key in first if key.startswith(pending)]:
+            raise Violation(f"tasks are still queued or assigned: {left}")
+        for id, initial in self.started.items():
+            self._check_result(nodes[0], id, initial)
         for node in nodes:
-            self._found_by_search(node)
+            self._check_search(node)
 
-    def _found_by_search(self, node: "Node") -> None:
-        """Whatever was started is found among what has completed."""
+    def _check_search(self, node: "Node") -> None:
+        """A search for completed runs finds every acknowledged run."""
         assert node.services is not None
         machine = node.services.machine
         completed = (found(machine, SearchWfRunRequest(wf_spec_name=name, status=COMPLETED)) for name in WF_SPECS)
         if missing := self.started.keys() - set[str]().union(*completed):
-            raise Violation(f"{node.name} does not find {sorted(missing)} among what has completed")
+            raise Violation(f"{node.name} does not find {sorted(missing)} among the completed runs")
 
-    def _nothing_is_left(self, node: "Node") -> None:
+    def _check_nothing_is_pending(self, node: "Node") -> None:
         services = node.services
         assert services is not None
         left = services.proposer.waiting, services.proposer.inbox, services.reads.waiting, services.polls.unsettled
         if any(left):
-            raise Violation(f"{node.name} is left with {left} calls, forwarded commands, reads, unsettled deliveries")
+            raise Violation(f"{node.name} still has {left} calls, forwarded commands, reads and deliveries")
 
-    def _tickets_are_those_of(self, streams: list[tuple[Process, PollStream]], node: "Node") -> None:
-        """Each request of a worker that waits is known, once, and no other."""
+    def _check_tickets(self, streams: list[tuple[Process, PollStream]], node: "Node") -> None:
+        """The state has exactly one ticket for each open poll."""
         held = Counter((*process, stream.id, number) for process, stream in streams for number in stream.open)
         waiting = Counter[tuple[str, bytes, int, int]]()
         for _, raw in node.store.scan(keys.TICKET, keys.after(keys.TICKET)):
             found = TICKETS.parse(raw)
             waiting[found.node, found.nonce, found.ticket.stream, found.ticket.number] += 1
         if held != waiting:
-            raise Violation(f"lost requests: {held - waiting}, too many: {waiting - held}")
+            raise Violation(f"lost tickets: {held - waiting}, extra tickets: {waiting - held}")
 
-    def _ended_well(self, node: "Node", id: str, began: int) -> None:
-        """Each report was accepted once: every task adds one."""
+    def _check_result(self, node: "Node", id: str, initial: int) -> None:
+        """Each task adds one, so the result shows whether each report was accepted once."""
         assert node.services is not None
         machine = node.services.machine
         variable = Variable.FromString(
             query(machine, "GetVariable", VariableId(wf_run_id=WfRunId(id=id), name="n")).body
         )
-        if variable.value.int != began + TASKS:
-            raise Violation(f"{id} began with {began} and ended with {variable.value.int}")
+        if variable.value.int != initial + TASKS:
+            raise Violation(f"{id} started with {initial} and finished with {variable.value.int}")
 
 
 SEARCH_PAGE = 7
@@ -163,7 +165,7 @@ def query(machine: Machine, method: str, request: Message, tenant: str = FIRST) 
 
 
 def found(machine: Machine, request: SearchWfRunRequest, tenant: str = FIRST) -> set[str]:
-    """The ids of all WfRuns that a search gives, page by page."""
+    """Returns the ids of all runs that a search finds, on all its pages."""
     request.limit = SEARCH_PAGE
     ids: set[str] = set()
     while True:
@@ -174,8 +176,8 @@ def found(machine: Machine, request: SearchWfRunRequest, tenant: str = FIRST) ->
         request.bookmark = page.bookmark
 
 
-def remembers(state: Readable, request: Asked, answer: Result) -> bool:
-    """Whether the request would be answered like that, and not run."""
+def has_result(state: Readable, request: RequestKey, answer: Result) -> bool:
+    """Returns whether the state has this result for the request id, so that the request would not run again."""
     tenant, id = request
     record = state.get(keys.CLIENT_RESULT + b"".join(map(keys.text, (tenant, "anonymous", id))))
     return record is not None and record.endswith(answer.message.encode() + answer.body)

@@ -1,7 +1,7 @@
-"""A cluster whose code has defects: one that fails a command on every node, and some that strike one node alone.
+"""A cluster with injected bugs: one fails a command on every node, and others fail on a single node.
 
-What fails everywhere is answered INTERNAL, always, and nothing else suffers. Whatever strikes one node alone, in any
-step and however often, nobody may notice: not callers, not workers, not who reads.
+A command that fails everywhere always gets INTERNAL, and affects nothing else. An error on a single node, in any
+transaction and however often, must be invisible to callers, workers and readers.
 """
 
 from collections.abc import Container, MutableMapping
@@ -14,26 +14,26 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.cluster.maintenance.repair import WRONG
 from konik.statemachine.entry import ClientId, Command, Result, ok
 from konik.statemachine.rejection import Code
-from tests.sim.clients import AGAIN, Call
+from tests.sim.clients import RETRYABLE, Call
 from tests.sim.faults import Cause
 from tests.sim.node import Node
 from tests.sim.nodes import Nodes
 from tests.sim.world import Violation
 
 BROKEN = "broken"
-"""A definition whose name begins like that fails on every node."""
+"""A definition whose name has this prefix fails on every node."""
 
 
-class Planted(AssertionError):
-    """The defect."""
+class InjectedError(AssertionError):
+    """The exception that an injected bug raises."""
 
 
-class Broken(Call):
-    """A call that meets the defect of every node."""
+class BrokenCall(Call):
+    """A call that fails on every node."""
 
 
-class DefectiveNode(Node):
-    cluster: "Defects"
+class BuggyNode(Node):
+    cluster: "InternalErrors"
 
     def _start(self) -> None:
         super()._start()
@@ -41,69 +41,69 @@ class DefectiveNode(Node):
         machine = self.services.machine
         machine._transact = partial(self._step, machine._transact)
 
-    def _step(self, honest: Any, progress: Any, context: Any, act: Any, subject: Any) -> Any:
-        """Does the work, and shows a defect then."""
+    def _step(self, transact: Any, progress: Any, context: Any, act: Any, subject: Any) -> Any:
+        """Runs the transaction, and may raise an injected error at its end."""
 
-        def defective(context: Any, subject: Any) -> Any:
+        def buggy(context: Any, subject: Any) -> Any:
             done = act(context, subject)
             if isinstance(subject, Command) and is_broken(subject):
-                raise Planted("on every node")
-            if self.cluster.strikes(self):
-                raise Planted(f"on {self.name} alone")
+                raise InjectedError("on every node")
+            if self.cluster.fails_now(self):
+                raise InjectedError(f"on {self.name} alone")
             return done
 
-        return honest(progress, context, defective, subject)
+        return transact(progress, context, buggy, subject)
 
 
 def is_broken(command: Command) -> bool:
-    """Whether it is a call that meets the defect of every node."""
+    """Returns whether the command is one that fails on every node."""
     if command.method != "PutExternalEventDef":
         return False
     return PutExternalEventDefRequest.FromString(command.request).name.startswith(BROKEN)
 
 
-class Defects(Nodes):
-    node_class = DefectiveNode
+class InternalErrors(Nodes):
+    node_class = BuggyNode
 
     def __init__(self, seed: int, directory: Path, left_out: Container[Cause] = ()) -> None:
         super().__init__(seed, directory, left_out)
-        self._chance = chance = Random(f"{seed}/defects")
-        self._often = chance.choice((0.001, 0.01))
-        self._pause = chance.choice((0.01, 0.3))
-        self._struck: Node | None = None
+        self._rng = rng = Random(f"{seed}/defects")
+        self._probability = rng.choice((0.001, 0.01))
+        self._pause = rng.choice((0.01, 0.3))
+        self._failed: Node | None = None
 
-    def strikes(self, node: Node) -> bool:
-        """Whether `node` fails just now. As long as it has not got over that, no other one does."""
-        if not self.is_faulty or self._chance.random() >= self._often:
+    def fails_now(self, node: Node) -> bool:
+        """Decides whether `node` fails now. No other node fails until that one has recovered."""
+        if not self.is_faulty or self._rng.random() >= self._probability:
             return False
-        if self._struck is not None and self._struck.services is not None:
-            applier = self._struck.services.applier
+        if self._failed is not None and self._failed.services is not None:
+            applier = self._failed.services.applier
             if applier.halted or applier.doubted is not None:
                 return False
-        self._struck = node
-        self.counts["struck alone"] += 1
-        self.world.note(node.name, "is struck")
+        self._failed = node
+        self.counts["errors on one node"] += 1
+        self.world.note(node.name, "gets an injected error")
         return True
 
-    def understood(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
-        if not isinstance(call, Broken) or result.code in AGAIN:
+    def interpret(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
+        if not isinstance(call, BrokenCall) or result.code in RETRYABLE:
             return result
         if result.code is not Code.INTERNAL:
-            raise Violation(f"what fails on every node is answered {result}")
-        self.counts["defects answered"] += 1
+            raise Violation(f"a command that fails on every node is answered with {result}")
+        self.counts["internal errors answered"] += 1
         return ok(b"")
 
-    def is_flaw(self, line: MutableMapping[str, Any]) -> bool:
-        return super().is_flaw(line) and not isinstance(line.get("exc_info"), Planted) and line["event"] != WRONG
+    def is_error(self, line: MutableMapping[str, Any]) -> bool:
+        return super().is_error(line) and not isinstance(line.get("exc_info"), InjectedError) and line["event"] != WRONG
 
-    def _suffer(self) -> None:
-        super()._suffer()
-        self._break()
+    def _start_faults(self) -> None:
+        super()._start_faults()
+        self._send_broken_commands()
 
-    def _break(self) -> None:
-        """One command after the other that fails on every node."""
+    def _send_broken_commands(self) -> None:
+        """Keeps sending commands that fail on every node."""
         if self.is_faulty:
             self.counts["broken"] += 1
             request = PutExternalEventDefRequest(name=f"{BROKEN}-{self.counts['broken']}")
-            Broken(self, "PutExternalEventDef", request, lambda _: None, once=True).send()
-            self.world.after(self._chance.random() * 2 * self._pause, self._break)
+            BrokenCall(self, "PutExternalEventDef", request, lambda _: None, once=True).send()
+            self.world.after(self._rng.random() * 2 * self._pause, self._send_broken_commands)

@@ -1,4 +1,4 @@
-"""Two logs on disks that can be made to crash, stall and fill up: LMDB's, and the model that simulations have of it."""
+"""The LMDB journal and its simulated model behind one interface, on disks that can crash, stall and fill up."""
 
 import errno
 import os
@@ -27,49 +27,49 @@ WAIT_SECONDS_MAX = float(os.environ.get("KONIK_TEST_SECONDS_MAX", "20"))
 
 
 class Log(Protocol):
-    """A log that is opened and closed again, and the disk that it is on."""
+    """A journal that can be opened and closed repeatedly, and its disk."""
 
     journal: disk.Journal
     synced: list[int]
     troubles: list[str | None]
 
     def start(self, reset: Entry | None = None) -> Stored:
-        """Open it, let it begin anew if that is asked for, and say what is there."""
+        """Opens the journal, resets it if `reset` is given, and returns its contents."""
 
     def until(self, holds: Callable[[], bool]) -> None:
-        """Let time pass."""
+        """Lets time pass until the condition holds."""
 
     def stall(self) -> None:
-        """Nothing is synced any more."""
+        """Stops all syncs."""
 
     def fill(self) -> None:
-        """From now on there is no room."""
+        """Makes every write fail for lack of space."""
 
-    def make_room(self) -> None: ...
+    def free_space(self) -> None: ...
 
     def crash(self) -> None:
-        """The process is gone; what is on the disk stays."""
+        """Ends the process abruptly. The disk keeps what was synced."""
 
     def close(self) -> None:
-        """As at an ordinary end."""
+        """Closes the journal in an orderly way."""
 
     def change(self, key: bytes, how: Callable[[bytes], bytes | None]) -> None:
-        """Of a log that is closed: a record becomes another one, or none."""
+        """Replaces a record of the closed journal, or deletes it if `how` returns None."""
 
     def record(self, key: bytes) -> bytes:
-        """Of a log that is closed."""
+        """Returns a record of the closed journal."""
 
 
-class Valve:
-    """An LMDB environment whose disk may stall, or have no room."""
+class FaultyEnvironment:
+    """An LMDB environment whose disk can stall or fill up."""
 
     def __init__(self, environment: lmdb.Environment) -> None:
-        self.environment, self.full, self.flows = environment, False, threading.Event()
-        self.flows.set()
+        self.environment, self.full, self.is_writable = environment, False, threading.Event()
+        self.is_writable.set()
 
     def begin(self, write: bool = False) -> Any:
         if write:
-            self.flows.wait(WAIT_SECONDS_MAX)
+            self.is_writable.wait(WAIT_SECONDS_MAX)
         if write and self.full:
             error = lmdb.DiskError("mdb_txn_commit: No space left on device")
             error.code = errno.ENOSPC  # type: ignore[attr-defined]
@@ -81,7 +81,7 @@ class Valve:
 
 
 class LmdbLog:
-    """The real one, in a directory."""
+    """The real journal, in a directory."""
 
     def __init__(self, directory: Path) -> None:
         self._directory, self._crashes = directory, 0
@@ -95,13 +95,13 @@ class LmdbLog:
     def start(self, reset: Entry | None = None) -> Stored:
         limits = Limits(retry_seconds_min=0.001, retry_seconds_max=0.002)
         self.journal = LmdbJournal.open(str(self._path), "a", None, self._posted.put, self._errors.append, limits)
-        self._valve = Valve(self.journal._environment)
+        self._faulty = FaultyEnvironment(self.journal._environment)
         try:
             found = self.journal.load() if reset is None else _reset(self.journal, reset)
         except CorruptLog:
             self.journal.close()
             raise
-        self.journal._environment = self._valve  # type: ignore[assignment]
+        self.journal._environment = self._faulty  # type: ignore[assignment]
         self.journal.start(self.synced.append, self.troubles.append)
         return found
 
@@ -111,21 +111,21 @@ class LmdbLog:
             self._posted.get(timeout=max(0.0, deadline - time.monotonic()))()
 
     def stall(self) -> None:
-        self._valve.flows.clear()
+        self._faulty.is_writable.clear()
 
     def fill(self) -> None:
-        self._valve.full = True
+        self._faulty.full = True
 
-    def make_room(self) -> None:
-        self._valve.full = False
+    def free_space(self) -> None:
+        self._faulty.full = False
 
     def crash(self) -> None:
-        """What is in the file now is found again elsewhere, so that the old process may end as it likes."""
+        """Continues with a copy of the file as it is now, so that the old journal's last writes do not matter."""
         self._crashes += 1
         old, self._path = self._path, self._directory / f"log-{self._crashes}.lmdb"
         self._path.mkdir()
         shutil.copy(old / "data.mdb", self._path)
-        self._valve.flows.set()
+        self._faulty.is_writable.set()
         self.journal.close()
 
     def close(self) -> None:
@@ -146,7 +146,7 @@ class LmdbLog:
 
 
 class SimLog:
-    """The model. What a crash does to the transaction on its way depends on chance, so on the seed."""
+    """The simulated journal. The seed decides whether a crash keeps the transaction in flight."""
 
     def __init__(self, seed: int) -> None:
         self._world, self._disk = World(seed), Disk()
@@ -163,16 +163,16 @@ class SimLog:
     def until(self, holds: Callable[[], bool]) -> None:
         deadline = self._world.now + WAIT_SECONDS_MAX
         while not holds():
-            assert self._world.now < deadline, "what was waited for never happened"
+            assert self._world.now < deadline, "the condition never held"
             self._pass(0.001)
 
     def stall(self) -> None:
-        """Time stands still by itself."""
+        """Nothing is needed: virtual time passes only in `until`."""
 
     def fill(self) -> None:
         self.journal.fill(1.0)
 
-    def make_room(self) -> None:
+    def free_space(self) -> None:
         self._pass(1.0)
 
     def crash(self) -> None:
@@ -186,7 +186,7 @@ class SimLog:
 
     def change(self, key: bytes, how: Callable[[bytes], bytes | None]) -> None:
         record = how(self.record(key))
-        self._disk.carry_out([(key, record)], self._disk.extent)
+        self._disk.store([(key, record)], self._disk.extent)
 
     def record(self, key: bytes) -> bytes:
         return self._disk.records[key]

@@ -1,4 +1,4 @@
-"""Clients that change and read shared ledgers at once, through whichever nodes there are, and note what they saw."""
+"""Clients that change and read shared ledgers concurrently through any node, and record their histories."""
 
 from collections.abc import Hashable, Iterable, Iterator
 from math import inf
@@ -26,25 +26,25 @@ class Pending(NamedTuple):
     input: Hashable
 
 
-class Scribe:
-    """One client: writes, reads and strikes, one after the other, for as long as there are faults."""
+class LedgerClient:
+    """Writes, reads and clears ledgers, one call at a time, for as long as there are faults."""
 
     def __init__(self, cluster: "Nodes", name: str, ledgers: int, pause: float) -> None:
         self.cluster, self.name, self._ledgers, self._pause = cluster, name, ledgers, pause
         self._written = 0
         self.pending: Pending | None = None
-        """The command that was not answered yet."""
+        """The command that has no answer yet."""
 
     def begin(self) -> None:
         if not self.cluster.is_faulty:
             return
         draw = self.cluster.world.random
         ledger = f"ledger-{draw.randrange(self._ledgers)}"
-        what = draw.choice(("write", "write", "read", "read", "read", "strike"))
+        what = draw.choice(("write", "write", "read", "read", "read", "clear"))
         if what == "read":
             self._read(ledger)
-        elif what == "strike":
-            self._command(ledger, what, "DeleteWfRun", DeleteWfRunRequest(id=WfRunId(id=ledger)), {Code.OK: "struck"})
+        elif what == "clear":
+            self._command(ledger, what, "DeleteWfRun", DeleteWfRunRequest(id=WfRunId(id=ledger)), {Code.OK: "cleared"})
         else:
             self._write(ledger)
 
@@ -52,7 +52,7 @@ class Scribe:
         self.cluster.world.after(self.cluster.world.between(0, 2) * self._pause, self.begin)
 
     def _write(self, ledger: str) -> None:
-        """Mostly something new, at times what somebody has written already."""
+        """Writes a new guid, or sometimes repeats the last one."""
         if self.cluster.world.chance(0.8):
             self._written += 1
         guid = f"{self.name}-{self._written}"
@@ -73,38 +73,38 @@ class Scribe:
 
         def then(result: Result) -> None:
             self.pending = None
-            self._note(ledger, called, input, outputs[result.code])
+            self._record(ledger, called, input, outputs[result.code])
             self._next()
 
         Call(self.cluster, method, request, then, once=True).send()
 
     def _read(self, ledger: str) -> None:
-        """Asks one node, and when that dies nobody: nothing can be said of such a read."""
+        """Reads at one node. If that node dies, the read is left out of the history."""
         called = self.cluster.world.now
 
         def then(node: "Node", found: Result) -> None:
             guids = (event.id.guid for event in ExternalEventList.FromString(found.body).results)
-            self._note(ledger, called, "read", tuple(sorted(guids)))
+            self._record(ledger, called, "read", tuple(sorted(guids)))
 
         self.cluster.read("ListExternalEvents", ListExternalEventsRequest(wf_run_id=WfRunId(id=ledger)), then)
         self._next()
 
-    def _note(self, ledger: str, called: float, input: Hashable, output: Hashable) -> None:
+    def _record(self, ledger: str, called: float, input: Hashable, output: Hashable) -> None:
         self.cluster.counts["ledger calls"] += 1
         history = self.cluster.histories.setdefault(ledger, [])
         history.append(Operation(self.name, called, self.cluster.world.now, input, output))
 
 
-def under_way(scribes: Iterable[Scribe]) -> Iterator[tuple[str, Operation]]:
-    """Commands that were not answered yet, by ledger: they may have come about, or may still."""
-    for scribe in scribes:
-        if (it := scribe.pending) is not None:
-            yield it.ledger, Operation(scribe.name, it.called, inf, it.input, None)
+def unanswered_commands(ledger_clients: Iterable[LedgerClient]) -> Iterator[tuple[str, Operation]]:
+    """Yields each unanswered command with its ledger. It may have taken effect, or may still do so."""
+    for client in ledger_clients:
+        if (it := client.pending) is not None:
+            yield it.ledger, Operation(client.name, it.called, inf, it.input, None)
 
 
-def check_ledgers(histories: dict[str, list[Operation]], scribes: Iterable[Scribe]) -> None:
-    """Raises Violation for a history that no order explains, or that could not be decided."""
-    unanswered = list(under_way(scribes))
+def check_ledgers(histories: dict[str, list[Operation]], ledger_clients: Iterable[LedgerClient]) -> None:
+    """Raises Violation if a history is not linearisable, or if the checker cannot decide."""
+    unanswered = list(unanswered_commands(ledger_clients))
     for ledger, history in sorted(histories.items()):
         verdict = check(Ledger(), [*history, *(operation for where, operation in unanswered if where == ledger)])
         if verdict.outcome is not Outcome.LINEARISABLE:

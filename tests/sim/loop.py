@@ -1,4 +1,4 @@
-"""An asyncio loop of one simulated process: coroutines run in virtual time, and end where the process ends."""
+"""The asyncio loop of one simulated process. Its coroutines run in virtual time, and end with the process."""
 
 import asyncio
 from asyncio import events
@@ -10,7 +10,7 @@ from tests.sim.world import NodeTime
 
 
 class SimLoop(asyncio.AbstractEventLoop):
-    """No more than tasks, futures and timers need."""
+    """Implements only what tasks, futures and timers need."""
 
     def __init__(self, time: NodeTime) -> None:
         self._time = time
@@ -45,12 +45,12 @@ class SimLoop(asyncio.AbstractEventLoop):
         return False
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """A task that a dead process has left is no error; whatever else went wrong is one."""
+        """Raises the exception, if there is one. A pending task of a dead process is not an error."""
         if (error := context.get("exception")) is not None:
             raise error
 
     def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
-        """It stays, and does nothing."""
+        """A cancelled timer stays in the queue, and `_run` skips it."""
 
     def _run(self, handle: asyncio.Handle) -> None:
         if not handle.cancelled():

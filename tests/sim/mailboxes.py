@@ -93,7 +93,7 @@ class Mailbox:
         is_in_order = all(each == sorted(each) for each in queued)
         has_direct = all(sorted(each[:DIRECT]) == [-2, -1] for each in results)
         if not (has_direct and is_in_order and sorted(sum(queued, [])) == list(range(READERS * QUEUED))):
-            raise Violation(f"the readers of {self.key} have got {results}")
+            raise Violation(f"the readers of {self.key} have received {results}")
         if found(machine, search_request(reader.name, where={"key": self.key})) != set(self.runs):
             raise Violation(f"the readers of {self.key} are not found by their input")
 
@@ -113,8 +113,8 @@ class Mailboxes(Nodes):
             Call(self, method, request, answers.append).send()
             self._until(partial(bool, answers), START_SECONDS_MAX, lambda: "the workflow could not be defined")
 
-    def _suffer(self):
-        super()._suffer()
+    def _start_faults(self):
+        super()._start_faults()
         self._open_mailbox()
 
     def _open_mailbox(self):
@@ -132,8 +132,8 @@ class Mailboxes(Nodes):
     def _unfinished(self):
         return f"open calls: {[(each.key, each.open) for each in self.mailboxes]}; {super()._unfinished()}"
 
-    def _live_a_round(self, seconds, steps):
-        super()._live_a_round(seconds, steps)
+    def _run_round(self, seconds, steps):
+        super()._run_round(seconds, steps)
         node = self.nodes[0]  # All nodes have the same state now.
         for each in self.mailboxes:
             each.check(node.services.machine)

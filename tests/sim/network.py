@@ -1,7 +1,7 @@
-"""A network that is slow, that loses connections, and whose directions fail one by one.
+"""A simulated network, which delays frames, breaks connections and blocks single directions.
 
-As the real one it keeps the order within a connection, and delivers nothing of a connection that has been replaced. In
-a `wild` run Raft's messages are also lost, doubled and overtaken one by one: the protocol promises to stand that.
+Like TCP, it keeps the order within a connection, and delivers nothing from a connection that has been replaced. Some
+seeds also lose, duplicate and reorder single Raft messages, which the protocol must tolerate.
 """
 
 from collections import Counter
@@ -17,16 +17,16 @@ Pair = tuple[str, str]
 
 @dataclass
 class Conditions:
-    """How bad the network is."""
+    """The network's delays and fault rates."""
 
     delay: float = 0.001
-    """Seconds, at most, as a rule."""
+    """The longest ordinary delay, in seconds."""
     stray: float = 0.0
-    """Probability that a message takes up to two seconds (and what follows it on the connection with it)."""
+    """The probability that a frame takes up to two seconds, which also delays the frames after it."""
     lose: float = 0.0
     double: float = 0.0
     notice: float = 1.0
-    """Probability that a broken connection is noticed by either side at once."""
+    """The probability that each side notices a broken connection at once."""
     redial: float = 0.05
 
 
@@ -40,18 +40,18 @@ class SimNetwork:
         counts: Counter[str],
         accepts: Callable[[str, str], bool] = lambda one, other: True,
     ) -> None:
-        """`deliver(to, sender, frame)`, `connected(name, peer, up)`; what goes wrong is added to `counts`.
+        """The callbacks are `deliver(to, sender, frame)` and `connected(name, peer, up)`.
 
-        `accepts(one, other)` says whether these two will hear each other.
+        `accepts(one, other)` returns whether the two nodes admit each other. Faults are counted in `counts`.
         """
         self._accepts = accepts
         self._counts = counts
         self.conditions = Conditions()
         self._world, self._names, self._deliver, self._connected = world, names, deliver, connected
-        self._connection: dict[Pair, int] = {}  # unordered pair -> number of the standing connection
+        self._connection: dict[Pair, int] = {}  # unordered pair -> the number of the open connection
         self._connections = 0
         self._blocked: dict[Pair, int] = {}  # ordered pair -> how many times
-        self._stuck: dict[Pair, list[tuple[int, Frame]]] = {}  # what waits for the end of a block
+        self._stuck: dict[Pair, list[tuple[int, Frame]]] = {}  # the frames that wait for the end of a block
         self._clear_at: dict[Pair, float] = {}  # ordered pair -> when the last frame arrives
         self._up: set[str] = set()
 
@@ -65,47 +65,49 @@ class SimNetwork:
                 self._dial_later(name, peer)
 
     def leave(self, name: str, noticed: bool) -> None:
-        """It is gone; `noticed` as a reset by its peers, or else not at all."""
+        """A process ends. With `noticed`, its peers see their connections reset."""
         self._up.discard(name)
         for peer in self._names:
             if self._connection.pop(_pair(name, peer), None) is not None and noticed:
-                self._world.after(0.001, lambda peer=peer: self._tell(peer, name, False))
+                self._world.after(0.001, lambda peer=peer: self._notify(peer, name, False))
 
     # faults
 
     def disconnect(self, one: str, other: str) -> None:
-        """The connection breaks; it is dialled anew."""
+        """Breaks the connection. The nodes dial again."""
         if self._connection.pop(_pair(one, other), None) is None:
             return
         self._world.note("net", "disconnect", one, other)
         self._counts["connections broken"] += 1
         for name, peer in ((one, other), (other, one)):
             if self._world.chance(self.conditions.notice):
-                self._world.after(self._world.between(0, 0.002), lambda n=name, p=peer: self._tell(n, p, False))
+                self._world.after(self._world.between(0, 0.002), lambda n=name, p=peer: self._notify(n, p, False))
         self._dial_later(one, other)
 
     def block(self, directions: list[Pair], seconds: float) -> None:
-        """Nothing passes in these directions for so long. Then it all comes late, as with TCP, or the connection
-        breaks."""
+        """Blocks these directions for `seconds`.
+
+        Afterwards the frames arrive late, as with TCP, or the connection breaks.
+        """
         self._world.note("net", "block", directions)
         for direction in directions:
             self._blocked[direction] = self._blocked.get(direction, 0) + 1
         self._world.after(seconds, lambda: self._unblock(directions))
 
     def heal(self) -> None:
-        """From now on the network is good."""
+        """Ends all network faults."""
         self.conditions = Conditions(delay=min(self.conditions.delay, 0.005))
         for direction in list(self._blocked):
             self._blocked[direction] = 0
-            self._flow(direction)
+            self._release(direction)
 
     def _unblock(self, directions: list[Pair]) -> None:
         for direction in directions:
             if self._is_blocked(*direction):
                 self._blocked[direction] -= 1
-                self._flow(direction)
+                self._release(direction)
 
-    def _flow(self, direction: Pair) -> None:
+    def _release(self, direction: Pair) -> None:
         stuck = [] if self._is_blocked(*direction) else self._stuck.pop(direction, [])
         if stuck and self._world.chance(0.5):
             self.disconnect(*direction)
@@ -126,10 +128,10 @@ class SimNetwork:
         self._connections += 1
         self._connection[_pair(one, other)] = self._connections
         self._clear_at[one, other] = self._clear_at[other, one] = self._world.now
-        self._tell(one, other, True)
-        self._tell(other, one, True)
+        self._notify(one, other, True)
+        self._notify(other, one, True)
 
-    def _tell(self, name: str, peer: str, up: bool) -> None:
+    def _notify(self, name: str, peer: str, up: bool) -> None:
         if name in self._up:
             self._connected(name, peer, up)
 
@@ -142,11 +144,11 @@ class SimNetwork:
         connection = self._connection.get(_pair(sender, to))
         if connection is None:
             return False
-        wild = isinstance(frame, Message)
-        if wild and self._world.chance(self.conditions.lose):
+        is_raft = isinstance(frame, Message)
+        if is_raft and self._world.chance(self.conditions.lose):
             self._counts["messages lost"] += 1
             return True
-        copies = 2 if wild and self._world.chance(self.conditions.double) else 1
+        copies = 2 if is_raft and self._world.chance(self.conditions.double) else 1
         self._counts["messages doubled"] += copies - 1
         for _ in range(copies):
             delay = self._world.between(0.1, 1.0) * self.conditions.delay
@@ -154,7 +156,7 @@ class SimNetwork:
                 self._counts["frames delayed"] += 1
                 delay += self._world.random.choice((0.05, 0.3, 2.0)) * self._world.random.random()
             time = self._world.now + delay
-            if not (wild and self.conditions.lose + self.conditions.double > 0):
+            if not (is_raft and self.conditions.lose + self.conditions.double > 0):
                 self._clear_at[sender, to] = time = max(time, self._clear_at[sender, to])
             self._world.at(time, lambda: self._arrive(connection, sender, to, frame))
         return True

@@ -1,6 +1,6 @@
-"""One whole node: the real driver, services and store over invented time, log disk and network.
+"""One simulated node: the real driver, services and store on a simulated clock, log disk and network.
 
-Its disks stay, its process comes and goes. What it does not find on them after a crash it never knew.
+Its disks survive a crash. Everything else is lost with the process.
 """
 
 import shutil
@@ -49,10 +49,10 @@ WIRE = Wire(frames.FIELDS)
 
 
 class SkewedTime(NodeTime):
-    """The clock and scheduler of a process on a machine whose wall clock is off, and goes too fast or too slowly."""
+    """The clock and scheduler of a process whose wall clock is offset and drifts."""
 
     def __init__(self, world: World, skew_seconds: float, rate: float, fatal: Callable[[StoreError], None]) -> None:
-        """`fatal` hears of a damaged state that a callback has met, as that of a server's loop does."""
+        """`fatal` gets each StoreError that a callback raises, like the exception handler of a server's loop."""
         super().__init__(world, rate)
         self._skew_seconds, self._fatal = skew_seconds, fatal
 
@@ -60,7 +60,7 @@ class SkewedTime(NodeTime):
         return super().wall() + self._skew_seconds
 
     def step(self, seconds: float) -> None:
-        """The wall clock jumps, forwards or back."""
+        """Steps the wall clock forwards or backwards."""
         self._skew_seconds += seconds
 
     def _happen(self, event: Event) -> None:
@@ -71,7 +71,7 @@ class SkewedTime(NodeTime):
 
 
 class SlowThread(Executor):
-    """Runs the jobs of the state's thread in virtual time. A crash may find one done that nobody has heard of."""
+    """Runs the jobs of the state's thread in virtual time. A job may finish just before a crash, unreported."""
 
     def __init__(self, time: NodeTime, seconds: Callable[[], float]) -> None:
         self._time, self._seconds = time, seconds
@@ -99,27 +99,27 @@ class SlowThread(Executor):
 
 
 class Node:
-    """One member. `services` is there while its process runs."""
+    """One member. `services` is None while its process is down."""
 
     def __init__(self, cluster: "Nodes", name: str, directory: Path) -> None:
         self.cluster, self.name, self.directory = cluster, name, directory
         self.services: Services | None = None
         self.installed = self.release = THIS
-        """What its next process will run, and what its latest one does."""
+        """The release that its next process will run, and the one that its latest process runs."""
         self.belongs_to = CLUSTER
-        self._make(name.encode() * 16, Membership.of(*cluster.names))
+        self._format(name.encode() * 16, Membership.of(*cluster.names))
 
-    def _make(self, identity: bytes, founders: Membership) -> None:
-        """As a new data directory."""
+    def _format(self, identity: bytes, founders: Membership) -> None:
+        """Creates an empty data directory."""
         self.disk = Disk()
-        self.is_damaged = False
+        self.is_corrupted = False
         self.identity, self.founders = identity, founders
         self.met: dict[str, bytes] = {}
-        """The directory with which each founder was met."""
+        """The identity of each founder's data directory, from the first connection to it."""
 
     @property
     def state(self) -> Path:
-        """Where its state is."""
+        """The directory of its state."""
         return self.directory / STATE_DIRECTORY
 
     @property
@@ -128,11 +128,11 @@ class Node:
         return me is not None and not me.directory
 
     def lose_disk(self, identity: bytes) -> None:
-        """What it knew is gone; it begins anew with a data directory of that identity, as one that joins."""
+        """Replaces the disk by an empty data directory with that identity. The node must join again."""
         assert self.services is None
         shutil.rmtree(self.state, ignore_errors=True)
         newcomer = Member(self.name, False, identity.hex())
-        self._make(identity, Membership.of(*self.cluster.names).including(newcomer))
+        self._format(identity, Membership.of(*self.cluster.names).including(newcomer))
 
     @property
     def is_awake(self) -> bool:
@@ -140,17 +140,17 @@ class Node:
 
     @property
     def is_dying(self) -> bool:
-        """It has found its disk damaged, and is not gone yet."""
+        """Whether it has detected corruption, and its process has not ended yet."""
         return self.services is not None and self.time.dead
 
-    # life
+    # the process
 
     def start(self) -> None:
         if self.services is None:
             try:
                 self._start()
             except (CorruptLog, StoreError, BrokenInvariant) as error:
-                self.damaged(error)
+                self.on_corruption_detected(error)
 
     def _start(self) -> None:
         cluster, world = self.cluster, self.cluster.world
@@ -158,8 +158,8 @@ class Node:
         self.process = Process(self.name, world.random.randbytes(16))
         self.release = self.installed
         self.hellos: dict[str, Peer] = {}
-        self.standings: dict[str, Admission] = {}
-        """Of those to whom there is a connection."""
+        self.admissions: dict[str, Admission] = {}
+        """The admission of each connected peer."""
         self.journal = SimJournal(self.disk, time, world, cluster.sync_seconds, lambda hard_state, entries: None)
         self.store = open_store(self.state, self.belongs_to, self.name, map_bytes=MAP_BYTES)
         self.executor = SlowThread(time, cluster.thread_seconds)
@@ -176,12 +176,12 @@ class Node:
             time,
             time,
             make_driver=self._make_driver,
-            peer=lambda name: self.hellos.get(name) if self.standings.get(name) is Admission.MEMBER else None,
+            peer=lambda name: self.hellos.get(name) if self.admissions.get(name) is Admission.MEMBER else None,
             ahead=self._ahead,
             met=lambda name: self.identity if name == self.name else self.met.get(name),
             client_address=lambda member: Address("localhost", 1),
             when_checkpointed=lambda then: self.fresh_checkpoints.when_taken(then),
-            on_membership=self._take_up_list,
+            on_membership=self._on_membership,
             after_entry=self.after_entry,
             on_accepted=lambda accepted: None,
             fatal=self.fail,
@@ -189,7 +189,7 @@ class Node:
             random_bytes=lambda size: (self.process.nonce * size)[:size],
         )
         self.fresh_checkpoints = FreshCheckpoints(self.store, self.services.applier, self._start_checkpoint)
-        self.trimming = LogCompactor(
+        self.compactor = LogCompactor(
             self.checkpointer,
             self.fresh_checkpoints,
             self._start_checkpoint,
@@ -197,7 +197,7 @@ class Node:
             tail_entries=cluster.tail_entries,
             log_bytes=cluster.settings.log_bytes,
         )
-        cluster.damage.survived(self.disk)
+        cluster.corruption.on_accepted(self.disk)
         self.services.applier.slice_seconds = cluster.slice_seconds
         self.services.duties.node_loss_seconds = cluster.node_loss_seconds
         world.note(self.name, "start", self.process.nonce.hex()[:4], "state", found.index, "log", self.disk.last[:2])
@@ -225,7 +225,7 @@ class Node:
             self.time.monotonic(),
             cluster.world.random.random(),
         )
-        self.copies = StoreSnapshots(self.store, self.thread, services.applier, self._copy_failed, self.fail)
+        self.copies = StoreSnapshots(self.store, self.thread, services.applier, self._on_snapshot_failed, self.fail)
         return Driver(
             core,
             self.journal,
@@ -236,8 +236,8 @@ class Node:
             chance=cluster.world.random.random,
             on_committed=services.applier.feed,
             on_read=services.on_read,
-            on_change=self._note_change,
-            on_installed=self._note_installed,
+            on_change=self._on_change,
+            on_installed=self._on_installed,
             on_peer_message=services.on_peer_message,
             fatal=self.fail,
         )
@@ -252,7 +252,7 @@ class Node:
         self.services, self.time.dead = None, True
         self.executor.crash(has_run=world.chance(0.5))
         self.store.close()
-        if what := self.cluster.damage.crash(self.disk, self.journal, self.store.image.path):
+        if what := self.cluster.corruption.crash(self.disk, self.journal, self.store.image.path):
             world.note(self.name, "disk", what)
         self.cluster.network.leave(self.name, noticed=world.chance(self.cluster.network.conditions.notice))
 
@@ -262,41 +262,41 @@ class Node:
         assert services is not None
 
         def current() -> None:
-            with suppress(StoreError):  # of which the node has died
+            with suppress(StoreError):  # The node has died of this error.
                 then(self, services.reader.query(method, "default", "anonymous", request.SerializeToString()))
 
         services.reads.when_current(current)
 
     def scrub(self) -> None:
-        """Read all of the state, as a server does in the course of time."""
+        """Reads the whole state, as a server does in the background."""
         try:
             while not self.store.scrub(SCRUB_RECORDS):
                 pass
         except StoreError as error:
             self.fail(error)
         else:
-            self.cluster.damage.scrubbed(self.disk, self.store.image._read.get)
+            self.cluster.corruption.on_scrubbed(self.disk, self.store.image._read.get)
 
-    def damaged(self, error: Exception) -> None:
-        """It has found its disk damaged. An operator has it begin anew with an empty one."""
-        if self.is_damaged:
+    def on_corruption_detected(self, error: Exception) -> None:
+        """The node has detected corruption. An operator restarts it with an empty disk."""
+        if self.is_corrupted:
             return
-        self.is_damaged = self.time.dead = True
-        damage = self.cluster.damage
-        damage.noticed(self.disk, error)
-        self.cluster.world.note(self.name, "damaged", repr(error))
+        self.is_corrupted = self.time.dead = True
+        corruption = self.cluster.corruption
+        corruption.on_refused(self.disk, error)
+        self.cluster.world.note(self.name, "detects corruption", repr(error))
         if self.services is None:
             self.store.close()
-        self.cluster.lose_disk(self, damage.chance.randbytes(16), damage.chance.choice((0.1, 1.0, 3.0)))
+        self.cluster.lose_disk(self, corruption.rng.randbytes(16), corruption.rng.choice((0.1, 1.0, 3.0)))
 
     def fail(self, error: BaseException) -> None:
-        """What a server would die of: dead at once, and gone when what it is doing has come to its end."""
+        """Handles a fatal error. The node stops working at once, and its process ends after the current event."""
         if not isinstance(error, StoreError):
             raise Violation(f"{self.name} fails: {error!r}") from error
         self.time.dead = True
-        self.cluster.world.after(0.0, partial(self.damaged, error))
+        self.cluster.world.after(0.0, partial(self.on_corruption_detected, error))
 
-    # what its parts tell
+    # callbacks
 
     def send(self, peer: str, frame: Frame) -> bool:
         if not isinstance(frame, Message):
@@ -306,7 +306,7 @@ class Node:
         return self.cluster.network.send(self.name, peer, frame)
 
     def hello(self) -> Hello:
-        """What it says of itself."""
+        """Returns its handshake."""
         assert self.services is not None
         since = self.services.driver.core.membership_since
         nonce = self.process.nonce
@@ -325,7 +325,7 @@ class Node:
         )
 
     def accepts(self, hello: Hello) -> bool:
-        """Whether it hears somebody who says that of himself."""
+        """Returns whether it admits the peer that sends this handshake."""
         assert self.services is not None
         if hello.cluster != self.belongs_to:
             return False
@@ -335,7 +335,7 @@ class Node:
         except NotAMember:
             self.services.members.on_applicant(hello)
             return False
-        self.standings[peer] = found
+        self.admissions[peer] = found
         if found is Admission.MEMBER and hello.founder:
             self.met.setdefault(peer, hello.directory)
         return True
@@ -343,21 +343,21 @@ class Node:
     def _ahead(self, name: str) -> Hello | None:
         other = self.cluster.node(name)
         connected = name in self.hellos and other.services is not None
-        return other.hello() if connected and self.standings[name] is Admission.AHEAD else None
+        return other.hello() if connected and self.admissions[name] is Admission.AHEAD else None
 
-    def hears(self, peer: str, frame: Frame) -> bool:
-        """Whether it believes this of `peer`."""
-        return counts(frame, self.standings[peer])
+    def accepts_frame(self, peer: str, frame: Frame) -> bool:
+        """Returns whether the peer's admission allows this frame."""
+        return counts(frame, self.admissions[peer])
 
-    def _take_up_list(self, membership: Membership, since: int) -> None:
-        """Another list of members is in force: some are heard as somebody else now, or not any more."""
+    def _on_membership(self, membership: Membership, since: int) -> None:
+        """Checks each connected peer's admission again, because the membership has changed."""
         for peer in [*self.hellos]:
             other = self.cluster.node(peer)
             if other.services is None or not self.accepts(other.hello()):
                 self.cluster.network.disconnect(self.name, peer)
 
-    def note_connection(self, peer: str, hello: Peer | None) -> None:
-        """The connection to that process of `peer` stands; None: it is lost."""
+    def on_connection(self, peer: str, hello: Peer | None) -> None:
+        """The connection to that process of `peer` is open, or it is lost if `hello` is None."""
         if self.services is None:
             return
         if hello is None:
@@ -372,31 +372,31 @@ class Node:
             fold = self.store.begin_checksum()
             for _ in fold:
                 pass
-            self.cluster.promises.state(self.name, index, fold.sum)
-        self.trimming.applied(index, term, commands)
+            self.cluster.guarantees.state(self.name, index, fold.sum)
+        self.compactor.applied(index, term, commands)
 
     def _start_checkpoint(self, index: int, term: int) -> None:
         assert self.services is not None
         meta = {MEMBERS: self.services.driver.core.membership_at(index).pack()}
-        self.checkpointer.start(index, term, meta, self._checkpointed)
+        self.checkpointer.start(index, term, meta, self._on_checkpointed)
 
-    def _checkpointed(self, checkpoint: Checkpoint) -> None:
+    def _on_checkpointed(self, checkpoint: Checkpoint) -> None:
         self.cluster.counts["checkpoints"] += 1
-        self.trimming.checkpointed(checkpoint.index)
+        self.compactor.checkpointed(checkpoint.index)
 
-    def _note_change(self) -> None:
+    def _on_change(self) -> None:
         assert self.services is not None
         core = self.services.driver.core
         self.cluster.world.note(self.name, core.role.value, "term", core.term, "leader", core.leader)
         self.services.on_change()
 
-    def _note_installed(self, index: int, term: int) -> None:
+    def _on_installed(self, index: int, term: int) -> None:
         assert self.services is not None
         self.cluster.world.note(self.name, "installed", index)
-        self.cluster.counts["copies installed"] += 1
+        self.cluster.counts["snapshots installed"] += 1
         self.services.on_installed(index, term)
         self.fresh_checkpoints.poll()
 
-    def _copy_failed(self, error: BaseException) -> None:
-        self.cluster.world.note(self.name, "copy failed", repr(error))
-        self.cluster.counts["copies failed"] += 1
+    def _on_snapshot_failed(self, error: BaseException) -> None:
+        self.cluster.world.note(self.name, "snapshot failed", repr(error))
+        self.cluster.counts["snapshots failed"] += 1

@@ -1,7 +1,7 @@
-"""Three or five whole nodes over an invented world, with callers, workers and faults, until all has come to rest.
+"""The simulation of three or five whole nodes, with callers, workers and faults.
 
-`run(seed, seconds, directory)` draws a world and a temperament from the seed, lets them live, then ends the faults and
-demands what was promised.
+`run(seed, seconds, directory)` draws the settings and the fault rates from the seed, and injects faults. Then it waits
+until the cluster is idle, and checks its guarantees.
 """
 
 from collections import Counter
@@ -25,11 +25,11 @@ from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Rejection
 from tests.linearisability.checker import Operation
 from tests.sim.clients import Call, Caller, Worker
-from tests.sim.corruption import BAD_DISKS, Damage
-from tests.sim.counts import check_sums
-from tests.sim.faults import BROKEN_CONNECTIONS, SLOW_COPIES, SLOW_SYNCS, STRAY_FRAMES, Cause, Faults
-from tests.sim.guarantees import Promises
-from tests.sim.ledgers import Scribe, check_ledgers
+from tests.sim.corruption import BAD_DISKS, Corruption
+from tests.sim.counts import check_counts_and_metrics
+from tests.sim.faults import BROKEN_CONNECTIONS, DELAYED_FRAMES, SLOW_SNAPSHOTS, SLOW_SYNCS, Cause, Faults
+from tests.sim.guarantees import Guarantees
+from tests.sim.ledgers import LedgerClient, check_ledgers
 from tests.sim.network import Conditions, SimNetwork
 from tests.sim.node import Node
 from tests.sim.other_tenant import OtherTenant
@@ -40,23 +40,23 @@ SIZES = (3, 3, 3, 5)
 NAMES = ("A", "B", "C", "D", "E")
 START_SECONDS_MAX = 10.0
 COMPLETION_SECONDS_MAX = 15.0
-"""After the last fault: a lost node is noticed, attempts time out and are tried again."""
+"""The time after the last fault in which a lost node is noticed, and attempts time out and are retried."""
 
 OPERATOR_SECONDS = 0.2
-"""Between two tries of an operator."""
+"""The pause between an operator's attempts."""
 
 REST_SECONDS = 1.0
 ROUNDS = 2
-"""Of faults and rest, so that what was lost in one shows before the next one covers it up."""
+"""Each round injects faults and then checks the idle cluster, so that later faults cannot hide a loss."""
 
 
-PORTIONS = {
+SMALL_LIMITS = {
     "BULK_DELETED_PER_BATCH": 2,
     "INDEXED_PER_BATCH": 30,
     "FUEL_PER_SHARE": 6_000,
     "WOKEN_PER_TRANSACTION_MAX": 2,
 }
-"""Smaller than in life, so that what is done in the background takes many and is interrupted."""
+"""Smaller limits than in production, so that background work takes many batches and faults interrupt it."""
 
 
 class Nodes:
@@ -64,85 +64,85 @@ class Nodes:
     sizes: tuple[int, ...] = SIZES
 
     def __init__(self, seed: int, directory: Path, left_out: Container[Cause] = (), world: World | None = None) -> None:
-        """Of the faults that the seed brings, and of the weather, what is in `left_out` does not happen."""
+        """The faults and background faults in `left_out` do not occur."""
         self.world = world = world or World(seed)
         draw = world.random.choice
 
-        def weather(name: str, *values: float, fair: float = 0.0) -> float:
+        def background(name: str, *values: float, default: float = 0.0) -> float:
             drawn = draw(values)
-            return fair if name in left_out else drawn
+            return default if name in left_out else drawn
 
         self.names = NAMES[: draw(self.sizes)]
         self.counts: Counter[str] = Counter()
-        self.promises = Promises()
-        self.damage = Damage(seed, self.may_lose_a_disk, self.counts, BAD_DISKS in left_out)
+        self.guarantees = Guarantees()
+        self.corruption = Corruption(seed, self.may_lose_a_disk, self.counts, BAD_DISKS in left_out)
         self.wf_runs: list[str] = []
         self.histories: dict[str, list[Operation]] = {}
-        """What was done to each ledger."""
+        """The history of each ledger."""
         self.requests: Counter[str] = Counter()
-        """Of callers who have given theirs an id, by tenant. So the ids are the same in each."""
+        """The number of request ids in each tenant. Counting by tenant makes the tenants use the same ids."""
         self._time_ms = 0
         self.nodes = [self.node_class(self, name, directory / name) for name in self.names]
         self._by_name = {node.name: node for node in self.nodes}
         self.network = SimNetwork(world, self.names, self._deliver, self._connected, self.counts, self._accept)
         self.joining: list[Node] = []
-        """Those who have lost their disks and are to be taken in again."""
+        """The nodes that have lost their disks, and have no vote again yet."""
         batch_bytes = draw((1000, 1 << 20))
         log = {"log_bytes": 40_000, "pin_bytes": 20_000} if batch_bytes == 1000 else {}
         self.settings = Settings(batch_bytes=batch_bytes, window_bytes=draw((4000, 8 << 20)), **log)
         self.checkpoint_commands = draw((10, 30, 400))
         self.tail_entries = draw((0, 0, 50))
         self.slice_seconds = draw((0.0, SLICE_SECONDS))
-        """With 0 every step of applying is a turn of its own."""
+        """With 0, the applier yields after every transaction."""
         self.node_loss_seconds = draw((0.3, 0.3, NODE_LOSS_SECONDS))
         self.compares_states = draw((True, False))
-        self._sync, self._stall = draw((0.0005, 0.005)), weather(SLOW_SYNCS, 0.0, 0.01)
-        self._copying = weather(SLOW_COPIES, 1.0, 100.0, fair=1.0)
-        self._breaks = weather(BROKEN_CONNECTIONS, 0.0, 0.01)
+        self._sync, self._stall = draw((0.0005, 0.005)), background(SLOW_SYNCS, 0.0, 0.01)
+        self._snapshot_slowdown = background(SLOW_SNAPSHOTS, 1.0, 100.0, default=1.0)
+        self._breaks = background(BROKEN_CONNECTIONS, 0.0, 0.01)
         self._skew_seconds, self.drift = draw((0.0, 0.3, 3.0)), draw(DRIFTS)
         self.faults = Faults(self, seed, draw((0.3, 1.0)), left_out)
         self.is_faulty = False
-        self._quiet = Conditions(delay=draw((0.0005, 0.005)))
-        stray = weather(STRAY_FRAMES, 0.0, 0.01)
-        self._bad = Conditions(delay=self._quiet.delay, stray=stray, notice=draw((1.0, 0.7, 0.0)))
-        self.network.conditions = self._quiet
+        self._healthy = Conditions(delay=draw((0.0005, 0.005)))
+        stray = background(DELAYED_FRAMES, 0.0, 0.01)
+        self._faulty = Conditions(delay=self._healthy.delay, stray=stray, notice=draw((1.0, 0.7, 0.0)))
+        self.network.conditions = self._healthy
         self._callers = [Caller(self, draw((0.3, 0.6))) for _ in range(2)]
         ledgers, pause = draw((1, 2)), draw((0.05, 0.3))
-        self.scribes = [Scribe(self, f"scribe-{name}", ledgers, pause) for name in self.names[:3]]
+        self.ledger_clients = [LedgerClient(self, f"client-{name}", ledgers, pause) for name in self.names[:3]]
         self.other_tenant = OtherTenant(self, seed)
         self._workers = [Worker(self, f"worker-{node.name}", node) for node in self.nodes]
 
-    def live(self, seconds: float, steps: float = inf) -> None:
-        """With faults for so many seconds, or until so many things have happened. Raises Violation."""
+    def simulate(self, seconds: float, steps: float = inf) -> None:
+        """Injects faults for `seconds`, or until `steps` events have run. Raises Violation."""
         for node in self.nodes:
             node.start()
         self._define()
         for worker in self._workers:
-            worker.live()
+            worker.run()
         for _ in range(ROUNDS):
-            self._live_a_round(seconds / ROUNDS, steps / ROUNDS)
+            self._run_round(seconds / ROUNDS, steps / ROUNDS)
 
-    def _live_a_round(self, seconds: float, steps: float) -> None:
-        self._suffer()
-        self._last(seconds, steps)
+    def _run_round(self, seconds: float, steps: float) -> None:
+        self._start_faults()
+        self._run_for(seconds, steps)
         self._heal()
         self._until(self._is_done, COMPLETION_SECONDS_MAX, self._unfinished)
         self.world.run(self.world.now + REST_SECONDS)
         self._until(self._is_quiet, REST_SECONDS, self._unfinished)
         streams = [(worker.process, worker.stream) for worker in self._workers if worker.stream and worker.process]
-        self.promises.at_rest(self.nodes, streams)
-        check_ledgers(self.histories, self.scribes)
-        first = self.nodes[0]  # whose state is that of all
+        self.guarantees.at_rest(self.nodes, streams)
+        check_ledgers(self.histories, self.ledger_clients)
+        first = self.nodes[0]  # All nodes have the same state now.
         assert first.services is not None
         self.other_tenant.check(first.store)
-        check_sums(first.services.machine, first.store)
+        check_counts_and_metrics(first.services.machine, first.store)
 
-    def _last(self, seconds: float, steps: float) -> None:
+    def _run_for(self, seconds: float, steps: float) -> None:
         end, last = self.world.now + seconds, self.world.events + steps
         while self.world.now < end and self.world.events < last:
             self.world.run(min(end, self.world.now + 0.05))
 
-    # what others ask
+    # for nodes and clients
 
     def sync_seconds(self) -> float:
         if self.is_faulty and self.world.chance(self._stall):
@@ -150,25 +150,25 @@ class Nodes:
         return self.world.between(0.2, 1.0) * self._sync
 
     def thread_seconds(self) -> float:
-        """What a job of the state's thread takes."""
-        return self.world.between(0.2, 1.0) * self._sync * (self._copying if self.is_faulty else 1.0)
+        """Draws the duration of a job in the state's thread."""
+        return self.world.between(0.2, 1.0) * self._sync * (self._snapshot_slowdown if self.is_faulty else 1.0)
 
     def breaks(self) -> bool:
-        """Whether a connection breaks just now, behind what was sent on it."""
+        """Decides whether a connection breaks now, right after a frame was sent on it."""
         return self.is_faulty and self.world.chance(self._breaks)
 
     def skew_seconds(self) -> float:
         return self.world.between(-1, 1) * self._skew_seconds
 
     def encoded(self, request: Message) -> bytes:
-        """As callers send it."""
+        """Serialises a request as the callers do."""
         return request.SerializeToString(deterministic=True)
 
     def node(self, name: str) -> Node:
         return self._by_name[name]
 
     def time_at(self, node: Node) -> int:
-        """Cluster time as clients know it that have asked that node, who may just have joined and not know."""
+        """Returns the cluster time that a client gets from this node. A node that has just joined may not know it."""
         assert node.services is not None
         self._time_ms = max(self._time_ms, node.services.machine.time_ms)
         return node.services.machine.time_ms or self._time_ms
@@ -177,7 +177,7 @@ class Nodes:
         return [node for node in self.nodes if node.services is not None]
 
     def any_node(self) -> Node | None:
-        """One that answers."""
+        """Returns a random node that is running and not suspended."""
         awake = [node for node in self.nodes if node.is_awake]
         return self.world.random.choice(awake) if awake else None
 
@@ -193,10 +193,10 @@ class Nodes:
     def leaders(self) -> list[Node]:
         return [node for node in self.nodes if node.is_awake and node.services and node.services.is_leader]
 
-    # beginning and end
+    # the phases of a round
 
     def _define(self) -> None:
-        """One definition after the other, since each names those before it."""
+        """Registers the definitions in order, because each refers to earlier ones."""
         waiting = definitions()
 
         def next_one(_: Result | None = None) -> None:
@@ -211,12 +211,14 @@ class Nodes:
 
         self._until(has_version_2, START_SECONDS_MAX, lambda: "the version was not raised")
         next_one()
-        self._until(lambda: self.counts["defined"] > 0, START_SECONDS_MAX, lambda: "nothing could be defined")
+        self._until(
+            lambda: self.counts["defined"] > 0, START_SECONDS_MAX, lambda: "the definitions were not registered"
+        )
 
-    def _suffer(self) -> None:
+    def _start_faults(self) -> None:
         self.is_faulty = True
-        self.network.conditions = self._bad
-        for client in (*self._callers, *self.scribes, self.other_tenant):
+        self.network.conditions = self._faulty
+        for client in (*self._callers, *self.ledger_clients, self.other_tenant):
             client.begin()
         self.faults.begin()
 
@@ -231,12 +233,12 @@ class Nodes:
             node.scrub()
 
     def _is_done(self) -> bool:
-        if len(self.promises.started) + len(self.promises.lost) < len(self.wf_runs) or self.joining:
+        if len(self.guarantees.started) + len(self.guarantees.lost) < len(self.wf_runs) or self.joining:
             return False
         if any(node.is_dying for node in self.nodes):
             return False
         for node in self.running():
-            if node.disk.spoiled is not None:  # it came back after the others had read their states
+            if node.disk.corrupted is not None:  # It was down when the others were scrubbed.
                 node.scrub()
         last = max(self.nodes, key=lambda node: node.services.applier.applied if node.services else 0)
         if last.services is None:
@@ -244,19 +246,19 @@ class Nodes:
         return self._has_finished(last.services.machine)
 
     def _has_finished(self, machine: Machine) -> bool:
-        return self.promises.is_done(machine) and self.other_tenant.is_done(machine)
+        return self.guarantees.is_done(machine) and self.other_tenant.is_done(machine)
 
     def _is_quiet(self) -> bool:
-        """Nothing is on its way, unless it was lost."""
+        """Returns whether all nodes have applied the same entries, and none has pending work."""
         services = [node.services for node in self.nodes if node.services is not None]
         waiting = any(it.proposer.waiting or it.reads.waiting or it.polls.has_pending for it in services)
         return len(services) == len(self.nodes) and len({it.applier.applied for it in services}) == 1 and not waiting
 
     def _unfinished(self) -> str:
-        unanswered = sorted(set(self.wf_runs) - set(self.promises.started))
+        unanswered = sorted(set(self.wf_runs) - set(self.guarantees.started))
         return (
             f"not answered: {unanswered} and {self.other_tenant.open} calls of the other tenant; "
-            f"not completed: {self.promises.running}; {list(map(_describe, self.nodes))}"
+            f"not completed: {self.guarantees.running}; {list(map(_describe, self.nodes))}"
         )
 
     def _until(self, holds: Callable[[], bool], seconds: float, why: Callable[[], str]) -> None:
@@ -266,15 +268,15 @@ class Nodes:
                 raise Violation(why())
             self.world.run(self.world.now + 0.05)
 
-    # the network's ends
+    # the network's callbacks
 
     def _deliver(self, to: str, sender: str, frame: Frame) -> None:
         node = self._by_name[to]
-        if (services := node.services) is not None and node.hears(sender, frame):
+        if (services := node.services) is not None and node.accepts_frame(sender, frame):
             node.time.call_soon(lambda: services.driver.received(sender, frame))
 
     def _accept(self, one: str, other: str) -> bool:
-        """Whether these two hear each other. The one that is refused may still have introduced itself."""
+        """Returns whether the two admit each other. Both see the other's handshake in any case."""
         first, second = self._by_name[one], self._by_name[other]
         return second.accepts(first.hello()) & first.accepts(second.hello())
 
@@ -283,12 +285,12 @@ class Nodes:
         if node.services is not None:
             other = self._by_name[peer]
             hello = Peer(other.process.nonce, other.release.known) if up else None
-            node.time.call_soon(lambda: node.note_connection(peer, hello))
+            node.time.call_soon(lambda: node.on_connection(peer, hello))
 
     # faults
 
     def crash(self, node: Node, seconds: float) -> None:
-        """Its process ends, and begins anew so many seconds later; sooner if the faults are over."""
+        """Crashes the node, and restarts it after `seconds`, or at once if the faults have ended."""
         node.crash()
         self.world.after(seconds if self.is_faulty else 0.01, node.start)
 
@@ -296,25 +298,24 @@ class Nodes:
         return True
 
     def may_lose_a_disk(self) -> bool:
-        """Whether one more may: a majority has everything."""
+        """Returns whether a majority would still have intact disks after the loss of one more."""
         return (
             self.is_faulty
-            and sum(node.disk.is_damaged or node in self.joining for node in self.nodes) < (len(self.names) - 1) // 2
+            and sum(node.disk.is_corrupted or node in self.joining for node in self.nodes) < (len(self.names) - 1) // 2
         )
 
     def lose_disk(self, node: Node, identity: bytes, seconds: float) -> None:
-        """Its process ends, its disk is gone; so many seconds later it asks to be taken in, and an operator sees to
-        it."""
+        """Crashes the node and empties its disk. After `seconds` it restarts, and an operator adds it again."""
         node.crash()
         node.lose_disk(identity)
         if node not in self.joining:
             self.joining.append(node)
         self.counts["disks lost"] += 1
         self.world.after(seconds, node.start)
-        self.world.after(seconds, lambda: self._take_in(node))
+        self.world.after(seconds, lambda: self._add_member(node))
 
     def remove(self, node: Node, identity: bytes, seconds: float) -> None:
-        """An operator removes it while it lives. Some time after that it comes again, as somebody new."""
+        """An operator removes the running node. It later joins as a new member."""
         self.joining.append(node)
         self.counts["members removed"] += 1
         known_as = node.identity
@@ -338,19 +339,19 @@ class Nodes:
 
         ask()
 
-    def understood(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
-        """What a caller who knows what has happened makes of a result."""
+    def interpret(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
+        """Returns the result as a caller interprets it. Subclasses accept the errors that their faults cause."""
         return result
 
-    def is_flaw(self, line: MutableMapping[str, Any]) -> bool:
-        """Whether a node must not have logged that."""
+    def is_error(self, line: MutableMapping[str, Any]) -> bool:
+        """Returns whether this log line shows a bug."""
         return line["event"] == WRONG or line["event"].startswith("unexpected")
 
-    def turned_away(self, newcomer: Node, rejection: Rejection) -> None:
-        """A leader has told the operator why it does not take that node in now."""
+    def on_add_refused(self, newcomer: Node, rejection: Rejection) -> None:
+        """Called when a leader refuses to add the node."""
 
-    def _take_in(self, newcomer: Node) -> None:
-        """Until leader and newcomer say that it has a vote."""
+    def _add_member(self, newcomer: Node) -> None:
+        """Repeats the operator's request until the leader and the node agree that it is a voter."""
         if newcomer not in self.joining:
             return
         for leader in self.leaders():
@@ -358,17 +359,17 @@ class Nodes:
             try:
                 done = leader.services.members.add(newcomer.name)
             except Rejection as rejection:
-                self.world.note(leader.name, "cannot take in", newcomer.name, rejection.message)
-                self.turned_away(newcomer, rejection)
+                self.world.note(leader.name, "cannot add", newcomer.name, rejection.message)
+                self.on_add_refused(newcomer, rejection)
                 continue
             if done and newcomer.services is not None and newcomer.services.driver.core.is_voter:
                 self.joining.remove(newcomer)
                 return
-        self.world.after(OPERATOR_SECONDS, lambda: self._take_in(newcomer))
+        self.world.after(OPERATOR_SECONDS, lambda: self._add_member(newcomer))
 
 
-class FailedLife(Violation):
-    """A life that went wrong: what went wrong, in which world."""
+class SimulationFailure(Violation):
+    """A simulation has failed. `cluster` has its trace and its faults."""
 
     def __init__(self, seed: int, cluster: Nodes, error: Exception) -> None:
         super().__init__(f"seed {seed}: {type(error).__name__}: {error}")
@@ -383,16 +384,16 @@ def run(
     steps: float = inf,
     kind: type[Nodes] = Nodes,
 ) -> Nodes:
-    """One life. Raises FailedLife."""
+    """Runs one simulation. Raises SimulationFailure."""
     cluster = kind(seed, directory, left_out)
     try:
-        with capture_logs() as lines, patch.multiple(limits, **PORTIONS):
-            cluster.live(seconds, steps)
+        with capture_logs() as lines, patch.multiple(limits, **SMALL_LIMITS):
+            cluster.simulate(seconds, steps)
         cluster.counts.update(line["event"] for line in lines if line["log_level"] == "warning")
-        if errors := [line for line in lines if cluster.is_flaw(line)]:
+        if errors := [line for line in lines if cluster.is_error(line)]:
             raise Violation(f"logged: {errors}")
     except Exception as error:
-        raise FailedLife(seed, cluster, error) from error
+        raise SimulationFailure(seed, cluster, error) from error
     finally:
         for node in cluster.running():
             node.crash()

@@ -1,7 +1,6 @@
-"""Who uses the cluster in its other tenant, in which WfRuns, requests and definitions are named as in the first one.
+"""The client of the second tenant, which uses the same run ids, request ids and names as the first.
 
-Its quota is often used up. Nobody works there, so its WfRuns end at once or never. Those that have ended are deleted by
-bulk jobs.
+It often exceeds its quota. It has no workers, so its runs finish at once or never. Bulk jobs delete the finished ones.
 """
 
 from random import Random
@@ -40,97 +39,97 @@ if TYPE_CHECKING:
 
 
 OPEN_MAX = 3
-"""Calls that wait for their answer. The more there are, the longer the quota lets each of them wait."""
+"""The limit of unanswered calls. With more of them, the quota would delay each one for too long."""
 
 
 class OtherTenant:
     def __init__(self, cluster: "Nodes", seed: int) -> None:
         self.cluster = cluster
-        self.chance = Random(f"{seed}/other tenant")
-        self._pause, self._jobs_often = self.chance.choice((0.1, 0.3)), self.chance.choice((0.03, 0.2))
-        self.begun = 0
+        self.rng = Random(f"{seed}/other tenant")
+        self._pause, self._job_probability = self.rng.choice((0.1, 0.3)), self.rng.choice((0.03, 0.2))
+        self.started = 0
         self.open = 0
-        """Calls that are not answered yet."""
+        """The number of unanswered calls."""
         self.given_up: set[str] = set()
-        """WfRuns and jobs that the quota has refused, and nobody has asked for again."""
+        """The runs and jobs that the quota has refused, and that were not requested again."""
         self._wf_runs: dict[str, WfRun] = {}
         self._jobs: dict[str, BulkJob] = {}
-        """What was acknowledged, as it was then."""
+        """The acknowledged runs and jobs, as they were returned."""
 
     def begin(self) -> None:
-        """One WfRun after the other, and a bulk job now and then."""
+        """Keeps starting runs, and sometimes a bulk job."""
         if not self.cluster.is_faulty:
             return
-        self.cluster.world.after(2 * self.chance.random() * self._pause, self.begin)
+        self.cluster.world.after(2 * self.rng.random() * self._pause, self.begin)
         if self.open == OPEN_MAX:
             return
-        self.begun += 1
-        if self._wf_runs and self.chance.random() < self._jobs_often:
-            self._delete_until(self.chance.choice([*self._wf_runs.values()]).start_time)
+        self.started += 1
+        if self._wf_runs and self.rng.random() < self._job_probability:
+            self._delete_until(self.rng.choice([*self._wf_runs.values()]).start_time)
         else:
-            request = RunWfRequest(id=f"run-{self.begun}", wf_spec_name=self.chance.choice((AT_ONCE, WAITING)))
-            request.variables["n"].int = self.begun
-            Limited(self, "RunWf", request.id, request).send()
+            request = RunWfRequest(id=f"run-{self.started}", wf_spec_name=self.rng.choice((AT_ONCE, WAITING)))
+            request.variables["n"].int = self.started
+            LimitedCall(self, "RunWf", request.id, request).send()
 
     def _delete_until(self, latest: Timestamp) -> None:
-        ended = BulkDeleteWfRun(wf_spec_name=AT_ONCE, wf_run_status=COMPLETED, latest_start=latest)
-        ended.earliest_start.SetInParent()
-        request = CreateBulkJobRequest(id=f"job-{self.begun}", bulk_delete_wf_run=ended)
-        Limited(self, "CreateBulkJob", request.id, request).send()
+        finished = BulkDeleteWfRun(wf_spec_name=AT_ONCE, wf_run_status=COMPLETED, latest_start=latest)
+        finished.earliest_start.SetInParent()
+        request = CreateBulkJobRequest(id=f"job-{self.started}", bulk_delete_wf_run=finished)
+        LimitedCall(self, "CreateBulkJob", request.id, request).send()
 
     def acknowledged(self, method: str, id: str, result: Result) -> None:
         self.open -= 1
         if result.code is not Code.OK:
-            return  # it was there, and may be gone
+            return  # It already existed, and may have been deleted since.
         if method == "RunWf":
             self._wf_runs[id] = WfRun.FromString(result.body)
         else:
             self._jobs[id] = BulkJob.FromString(result.body)
 
-    def find(self, state: Readable) -> None:
-        """Whatever was acknowledged, what is there counts from now on."""
+    def limit_to_state(self, state: Readable) -> None:
+        """Expects only what this state has, after a recovery or a restore."""
         self._wf_runs, self._jobs = _wf_runs(state), _jobs(state)
 
     # at rest
 
     def is_done(self, machine: Machine) -> bool:
-        """Whether all has been answered, and all jobs have ended."""
+        """Returns whether all calls are answered and all jobs have finished."""
         running = query(machine, "SearchBulkJob", SearchBulkJobRequest(status=BULK_JOB_RUNNING), OTHER)
         return not self.open and not BulkJobIdList.FromString(running.body).results
 
     def check(self, state: Readable) -> None:
-        """What was refused was not done, and of the WfRuns exactly those are gone that jobs were to delete."""
+        """Checks that refused calls had no effect, and that the jobs have deleted exactly their runs."""
         wf_runs, jobs = _wf_runs(state), _jobs(state)
         if done := self.given_up & (wf_runs.keys() | jobs.keys()):
-            raise Violation(f"{sorted(done)} are there, which the quota has refused")
+            raise Violation(f"{sorted(done)} exist, although the quota has refused them")
         if lost := self._jobs.keys() - jobs.keys():
             raise Violation(f"jobs are lost: {sorted(lost)}")
         if open := [id for id, job in jobs.items() if job.status != BULK_JOB_COMPLETED]:
-            raise Violation(f"jobs have not ended: {open}")
+            raise Violation(f"jobs have not finished: {open}")
         if left := [id for id, run in wf_runs.items() if any(_must_delete(job, run) for job in jobs.values())]:
             raise Violation(f"no job has deleted {left}")
         gone = [run for id, run in self._wf_runs.items() if id not in wf_runs]
         if lost := {run.id.id for run in gone if not any(_may_delete(job, run) for job in jobs.values())}:
-            raise Violation(f"{sorted(lost)} are gone, which no job was to delete")
+            raise Violation(f"{sorted(lost)} are deleted, although no job selects them")
         self.cluster.counts["WfRuns deleted by jobs"] += len(gone)
 
 
-class Limited(Call):
-    """A call under the quota. Who makes it may give up when it is refused at once."""
+class LimitedCall(Call):
+    """A call under the quota. The caller may give up if its first attempt is refused."""
 
     def __init__(self, tenant: OtherTenant, method: str, id: str, request: Message) -> None:
         super().__init__(
             tenant.cluster, method, request, lambda result: tenant.acknowledged(method, id, result), True, OTHER
         )
-        self._of, self._id = tenant, id
+        self._client, self._id = tenant, id
         tenant.open += 1
 
     def answered(self, sent_as: ClientId | None, result: Result) -> None:
         if result.code is Code.RESOURCE_EXHAUSTED:
             self.cluster.counts["calls over the quota"] += 1
-            if self.tries == 1 and self._of.chance.random() < 0.5:
-                self._of.given_up.add(self._id)
-                self._of.open -= 1
+            if self.tries == 1 and self._client.rng.random() < 0.5:
+                self._client.given_up.add(self._id)
+                self._client.open -= 1
                 return
         super().answered(sent_as, result)
 
@@ -151,5 +150,5 @@ def _may_delete(job: BulkJob, run: WfRun) -> bool:
 
 
 def _must_delete(job: BulkJob, run: WfRun) -> bool:
-    """Not what has begun later than the job: the clock of a cluster that was restored may have been behind."""
+    """Excludes runs that started after the job was created, because a restored cluster's clock may lag."""
     return _may_delete(job, run) and milliseconds(run.start_time) <= milliseconds(job.created_at)

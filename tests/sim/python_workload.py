@@ -48,7 +48,7 @@ def requests():
 
 
 def without_backoff(workflow):
-    """Returns a workflow's WfSpec with tasks that are retried at once, so that a life ends in time."""
+    """Returns a workflow's WfSpec with tasks that are retried at once, so that a simulation finishes in time."""
     request = PutWfSpecRequest()
     request.CopyFrom(workflow.compiled.request)
     for thread in request.thread_specs.values():

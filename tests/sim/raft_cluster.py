@@ -1,7 +1,7 @@
-"""A cluster of real drivers and cores over an invented world, the faults that befall it, and its clients.
+"""The Raft simulation: real drivers and cores on a simulated clock, network and disks, with faults and clients.
 
-`Cluster(seed)` draws a world and a temperament of faults from the seed; `live` runs it and then demands that it
-recovers.
+`Cluster(seed)` draws the settings and the fault rates from the seed. `simulate` injects faults, and then requires the
+cluster to recover.
 """
 
 from collections import Counter
@@ -16,10 +16,10 @@ from konik.cluster.raft.membership import FOUNDER, Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
-from tests.sim.corruption import Damage
+from tests.sim.corruption import Corruption
 from tests.sim.disk import Applier, Disk, SimJournal, SimSnapshots
 from tests.sim.network import Conditions, SimNetwork
-from tests.sim.raft_invariants import Checks
+from tests.sim.raft_invariants import RaftInvariants
 from tests.sim.world import DRIFTS, NodeTime, Violation, World
 
 HEALING_SECONDS_MAX = 8.0
@@ -27,7 +27,7 @@ UNFINISHED_MAX = 100
 
 
 class Replica:
-    """One member: its disk stays, its process comes and goes."""
+    """One member. Its disk survives the crashes of its process."""
 
     def __init__(self, cluster: "Cluster", name: str) -> None:
         self.cluster, self.name, self.disk = cluster, name, Disk()
@@ -39,12 +39,12 @@ class Replica:
             return
         cluster = self.cluster
         self.time = time = NodeTime(cluster.world, cluster.world.rate(cluster.drift))
-        durable = partial(cluster.checks.keeps, self.name)
+        durable = partial(cluster.invariants.on_durable, self.name)
         self.journal = SimJournal(self.disk, time, cluster.world, cluster.sync_seconds, durable)
         self.applier = Applier(self.disk.checkpoint, self.apply)
         self.calls: dict[int, tuple[int, bytes]] = {}  # index -> (term, command)
-        self.heard: dict[str, int] = {}  # peer -> number of its last note
-        self.reads: dict[Hashable, int] = {}  # token -> what was acknowledged when it was asked for
+        self.last_notes: dict[str, int] = {}  # peer -> number of its last note
+        self.reads: dict[Hashable, int] = {}  # token -> the highest acknowledged index when the read started
         before = self.disk.extent
         try:
             core = core_from_disk(
@@ -58,26 +58,32 @@ class Replica:
                 cluster.world.random.random(),
             )
         except (CorruptLog, BrokenInvariant) as error:
-            self.damaged(error)
+            self.on_corruption_detected(error)
             return
-        cluster.damage.survived(self.disk)
+        cluster.corruption.on_accepted(self.disk)
         if self.disk.extent.last != before.last:
-            cluster.counts["logs begun anew at start"] += 1
+            cluster.counts["logs reset at start"] += 1
         self.driver = Driver(
             core,
             self.journal,
             self,
             SimSnapshots(
-                self.disk, self.applier, time, cluster.world, cluster.sync_seconds, cluster.spoil, cluster.membership
+                self.disk,
+                self.applier,
+                time,
+                cluster.world,
+                cluster.sync_seconds,
+                cluster.snapshot_failure_probability,
+                cluster.membership,
             ),
             clock=time,
             scheduler=time,
             chance=cluster.world.random.random,
             on_committed=self.applier.push,
-            on_read=self.answer_read,
-            on_change=self.note_change,
+            on_read=self.on_read,
+            on_change=self.on_change,
             on_installed=self.install,
-            on_peer_message=self.hear,
+            on_peer_message=self.on_peer_message,
             fatal=self.fail,
         )
         cluster.world.note(self.name, "start", "term", core.term, "log", core.log.base, core.log.last)
@@ -91,73 +97,73 @@ class Replica:
         self.cluster.counts["crashes"] += 1
         self.driver.stop()
         self.time.dead, self.driver = True, None
-        if what := self.cluster.damage.crash(self.disk, self.journal):
+        if what := self.cluster.corruption.crash(self.disk, self.journal):
             self.cluster.world.note(self.name, "disk", what)
         self.cluster.network.leave(self.name, noticed=self.cluster.world.chance(self.cluster.network.conditions.notice))
 
-    def damaged(self, error: Exception) -> None:
-        """It has found its disk damaged, and stays down: this is where it would be rebuilt from the others."""
-        self.cluster.damage.noticed(self.disk, error)
-        self.cluster.world.note(self.name, "damaged", repr(error))
+    def on_corruption_detected(self, error: Exception) -> None:
+        """The replica has detected corruption and stays down. A real one would be rebuilt from the others."""
+        self.cluster.corruption.on_refused(self.disk, error)
+        self.cluster.world.note(self.name, "detects corruption", repr(error))
         self.is_lost = True
 
     @property
     def is_awake(self) -> bool:
         return self.driver is not None and self.time.suspended_until <= self.cluster.world.now
 
-    # what its driver calls
+    # the driver's callbacks
 
     def send(self, peer: str, frame: Frame) -> bool:
-        self.cluster.checks.sends(self.name, peer, frame)
+        self.cluster.invariants.on_send(self.name, peer, frame)
         return self.cluster.network.send(self.name, peer, frame)
 
     def apply(self, entry: Entry) -> None:
         before = self.applier.state
         self.applier.state = state = before.apply(entry)
-        self.cluster.checks.applies(self.name, before, entry, state)
+        self.cluster.invariants.on_apply(self.name, before, entry, state)
         term, command = self.calls.pop(entry.index, (0, b""))
         if term == entry.term:
-            self.cluster.checks.acknowledges(command, entry)
+            self.cluster.invariants.on_acknowledge(command, entry)
             self.cluster.counts["acknowledged"] += 1
         self.cluster.world.note(self.name, "applied", state.index, state.state.hex())
 
-    def answer_read(self, token: Hashable, index: int | None) -> None:
+    def on_read(self, token: Hashable, index: int | None) -> None:
         needed = self.reads.pop(token)
         if index is not None:
-            self.cluster.checks.serves(index, needed)
+            self.cluster.invariants.on_read(index, needed)
             self.cluster.counts["reads"] += 1
 
-    def note_change(self) -> None:
+    def on_change(self) -> None:
         assert self.driver is not None
         core = self.driver.core
         self.cluster.world.note(self.name, core.role.value, "term", core.term, "leader", core.leader)
         if core.role is Role.LEADER:
-            self.cluster.checks.leads(self.name, core.term)
+            self.cluster.invariants.on_elected(self.name, core.term)
             self.cluster.counts["elections"] += 1
-            self.cluster.topple(self)
+            self.cluster.depose(self)
 
     def install(self, index: int, term: int) -> None:
         assert (self.disk.checkpoint.index, self.disk.checkpoint.term) == (index, term)
         self.cluster.world.note(self.name, "installed", index)
         self.cluster.counts["snapshots installed"] += 1
-        if self.cluster.is_faulty and self.cluster.world.chance(self.cluster.relapse):
+        if self.cluster.is_faulty and self.cluster.world.chance(self.cluster.crash_after_install):
             self.cluster.world.after(0.0, lambda: self.cluster.crash(self))
 
-    def hear(self, peer: str, frame: PeerFrame) -> None:
-        """Frames beside Raft's keep their order."""
+    def on_peer_message(self, peer: str, frame: PeerFrame) -> None:
+        """Checks that frames other than Raft's arrive in order."""
         tag, number = frame
-        if tag != "note" or number <= self.heard.get(peer, 0):
-            raise Violation(f"{self.name} hears {frame} from {peer} after number {self.heard.get(peer, 0)}")
-        self.heard[peer] = number
-        self.cluster.counts["notes heard"] += 1
+        if tag != "note" or number <= self.last_notes.get(peer, 0):
+            raise Violation(f"{self.name} receives {frame} from {peer} after number {self.last_notes.get(peer, 0)}")
+        self.last_notes[peer] = number
+        self.cluster.counts["notes received"] += 1
 
     def fail(self, error: BaseException) -> None:
         self.cluster.world.note(self.name, "failed", repr(error))
 
-    # what befalls it
+    # checkpoints
 
     def checkpoint(self) -> None:
-        """Make the state durable, then let the log begin there, short of a tail for slow followers."""
+        """Makes the state durable, and then compacts the log, except for a tail for slow followers."""
         time, state = self.time, self.applier.state
 
         def durable() -> None:
@@ -177,51 +183,57 @@ class Cluster:
         self.counts: Counter[str] = Counter()
         self.membership = Membership.of(*self.names)
         self.nodes = {name: Replica(self, name) for name in self.names}
-        self.damage = Damage(seed, self._may_lose_a_disk, self.counts)
-        self.checks = Checks({name: node.disk for name, node in self.nodes.items()})
+        self.corruption = Corruption(seed, self._may_lose_a_disk, self.counts)
+        self.invariants = RaftInvariants({name: node.disk for name, node in self.nodes.items()})
         self.network = SimNetwork(world, self.names, self._deliver, self._connected, self.counts)
-        hasty = {"min_timeout": 0.04, "max_timeout": 0.08, "heartbeat": 0.012, "retry_min": 0.001, "retry_max": 0.01}
+        short_timeouts = {
+            "min_timeout": 0.04,
+            "max_timeout": 0.08,
+            "heartbeat": 0.012,
+            "retry_min": 0.001,
+            "retry_max": 0.01,
+        }
         self.settings = Settings(
             batch_bytes=draw((150, 150, 1 << 20)),
             window_bytes=draw((400, 4000, 8 << 20)),
             pin_bytes=draw((2000, 128 << 20)),
-            **draw((hasty, {}, {})),
+            **draw((short_timeouts, {}, {})),
         )
         self.tail_entries = draw((0, 0, 20))
-        self.spoil = draw((0.0, 0.2))
-        self.relapse = draw((0.0, 0.5))
-        """Probability that a node crashes just when its state was replaced, before its log has followed."""
-        self._toppling = draw((0.0, 0.9))
-        """Probability that a leader goes as soon as it has come, and leaves entries that few have heard of."""
+        self.snapshot_failure_probability = draw((0.0, 0.2))
+        self.crash_after_install = draw((0.0, 0.5))
+        """The probability that a node crashes after it has installed a snapshot, but before it has reset its log."""
+        self._depose_probability = draw((0.0, 0.9))
+        """The probability that a new leader fails at once, which leaves entries that only a minority has."""
         self._sync, self._stall = draw((0.0005, 0.005, 0.03)), draw((0.0, 0.01))
         self._fault_every, self._client_every = draw((0.1, 0.3, 1.0)), draw((0.005, 0.02, 0.1))
         self.drift = draw(DRIFTS)
         self.is_faulty = True
-        wild = world.chance(0.3)
+        is_lossy = world.chance(0.3)
         self.network.conditions = Conditions(
             delay=draw((0.0005, 0.005, 0.03)),
             stray=draw((0.0, 0.01)),
-            lose=draw((0.0, 0.05)) if wild else 0.0,
-            double=draw((0.02, 0.2)) if wild else 0.0,
+            lose=draw((0.0, 0.05)) if is_lossy else 0.0,
+            double=draw((0.02, 0.2)) if is_lossy else 0.0,
             notice=draw((1.0, 0.7, 0.0)),
         )
 
-    def live(self, seconds: float) -> None:
-        """Run with faults and clients, then without faults until all is well. Raises Violation."""
+    def simulate(self, seconds: float) -> None:
+        """Runs with faults and clients, and then without faults until the cluster has recovered. Raises Violation."""
         for node in self.nodes.values():
             node.start()
         self.world.after(self._fault_every, self._fault)
         self.world.after(0.3, self._client)
         self.world.run(seconds)
         self._recover()
-        self.checks.at_the_end()
+        self.invariants.check_at_end()
 
     def sync_seconds(self) -> float:
         if self.is_faulty and self.world.chance(self._stall):
             return self.world.between(0.1, 1.0)
         return self.world.between(0.2, 1.0) * self._sync
 
-    # the network's ends
+    # the network's callbacks
 
     def _deliver(self, to: str, sender: str, frame: Frame) -> None:
         node = self.nodes[to]
@@ -234,7 +246,7 @@ class Cluster:
             node.time.call_soon(lambda: driver.connected(peer, up))
 
     def _may_lose_a_disk(self) -> bool:
-        return sum(node.disk.is_damaged for node in self.nodes.values()) < (len(self.names) - 1) // 2
+        return sum(node.disk.is_corrupted for node in self.nodes.values()) < (len(self.names) - 1) // 2
 
     # clients
 
@@ -249,7 +261,7 @@ class Cluster:
             if self.world.chance(0.3):
                 self._read(node)
             if self.world.chance(0.1):
-                self._tell_all(node)
+                self._broadcast_note(node)
         if self.is_faulty:
             self.world.after(self.world.between(0, 2) * self._client_every, self._client)
 
@@ -266,14 +278,14 @@ class Cluster:
         return index
 
     def _read(self, node: Replica) -> None:
-        self.counts["reads asked for"] += 1
-        token = self.counts["reads asked for"]
-        node.reads[token] = self.checks.acknowledged_top
+        self.counts["reads started"] += 1
+        token = self.counts["reads started"]
+        node.reads[token] = self.invariants.acknowledged_top
         assert node.driver is not None
         if not node.driver.read(token):
             del node.reads[token]
 
-    def _tell_all(self, node: Replica) -> None:
+    def _broadcast_note(self, node: Replica) -> None:
         assert node.driver is not None
         self.counts["notes"] += 1
         for peer in self.names:
@@ -292,9 +304,9 @@ class Cluster:
         self.world.random.choice(faults)(self, node)
         self.world.after(self.world.between(0, 2) * self._fault_every, self._fault)
 
-    def topple(self, leader: Replica) -> None:
-        if self.is_faulty and self.world.chance(self._toppling):
-            fault = self.world.random.choice((Cluster.crash, Cluster._partition, Cluster._deafen))
+    def depose(self, leader: Replica) -> None:
+        if self.is_faulty and self.world.chance(self._depose_probability):
+            fault = self.world.random.choice((Cluster.crash, Cluster._partition, Cluster._block_one_way))
             self.world.after(self.world.between(0, 0.05), lambda: fault(self, leader))
 
     def crash(self, node: Replica) -> None:
@@ -306,13 +318,13 @@ class Cluster:
             self.crash(node)
 
     def _partition(self, _: Replica) -> None:
-        """A minority on one side, both directions."""
+        """Cuts a minority off in both directions."""
         side = self.world.random.sample(self.names, self.world.random.randint(1, len(self.names) // 2))
         crossing = [(a, b) for a in self.names for b in self.names if (a in side) != (b in side)]
         self.network.block(crossing, self.world.between(0.05, 2))
 
-    def _deafen(self, node: Replica) -> None:
-        """Some directions only."""
+    def _block_one_way(self, node: Replica) -> None:
+        """Blocks some of the node's connections in one direction only."""
         directions = [(node.name, b) for b in self.names if b != node.name and self.world.chance(0.7)]
         directions += [(b, node.name) for b in self.names if b != node.name and self.world.chance(0.3)]
         self.network.block(directions, self.world.between(0.05, 2))
@@ -340,7 +352,7 @@ class Cluster:
             self.counts["transfers"] += 1
 
     def _recover(self) -> None:
-        """No more faults: soon one leads, and what it is given reaches everybody."""
+        """Ends the faults. A leader must soon be elected, and its next command must reach every replica."""
         self.is_faulty = False
         self._sync = min(self._sync, 0.005)
         self.network.heal()
@@ -349,7 +361,7 @@ class Cluster:
                 node.time.resume()
             node.start()
         deadline = self.world.now + HEALING_SECONDS_MAX
-        goals: dict[int, int] = {}  # term -> what its leader was given
+        goals: dict[int, int] = {}  # term -> the index of the command that its leader was given
         while self.world.now < deadline:
             self.world.run(self.world.now + 0.02)
             for node in self._leaders():
@@ -363,10 +375,10 @@ class Cluster:
 
 
 def run(seed: int, seconds: float) -> Cluster:
-    """One life. What goes wrong is raised with the seed, after the end of the trace was printed."""
+    """Runs one simulation. On a failure it prints the end of the trace, and raises Violation with the seed."""
     cluster = Cluster(seed)
     try:
-        cluster.live(seconds)
+        cluster.simulate(seconds)
     except Exception as error:
         print(*cluster.world.trace, sep="\n")
         raise Violation(f"seed {seed}: {type(error).__name__}: {error}") from error
@@ -377,14 +389,14 @@ FAULTS = (
     (Cluster.crash, 4),
     (Cluster._crash_all, 1),
     (Cluster._partition, 3),
-    (Cluster._deafen, 2),
+    (Cluster._block_one_way, 2),
     (Cluster._disconnect, 3),
     (Cluster._suspend, 2),
     (Cluster._fill_disk, 1),
     (Cluster._checkpoint, 8),
     (Cluster._transfer, 2),
 )
-"""What may happen, and how often compared with the others."""
+"""The kinds of faults, with their relative weights."""
 
 
 def _describe(node: Replica) -> str:

@@ -1,8 +1,8 @@
-"""A cluster that loses all its disks but one under faults, and goes on with what is left on that.
+"""A cluster that loses all disks but one during the faults, and is recovered from that one.
 
-The operator runs the very recovery that `konik recover` runs, on the one node that is left, and takes in the others
-anew. What was acknowledged and had not reached that node may be lost, and nothing else. Whom it befalls and when has a
-chance of its own, made of the seed.
+The operator runs the code of `konik recover` on the surviving node, and adds the others as new members. Only
+acknowledged commands that had not reached that node may be lost. A separate random number generator picks the node and
+the time.
 """
 
 from collections.abc import Container
@@ -21,148 +21,154 @@ from konik.cluster.store.startup import open_store
 from konik.statemachine.entry import ClientId, Result, ok, refused
 from konik.statemachine.rejection import Code
 from tests.sim.clients import Call
-from tests.sim.data_directory import Replayed, configuration, lay_out, take_up
-from tests.sim.data_loss import find_in_ledgers, send_events_again
+from tests.sim.data_directory import Replayed, configuration, export_log, import_log
+from tests.sim.data_loss import reset_ledgers, send_events_again
 from tests.sim.faults import Cause
 from tests.sim.node import Node
 from tests.sim.nodes import Nodes
 from tests.sim.world import Violation
 
 DYING_SECONDS = 0.01
-"""What a process that has found its disk damaged needs to come to its end."""
+"""The time that a process takes to end after it has detected corruption."""
 
 
 class Killed(Exception):
-    """The operator's command ends there."""
+    """Interrupts the operator's command."""
 
 
-class LeftNode(Node):
-    """It does not start while it waits for its recovery."""
+class RecoverableNode(Node):
+    """A node that does not start while it waits for its recovery."""
 
     cluster: "Recovery"
 
     def start(self) -> None:
-        if self.cluster.left is not self:
+        if self.cluster.surviving is not self:
             super().start()
 
 
 class Recovery(Nodes):
-    """Once in each round of faults, one disk is all that is left."""
+    """Loses all disks but one, once in each round."""
 
-    node_class = LeftNode
+    node_class = RecoverableNode
 
     def __init__(self, seed: int, directory: Path, left_out: Container[Cause] = ()) -> None:
         super().__init__(seed, directory, left_out)
-        self.left: Node | None = None
-        """Whose recovery is awaited."""
+        self.surviving: Node | None = None
+        """The node that waits for its recovery."""
         self.compares_states = True
         self._directory = directory
-        self._chance = Random(f"{seed}/recovery")
+        self._rng = Random(f"{seed}/recovery")
         self._recoveries = 0
-        self._struck_at = 0.0
+        self._lost_at = 0.0
 
-    def _suffer(self) -> None:
-        super()._suffer()
-        self.world.after(self._chance.uniform(0.5, 2.5), self._strike)
+    def _start_faults(self) -> None:
+        super()._start_faults()
+        self.world.after(self._rng.uniform(0.5, 2.5), self._lose_majority)
 
-    def _strike(self) -> None:
+    def _lose_majority(self) -> None:
         if any(node.is_dying for node in self.nodes):
-            self.world.after(DYING_SECONDS, self._strike)
-        elif self.is_faulty and self.left is None:
-            sound = [node for node in self.nodes if not node.disk.is_damaged and node not in self.joining]
-            behind = min(sound, key=lambda node: node.disk.last.index)
-            self._lose_all_but(self._chance.choice((behind, self._chance.choice(sound))))
+            self.world.after(DYING_SECONDS, self._lose_majority)
+        elif self.is_faulty and self.surviving is None:
+            intact = [node for node in self.nodes if not node.disk.is_corrupted and node not in self.joining]
+            lagging = min(intact, key=lambda node: node.disk.last.index)
+            self._lose_all_but(self._rng.choice((lagging, self._rng.choice(intact))))
 
-    def _lose_all_but(self, left: Node) -> None:
-        """All processes end, and all disks but one are gone. Their new ones belong to the new cluster from the start:
-        the operator has given it its name."""
+    def _lose_all_but(self, surviving: Node) -> None:
+        """Crashes all nodes, and empties all disks but one. The empty ones get the new cluster's id at once."""
         self._recoveries += 1
-        self.left, self._struck_at = left, self.world.now
-        self.world.note(left.name, "is all that is left")
-        left.crash()
-        config = configuration(left, f"recovered-{self._recoveries}")
-        others = [node for node in self.nodes if node is not left]
-        if self._chance.random() < 0.3:
-            self._try_a_damaged_one(self._chance.choice(others))
+        self.surviving, self._lost_at = surviving, self.world.now
+        self.world.note(surviving.name, "is the only survivor")
+        surviving.crash()
+        config = configuration(surviving, f"recovered-{self._recoveries}")
+        others = [node for node in self.nodes if node is not surviving]
+        if self._rng.random() < 0.3:
+            self._try_corrupted_node(self._rng.choice(others))
         for node in others:
             node.belongs_to = config.cluster_bytes
-            self.lose_disk(node, self._chance.randbytes(16), self._chance.uniform(0.1, 2.0))
-        self.world.after(self._chance.uniform(0.3, 2.0), lambda: self._recover(left, config))
+            self.lose_disk(node, self._rng.randbytes(16), self._rng.uniform(0.1, 2.0))
+        self.world.after(self._rng.uniform(0.3, 2.0), lambda: self._recover(surviving, config))
 
-    def _try_a_damaged_one(self, node: Node) -> None:
-        """The operator has begun with the wrong one, whose disk is not sound."""
+    def _try_corrupted_node(self, node: Node) -> None:
+        """The operator first tries a node with a corrupted disk, which must be refused."""
         node.crash()
-        what = self.damage.strike(node.disk)
-        lay_out(node)
+        what = self.corruption.corrupt_log(node.disk)
+        export_log(node)
         try:
             with survivor(configuration(node, "recovered")):
-                raise Violation(f"{node.name} can be recovered, whose disk {what}")
+                raise Violation(f"{node.name} can be recovered, although its disk {what}")
         except RecoveryRefused:
             self.counts["recoveries refused"] += 1
 
     def may_lose_a_disk(self) -> bool:
-        return self.left is None and super().may_lose_a_disk()
+        return self.surviving is None and super().may_lose_a_disk()
 
-    # what the operator does
+    # the operator
 
-    def _recover(self, left: Node, config: Config) -> None:
-        had = Replayed(left, self._directory / f"left-{self._recoveries}")
-        lay_out(left)
-        if self._chance.random() < 0.5:
-            self._begin_and_be_killed(left, config)
+    def _recover(self, surviving: Node, config: Config) -> None:
+        replayed = Replayed(surviving, self._directory / f"left-{self._recoveries}")
+        export_log(surviving)
+        if self._rng.random() < 0.5:
+            self._interrupt_recovery(surviving, config)
         with survivor(config) as found:
-            found.found_cluster(self._chance.randbytes)
-        take_up(left)
-        self.world.note(left.name, "is recovered with", had.log[-1].index, "entries,", had.committed, "committed")
-        self._promise_what_is_left(had)
-        had.store.close()
-        self.left = None
-        left.start()
+            found.found_cluster(self._rng.randbytes)
+        import_log(surviving)
+        self.world.note(
+            surviving.name, "is recovered with", replayed.log[-1].index, "entries,", replayed.committed, "committed"
+        )
+        self._limit_guarantees(replayed)
+        replayed.store.close()
+        self.surviving = None
+        surviving.start()
 
-    def _begin_and_be_killed(self, left: Node, config: Config) -> None:
-        """The state is marked by then, and the log is not. No node starts on that, of whichever cluster."""
+    def _interrupt_recovery(self, surviving: Node, config: Config) -> None:
+        """Interrupts the recovery between the state and the log. The node must not start with either cluster id."""
         with survivor(config) as found, patch.object(LmdbJournal, "found", side_effect=Killed):
             try:
                 found.found_cluster()
             except Killed:
                 self.counts["recoveries interrupted"] += 1
-        for cluster in (left.belongs_to, config.cluster_bytes):
-            if _starts(left, cluster):
-                raise Violation(f"{left.name} starts in the middle of its recovery")
+        for cluster in (surviving.belongs_to, config.cluster_bytes):
+            if _starts(surviving, cluster):
+                raise Violation(f"{surviving.name} starts in the middle of its recovery")
 
-    # what is promised from then on
+    # the guarantees after the recovery
 
-    def _promise_what_is_left(self, had: Replayed) -> None:
-        before = len(self.promises.lost)
-        self.promises.only_this_is_left(had.log[-1].index, had.committed, had.sum, had.store, had.machine)
+    def _limit_guarantees(self, replayed: Replayed) -> None:
+        before = len(self.guarantees.lost)
+        self.guarantees.limit_to_state(
+            replayed.log[-1].index, replayed.committed, replayed.sum, replayed.store, replayed.machine
+        )
         self.counts["recoveries"] += 1
-        self.counts["WfRuns kept"] += len(self.promises.started)
-        self.counts["WfRuns lost"] += len(self.promises.lost) - before
-        find_in_ledgers(self, had.machine, self._struck_at)
-        send_events_again(self, had.machine)
-        self.other_tenant.find(had.store)
+        self.counts["WfRuns kept"] += len(self.guarantees.started)
+        self.counts["WfRuns lost"] += len(self.guarantees.lost) - before
+        reset_ledgers(self, replayed.machine, self._lost_at)
+        send_events_again(self, replayed.machine)
+        self.other_tenant.limit_to_state(replayed.store)
 
-    def understood(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
-        """Nobody wonders at reports of what was lost, nor at a clock that shows less than that of the old cluster: the
-        call is made anew, with the time of this one."""
+    def interpret(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
+        """Accepts two errors that a recovery causes.
+
+        A report may name a lost attempt. A request id may be dated after the new cluster's time, and the call is then
+        repeated with a new id.
+        """
         if result.code is Code.INVALID_ARGUMENT and "from the future" in result.message and self._recoveries:
-            if call.client_id == sent_as:  # unless another sending was told the same before
+            if call.client_id == sent_as:  # Otherwise another attempt has already replaced the id.
                 call.client_id = None
             return refused(Code.UNAVAILABLE, result.message)
         if result.code in (Code.OK, Code.INVALID_ARGUMENT) and call.method == "ReportTask":
             report = ReportTaskRun.FromString(call.request)
             it = report.task_run_id
-            if (it.wf_run_id.id, it.task_guid, report.attempt_number) in self.promises.lost_attempts:
-                self.counts["reports of what was lost"] += 1
+            if (it.wf_run_id.id, it.task_guid, report.attempt_number) in self.guarantees.lost_attempts:
+                self.counts["reports of lost attempts"] += 1
                 return ok(b"")
         return result
 
     def _is_done(self) -> bool:
-        return self.left is None and super()._is_done()
+        return self.surviving is None and super()._is_done()
 
 
 def _starts(node: Node, cluster: bytes) -> bool:
-    """Opens log and state as a server does."""
+    """Opens the log and the state as a server does, and returns whether that succeeds."""
     try:
         path = str(node.directory / LOG_DIRECTORY)
         LmdbJournal.open(path, node.name, cluster, lambda work: None, lambda error: None).close()

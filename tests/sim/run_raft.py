@@ -1,6 +1,6 @@
 """Runs the Raft simulation: `python -m tests.sim.run_raft FIRST_SEED COUNT [SECONDS]`.
 
-A failure prints its seed and its trace.
+It stops after SECONDS of real time. A failure prints its seed and its trace.
 """
 
 import sys
@@ -12,24 +12,24 @@ from rich.progress import track
 
 from tests.sim.raft_cluster import run
 
-LIFE_SECONDS = 10.0
+SIMULATED_SECONDS = 10.0
 
 
 def main(first: int, count: int, seconds_max: float = inf) -> list[int]:
-    """The seeds that failed."""
-    began, totals, failed = time.perf_counter(), Counter[str](), list[int]()
+    """Returns the seeds that have failed."""
+    started, totals, failed = time.perf_counter(), Counter[str](), list[int]()
     for seed in track(range(first, first + count), "Seeds"):
-        if time.perf_counter() - began > seconds_max:
+        if time.perf_counter() - started > seconds_max:
             break
         totals["seeds"] += 1
         try:
-            cluster = run(seed, LIFE_SECONDS)
+            cluster = run(seed, SIMULATED_SECONDS)
             totals.update(cluster.counts)
             totals["events"] += cluster.world.events
         except Exception as error:
             failed.append(seed)
             print(error, flush=True)
-    print(f"failed: {failed}, {time.perf_counter() - began:.0f} s, {dict(totals)}")
+    print(f"failed: {failed}, {time.perf_counter() - started:.0f} s, {dict(totals)}")
     return failed
 
 

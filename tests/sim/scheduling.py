@@ -1,7 +1,7 @@
 """Whole nodes with schedules, one for each overlap policy, and an operator who controls them during the faults.
 
-A life lasts seconds, so a cron minute is shortened to `PERIOD_MS`. Every scheduled time must be accounted for exactly
-once, however often leaders change and requests are repeated.
+A simulation lasts seconds, so a cron minute is shortened to `PERIOD_MS`. Every scheduled time must be accounted for
+exactly once, however often leaders change and requests are repeated.
 """
 
 from collections import Counter
@@ -52,17 +52,17 @@ REQUESTS = {
 }
 
 
-class Order(Call):
+class OperatorCall(Call):
     """A command with a request id. The schedule may refuse it because one of its runs has not finished."""
 
     def __init__(self, cluster, method, request, then=lambda body: None):
         def on_answer(result):
-            cluster.open_orders -= 1
+            cluster.open_calls -= 1
             if result.message != "refused":
                 then(result.body)
 
         super().__init__(cluster, method, request, on_answer, once=True)
-        cluster.open_orders += 1
+        cluster.open_calls += 1
 
     def answered(self, sent_as, result):
         is_refused = result.code is Code.FAILED_PRECONDITION
@@ -72,58 +72,58 @@ class Order(Call):
 class Scheduling(Nodes):
     def __init__(self, seed, *arguments):
         super().__init__(seed, *arguments)
-        self.scribes, self._callers = [], self._callers[:1]  # Other simulations cover them, and they are costly.
-        self.open_orders = 0
-        self._chance = Random(f"{seed}/schedules")
+        self.ledger_clients, self._callers = [], self._callers[:1]  # Other simulations cover them, and they are costly.
+        self.open_calls = 0
+        self._rng = Random(f"{seed}/schedules")
         self._triggered = {id: set() for id in REQUESTS}
         self._backfilled = {id: [] for id in REQUESTS}
         self._backfills = 0
 
     def _define(self):
         super()._define()
-        Order(self, "PutWfSpec", tick.compile()).send()
-        self._await_orders()
+        OperatorCall(self, "PutWfSpec", tick.compile()).send()
+        self._await_calls()
         for request in REQUESTS.values():
-            Order(self, "ScheduleWf", request).send()
-        self._await_orders()
+            OperatorCall(self, "ScheduleWf", request).send()
+        self._await_calls()
 
-    def _await_orders(self):
-        self._until(lambda: not self.open_orders, START_SECONDS_MAX, lambda: "an order was not answered")
+    def _await_calls(self):
+        self._until(lambda: not self.open_calls, START_SECONDS_MAX, lambda: "an operator's command was not answered")
 
-    def _live_a_round(self, seconds, steps):
+    def _run_round(self, seconds, steps):
         for id in REQUESTS:
-            Order(self, "ResumeSchedule", ScheduledWfRunId(id=id)).send()
-        self._await_orders()
-        super()._live_a_round(seconds, steps)
+            OperatorCall(self, "ResumeSchedule", ScheduledWfRunId(id=id)).send()
+        self._await_calls()
+        super()._run_round(seconds, steps)
         for id in REQUESTS:
-            Order(self, "PauseSchedule", ScheduledWfRunId(id=id)).send()
-        self._await_orders()
+            OperatorCall(self, "PauseSchedule", ScheduledWfRunId(id=id)).send()
+        self._await_calls()
         self._until(self._is_idle, 2 * START_SECONDS_MAX, lambda: f"schedules are busy: {self._schedules()}")
         runs = stored(self._latest().store, FIRST, WF_RUNS)
         for schedule in self._schedules():
             self._check(schedule, [each for each in runs if each.scheduled_by.schedule_id == schedule.id])
 
-    def _suffer(self):
-        super()._suffer()
+    def _start_faults(self):
+        super()._start_faults()
         self._operate()
 
     def _operate(self):
         if not self.is_faulty:
             return
-        self.world.after(self._chance.uniform(0, 0.6), self._operate)
-        id = self._chance.choice([*REQUESTS])
-        order = self._chance.choice((self._register, self._trigger, self._trigger, self._backfill, self._toggle))(id)
-        order.send()
-        self.world.after(self._chance.uniform(0, 1), order.send)  # As a client does whose answer was lost.
+        self.world.after(self._rng.uniform(0, 0.6), self._operate)
+        id = self._rng.choice([*REQUESTS])
+        call = self._rng.choice((self._register, self._trigger, self._trigger, self._backfill, self._toggle))(id)
+        call.send()
+        self.world.after(self._rng.uniform(0, 1), call.send)  # As a client does whose answer was lost.
 
     def _register(self, id):
-        return Order(self, "ScheduleWf", REQUESTS[id])
+        return OperatorCall(self, "ScheduleWf", REQUESTS[id])
 
     def _trigger(self, id):
         def on_started(body):
             self._triggered[id].add(Firing.FromString(body).wf_run_id.id)
 
-        return Order(self, "TriggerSchedule", ScheduledWfRunId(id=id), on_started)
+        return OperatorCall(self, "TriggerSchedule", ScheduledWfRunId(id=id), on_started)
 
     def _backfill(self, id):
         """Each backfill has a period of its own, shortly after the epoch."""
@@ -132,13 +132,13 @@ class Scheduling(Nodes):
         request = BackfillScheduleRequest(id=ScheduledWfRunId(id=id))
         request.start.FromMilliseconds(times[0])
         request.end.FromMilliseconds(times[-1])
-        return Order(self, "BackfillSchedule", request, lambda _: self._backfilled[id].extend(times))
+        return OperatorCall(self, "BackfillSchedule", request, lambda _: self._backfilled[id].extend(times))
 
     def _toggle(self, id):
-        return Order(self, self._chance.choice(("PauseSchedule", "ResumeSchedule")), ScheduledWfRunId(id=id))
+        return OperatorCall(self, self._rng.choice(("PauseSchedule", "ResumeSchedule")), ScheduledWfRunId(id=id))
 
     def _is_done(self):
-        return not self.open_orders and super()._is_done()
+        return not self.open_calls and super()._is_done()
 
     def _latest(self):
         return max(self.running(), key=lambda node: node.services.applier.applied)
@@ -181,6 +181,6 @@ def _next_ms(schedule, after_ms):
 
 
 def run_with_schedules(seed: int, seconds: float, directory: Path) -> Nodes:
-    """One life. Raises FailedLife."""
+    """Runs one simulation. Raises SimulationFailure."""
     with patch.object(cron, "next_start_ms", _next_ms), patch.multiple(limits, **SHORTER):
         return run(seed, seconds, directory, kind=Scheduling)

@@ -1,4 +1,4 @@
-"""What fails is told by the few faults that it takes."""
+"""A failure is reduced to the few faults that it needs."""
 
 import ast
 from collections.abc import Callable, Collection
@@ -8,8 +8,8 @@ import pytest
 from konik.cluster.callers.polls import Polls
 from tests.sim import run_nodes
 from tests.sim.delta_debugging import reduced
-from tests.sim.faults import WEATHER
-from tests.sim.nodes import FailedLife
+from tests.sim.faults import BACKGROUND_FAULTS
+from tests.sim.nodes import SimulationFailure
 
 
 @pytest.mark.parametrize(
@@ -22,7 +22,7 @@ from tests.sim.nodes import FailedLife
         (lambda causes: len(causes) >= 50, set(range(50))),
     ],
 )
-def test_none_of_what_is_left_can_be_left_out(
+def test_no_cause_of_a_reduced_failure_can_be_left_out(
     fails: Callable[[Collection[int]], bool], needed: set[int] | None
 ) -> None:
     left = reduced(range(50), fails)
@@ -32,22 +32,22 @@ def test_none_of_what_is_left_can_be_left_out(
 
 
 @pytest.mark.thorough
-def test_a_failing_seed_is_reduced_to_the_faults_that_it_takes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failing_seed_is_reduced_to_the_faults_that_it_needs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Polls, "on_node_lost", lambda self: None)
     seed, failure = first_failure()
-    told = list(run_nodes.explained(failure, seed))
-    took = next(line for line in told if line.startswith("it takes"))
-    causes = ast.literal_eval(took.removeprefix("it takes ").split(": ")[0])
-    happened = [line for line in told if "(fault " in line]
-    assert len(happened) <= len(causes) <= 5 < len(WEATHER) + failure.cluster.faults.number
-    with pytest.raises(FailedLife):
-        run_nodes.lived(seed, causes)
+    report = list(run_nodes.explained(failure, seed))
+    took = next(line for line in report if line.startswith("it needs"))
+    causes = ast.literal_eval(took.removeprefix("it needs ").split(": ")[0])
+    happened = [line for line in report if "(fault " in line]
+    assert len(happened) <= len(causes) <= 5 < len(BACKGROUND_FAULTS) + failure.cluster.faults.number
+    with pytest.raises(SimulationFailure):
+        run_nodes.simulated(seed, causes)
 
 
-def first_failure() -> tuple[int, FailedLife]:
+def first_failure() -> tuple[int, SimulationFailure]:
     for seed in range(30):
         try:
-            run_nodes.lived(seed)
-        except FailedLife as failure:
+            run_nodes.simulated(seed)
+        except SimulationFailure as failure:
             return seed, failure
-    pytest.fail("nothing was seen in 30 seeds")
+    pytest.fail("none of 30 seeds has failed")

@@ -1,4 +1,4 @@
-"""A founder that lost its disk, and is founded anew by mistake, is believed by nobody: not even by who never met it."""
+"""A founder that is bootstrapped again after losing its disk is refused, even by a node that never met it."""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -6,41 +6,41 @@ from pathlib import Path
 import pytest
 
 from konik.cluster.raft.core import Core
-from tests.sim.faults import WEATHER
+from tests.sim.faults import BACKGROUND_FAULTS
 from tests.sim.node import Node
 from tests.sim.nodes import Nodes
 
 SECONDS = 5.0
 FOREVER = 1e6
 SEED = 1
-"""Of a cluster of three."""
+"""A seed with three nodes."""
 
 
 class Founders(Nodes):
-    """A, B and C in fair weather. They are started by hand."""
+    """Three nodes without faults, which the test starts itself."""
 
     def __init__(self, directory: Path) -> None:
-        super().__init__(SEED, directory, WEATHER)
+        super().__init__(SEED, directory, BACKGROUND_FAULTS)
         self.a, self.b, self.c = self.nodes
 
     def wait(self, holds: Callable[[], bool], what: str) -> None:
-        self._until(holds, SECONDS, lambda: f"never: {what}")
+        self._until(holds, SECONDS, lambda: f"timed out waiting until {what}")
 
-    def time_goes_on(self) -> None:
+    def let_time_pass(self) -> None:
         self.world.run(self.world.now + SECONDS)
 
     def leads(self, node: Node) -> bool:
         return self.leaders() == [node]
 
-    def have_lead(self, node: Node) -> None:
-        self.wait(lambda: len(self.leaders()) == 1, "somebody leads")
+    def make_leader(self, node: Node) -> None:
+        self.wait(lambda: len(self.leaders()) == 1, "a node leads")
         (leader,) = self.leaders()
         if leader is not node:
             assert leader.services is not None and leader.services.driver.transfer(node.name)
             self.wait(lambda: self.leads(node), f"{node.name} leads")
 
     def agree(self, *nodes: Node) -> None:
-        """All of them come to have the same log, all of it committed."""
+        """Waits until the nodes have the same log, and have committed all of it."""
 
         def same() -> bool:
             logs = [core(node).log.last for node in nodes]
@@ -48,8 +48,8 @@ class Founders(Nodes):
 
         self.wait(same, "they have the same log")
 
-    def found_anew(self, node: Node) -> None:
-        """What an operator should not do to a node that has lost its disk."""
+    def bootstrap_again(self, node: Node) -> None:
+        """Empties the node's disk and starts it as a founder, which an operator must not do."""
         node.crash()
         founders = node.founders
         node.lose_disk(node.name.lower().encode() * 16)
@@ -70,73 +70,75 @@ def cluster(tmp_path: Path) -> Iterator[Founders]:
         node.crash()
 
 
-@pytest.mark.parametrize("leader", ["A", "B"], ids=["its_vote", "what_it_acknowledges"])
-def test_who_is_founded_anew_counts_nothing_for_a_node_that_has_never_met_it(leader: str, cluster: Founders) -> None:
+@pytest.mark.parametrize("leader", ["A", "B"], ids=["its_vote", "its_acknowledgements"])
+def test_a_founder_that_is_bootstrapped_again_does_not_count_for_a_node_that_never_met_it(
+    leader: str, cluster: Founders
+) -> None:
     a, b, c = cluster.nodes
     cluster.network.block([("B", "C"), ("C", "B")], FOREVER)
     a.start()
     b.start()
-    cluster.have_lead(a)
+    cluster.make_leader(a)
     c.start()
-    cluster.time_goes_on()
+    cluster.let_time_pass()
     cluster.agree(a, b, c)
-    cluster.have_lead(cluster.node(leader))
+    cluster.make_leader(cluster.node(leader))
     cluster.agree(a, b)
     assert "C" not in b.met
 
-    cluster.found_anew(c)
+    cluster.bootstrap_again(c)
     a.crash()
     cluster.network.heal()
-    cluster.time_goes_on()
-    assert cluster.leaders() == [], "by the grace of a node that has forgotten what it promised"
+    cluster.let_time_pass()
+    assert cluster.leaders() == [], "a node that has lost its votes and entries was counted"
 
     a.start()
-    cluster.wait(lambda: len(cluster.leaders()) == 1, "the other two go on")
+    cluster.wait(lambda: len(cluster.leaders()) == 1, "the other two elect a leader")
     cluster.agree(a, b)
 
 
-def test_the_last_that_has_forgotten_nothing_does_not_follow_those_who_have(cluster: Founders) -> None:
-    """Not even one that is no member by its list: it had been removed before."""
+def test_the_last_intact_node_does_not_follow_nodes_that_were_bootstrapped_again(cluster: Founders) -> None:
+    """That holds even if one of them was removed from its membership before."""
     a, b, c = cluster.nodes
     for node in cluster.nodes:
         node.start()
-    cluster.have_lead(b)
-    cluster.time_goes_on()
+    cluster.make_leader(b)
+    cluster.let_time_pass()
     cluster.wait(lambda: b.services is not None and b.services.members.remove("C"), "C is removed")
     c.crash()
     cluster.agree(a, b)
     b.crash()
-    cluster.found_anew(a)
-    cluster.found_anew(c)
-    for _ in range(6):  # with each term their log grows, and the checkpoint from which their list counts moves on
+    cluster.bootstrap_again(a)
+    cluster.bootstrap_again(c)
+    for _ in range(6):  # Each term extends their log, and raises the index of their membership.
         for node in (a, c):
             node.crash()
             node.start()
-        cluster.time_goes_on()
-    cluster.have_lead(c)
+        cluster.let_time_pass()
+    cluster.make_leader(c)
 
     b.start()
-    assert core(b).membership_since < core(c).membership_since, "theirs is the later list"
-    cluster.time_goes_on()
+    assert core(b).membership_since < core(c).membership_since, "their membership is the newer one"
+    cluster.let_time_pass()
     assert core(b).leader is None
 
 
-def test_founders_are_named_once_and_for_all(cluster: Founders) -> None:
+def test_the_founders_directories_are_recorded_once(cluster: Founders) -> None:
     a, b, c = cluster.nodes
     a.start()
     b.start()
-    cluster.time_goes_on()
+    cluster.let_time_pass()
     assert [member.name for member in core(a).membership.unnamed] == ["C"]
     c.start()
-    cluster.time_goes_on()
+    cluster.let_time_pass()
     named, since = core(a).membership, core(a).membership_since
     assert {member.name: member.directory for member in named.members} == {
         node.name: node.identity.hex() for node in cluster.nodes
     }
-    cluster.time_goes_on()
+    cluster.let_time_pass()
     for node in cluster.nodes:
         node.crash()
         node.start()
-    cluster.time_goes_on()
+    cluster.let_time_pass()
     for node in cluster.nodes:
         assert core(node).membership == named and core(node).membership_since == since and core(node).is_voter

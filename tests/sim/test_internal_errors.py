@@ -1,24 +1,24 @@
-"""Defects of the code cost what meets them, and if they strike one node alone nothing at all."""
+"""A bug fails only the command that hits it, and a bug on a single node is invisible to clients."""
 
 from collections import Counter
 from pathlib import Path
 
 import pytest
 
-from tests.sim.internal_errors import Defects
+from tests.sim.internal_errors import InternalErrors
 from tests.sim.nodes import run
 
 SECONDS = 6.0
 
 
-def test_no_promise_is_broken_by_a_defect(seed: int, tmp_path: Path) -> None:
-    run(seed, SECONDS, tmp_path, kind=Defects)
+def test_no_guarantee_is_broken_by_an_internal_error(seed: int, tmp_path: Path) -> None:
+    run(seed, SECONDS, tmp_path, kind=InternalErrors)
 
 
 @pytest.mark.thorough
-def test_what_is_rare_with_defects_happens_here(tmp_path: Path) -> None:
+def test_the_seeds_cover_both_kinds_of_internal_error(tmp_path: Path) -> None:
     counts = Counter[str]()
     for seed in range(2000, 2005):
-        counts += run(seed, SECONDS, tmp_path / str(seed), kind=Defects).counts
-    for thing in ("copies installed", "defects answered", "struck alone"):
-        assert counts[thing] > 0, f"nothing of this: {thing}; {counts}"
+        counts += run(seed, SECONDS, tmp_path / str(seed), kind=InternalErrors).counts
+    for event in ("snapshots installed", "internal errors answered", "errors on one node"):
+        assert counts[event] > 0, f"no {event} in {counts}"

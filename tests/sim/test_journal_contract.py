@@ -1,7 +1,7 @@
-"""What a log on a disk promises, asked of LMDB and of the model that stands for it in simulations: both keep it.
+"""The contract of a journal, tested against LMDB and against the model that simulations use.
 
-LMDB is C over a mapped file and takes the time of the wall, so simulations have a model of it. Whatever a test here
-says of one holds of the other, or the simulations would show something else than what runs.
+LMDB runs in real time on a mapped file, so simulations need a model. If the two differed, the simulations would not
+show what a server does.
 """
 
 import contextlib
@@ -54,7 +54,7 @@ def test_a_new_log_holds_the_entry_before_the_first(log: Log) -> None:
     assert stored(log) == (NO_HARD_STATE, [BASE])
 
 
-def test_what_was_synced_is_found_again_with_the_hard_state_of_its_write(log: Log) -> None:
+def test_synced_entries_and_their_hard_state_survive_a_restart(log: Log) -> None:
     with running(log) as journal:
         journal.write(1, HardState(1, "b", 0), entries(1, 3))
         until_synced(log, 1)
@@ -63,7 +63,7 @@ def test_what_was_synced_is_found_again_with_the_hard_state_of_its_write(log: Lo
     assert stored(log) == (HardState(2, None, 2), [BASE, *entries(1, 3)])
 
 
-def test_numbers_are_reported_in_order_and_each_stands_for_those_before_it(log: Log) -> None:
+def test_syncs_are_reported_in_order_and_each_covers_the_earlier_writes(log: Log) -> None:
     with running(log) as journal:
         for number in range(1, 10):
             journal.write(number, NO_HARD_STATE, entries(number, number))
@@ -71,7 +71,7 @@ def test_numbers_are_reported_in_order_and_each_stands_for_those_before_it(log: 
     assert log.synced == sorted(set(log.synced)) and log.synced[-1] == 9
 
 
-def test_nothing_is_reported_within_the_call_that_asks_for_it(log: Log) -> None:
+def test_a_sync_is_never_reported_within_the_write_call(log: Log) -> None:
     with running(log) as journal:
         journal.write(1, NO_HARD_STATE, entries(1, 1))
         assert log.synced == []
@@ -85,7 +85,7 @@ def test_entries_replace_everything_from_the_first_ones_index_on(log: Log) -> No
     assert stored(log)[1] == [BASE, *entries(1, 3), *entries(4, 5, term=2, data=b"new")]
 
 
-def test_a_write_may_start_the_log_anew(log: Log) -> None:
+def test_a_write_may_reset_the_log(log: Log) -> None:
     with running(log) as journal:
         journal.write(1, HardState(1, None, 0), entries(1, 9))
         journal.write(2, HardState(3, None, 50), entries(50, 51, term=3), reset=True)
@@ -109,7 +109,7 @@ def test_a_cut_keeps_its_entry_and_what_follows(log: Log) -> None:
     assert stored(log) == (HardState(1, None, 8), [*entries(6, 10)])
 
 
-def test_a_cut_needs_no_write_to_be_carried_out(log: Log) -> None:
+def test_a_cut_takes_effect_without_a_write(log: Log) -> None:
     with running(log) as journal:
         journal.write(1, NO_HARD_STATE, entries(1, 9))
         until_synced(log, 1)
@@ -125,7 +125,7 @@ def test_a_cut_ahead_of_the_disk_leaves_the_last_entry(log: Log) -> None:
     assert stored(log)[1] == [*entries(3, 3)]
 
 
-def test_a_log_that_begins_anew_forgets_what_was_to_be_cut(log: Log) -> None:
+def test_a_reset_cancels_a_pending_cut(log: Log) -> None:
     with running(log) as journal:
         journal.write(1, NO_HARD_STATE, entries(1, 3))
         until_synced(log, 1)
@@ -134,7 +134,7 @@ def test_a_log_that_begins_anew_forgets_what_was_to_be_cut(log: Log) -> None:
     assert stored(log)[1] == [*entries(10, 30, term=2)]
 
 
-def test_a_long_cut_goes_on_by_itself(log: Log) -> None:
+def test_a_long_cut_continues_by_itself(log: Log) -> None:
     with running(log) as journal:
         journal.write(1, NO_HARD_STATE, entries(1, 2500))
         until_synced(log, 1)
@@ -165,7 +165,7 @@ def test_a_crash_leaves_a_transaction_whole_or_not_at_all(log: Log) -> None:
     assert log.synced == [1]
 
 
-def test_a_log_goes_on_after_a_crash(log: Log) -> None:
+def test_a_log_accepts_writes_after_a_crash(log: Log) -> None:
     log.start()
     log.journal.write(1, NO_HARD_STATE, entries(1, 3))
     until_synced(log, 1)
@@ -177,14 +177,14 @@ def test_a_log_goes_on_after_a_crash(log: Log) -> None:
     assert stored(log) == (HardState(2, None, 0), [BASE, *entries(1, 3), *entries(4, 6, term=2)])
 
 
-def test_a_full_disk_is_told_once_and_loses_nothing(log: Log) -> None:
+def test_a_full_disk_is_reported_once_and_loses_nothing(log: Log) -> None:
     with running(log) as journal:
         log.fill()
         journal.write(1, HardState(1, None, 0), entries(1, 2))
         log.until(lambda: bool(log.troubles))
         journal.write(2, HardState(2, None, 0), entries(3, 4))
         assert log.synced == []
-        log.make_room()
+        log.free_space()
         until_synced(log, 2)
         assert len(log.troubles) == 2 and log.troubles[0] is not None and log.troubles[1] is None
     assert stored(log) == (HardState(2, None, 0), [BASE, *entries(1, 4)])
@@ -210,16 +210,16 @@ OPERATIONS = st.lists(
 
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(operations=OPERATIONS)
-def test_both_hold_the_same_whatever_they_went_through(
+def test_both_store_the_same_after_any_operations(
     operations: list[tuple[str, int, bytes]], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     logs = [make(tmp_path_factory.mktemp("any")) for make in LOGS.values()]
-    found = [lived(log, operations) for log in logs]
+    found = [after_operations(log, operations) for log in logs]
     assert found == found[:1] * len(found)
 
 
-def lived(log: Log, operations: Sequence[tuple[str, int, bytes]]) -> Stored:
-    """What is stored after these operations, each of which is waited for."""
+def after_operations(log: Log, operations: Sequence[tuple[str, int, bytes]]) -> Stored:
+    """Runs the operations one at a time, and returns what is stored afterwards."""
     _, held = log.start()
     for number, (kind, size, content) in enumerate(operations, 1):
         first, last = held[0].index, held[-1].index
@@ -243,7 +243,7 @@ def lived(log: Log, operations: Sequence[tuple[str, int, bytes]]) -> Stored:
     return stored(log)
 
 
-# -- damage ---------------------------------------------------------------------------------------------------------
+# -- corruption -----------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture
@@ -286,7 +286,7 @@ def test_a_missing_record_is_noticed(filled: Log, key: bytes) -> None:
         stored(filled)
 
 
-def test_a_log_that_lost_its_first_record_is_one_that_was_cut_behind_it(filled: Log) -> None:
-    """Start-up refuses it unless a checkpoint has what is missing."""
+def test_a_log_that_lost_its_first_record_looks_compacted(filled: Log) -> None:
+    """Start-up refuses such a log unless the checkpoint includes the missing entry."""
     filled.change(entry_key(0), lambda record: None)
     assert stored(filled) == (HardState(7, "b", 3), [*entries(1, 5, term=7, data=b"precious")])

@@ -7,7 +7,7 @@ import pytest
 from konik.statemachine import dedup
 from konik.statemachine.commands import start_events
 from tests.sim.mailboxes import Mailboxes
-from tests.sim.nodes import FailedLife, run
+from tests.sim.nodes import SimulationFailure, run
 
 
 def test_events_of_starts_and_of_queues_arrive_once_and_in_order(tmp_path):
@@ -15,7 +15,7 @@ def test_events_of_starts_and_of_queues_arrive_once_and_in_order(tmp_path):
 
 
 @pytest.mark.thorough
-def test_they_do_across_crashes_and_changes_of_leader(tmp_path):
+def test_events_arrive_once_across_crashes_and_changes_of_leader(tmp_path):
     counts = Counter()
     for seed in range(100, 106):
         counts += run(seed, 6.0, tmp_path / str(seed), kind=Mailboxes).counts
@@ -26,5 +26,5 @@ def test_they_do_across_crashes_and_changes_of_leader(tmp_path):
 @pytest.mark.parametrize(("module", "safeguard"), [(dedup, "_recall_client"), (start_events, "was_delivered")])
 def test_the_simulation_notices_a_missing_safeguard(module, safeguard, tmp_path, monkeypatch):
     monkeypatch.setattr(module, safeguard, lambda *args: None)
-    with pytest.raises(FailedLife, match="Violation"):
+    with pytest.raises(SimulationFailure, match="Violation"):
         run(0, 2.0, tmp_path, kind=Mailboxes)

@@ -1,4 +1,4 @@
-"""The cluster keeps its promises under faults."""
+"""Raft keeps its invariants during faults."""
 
 import os
 import subprocess
@@ -14,25 +14,25 @@ ROOT = Path(__file__).parents[2]
 SECONDS = 6.0
 
 
-def test_no_promise_is_broken(seed: int) -> None:
+def test_no_guarantee_is_broken(seed: int) -> None:
     run(seed, SECONDS)
 
 
-def test_a_disk_that_has_lost_an_entry_is_one_of_those_that_had_it() -> None:
+def test_a_disk_that_has_lost_an_entry_still_counts_for_its_commit() -> None:
     run(5_004_364, 10.0)
 
 
 @pytest.mark.parametrize("found", [5_001_683, 5_003_737])
-def test_a_disk_may_be_found_damaged_after_the_last_fault(found: int) -> None:
+def test_a_disk_may_be_found_corrupted_after_the_last_fault(found: int) -> None:
     run(found, 10.0)
 
 
 @pytest.mark.thorough
-def test_what_is_rare_in_life_happens_here() -> None:
+def test_the_seeds_cover_the_rare_events() -> None:
     counts = Counter[str]()
     for seed in range(1095, 1111):
         counts += run(seed, SECONDS).counts
-    for thing in (
+    for event in (
         "acknowledged",
         "bits flipped",
         "checkpoints",
@@ -43,19 +43,19 @@ def test_what_is_rare_in_life_happens_here() -> None:
         "frames delayed",
         "frames stopped",
         "full disks",
-        "logs begun anew at start",
+        "logs reset at start",
         "messages doubled",
         "messages lost",
-        "notes heard",
+        "notes received",
         "reads",
         "records lost",
         "records misplaced",
         "snapshots installed",
-        "torn transactions that do not matter",
+        "harmless torn transactions",
         "transactions torn",
         "transfers",
     ):
-        assert counts[thing] > 0, f"nothing of this: {thing}; {counts}"
+        assert counts[event] > 0, f"no {event} in {counts}"
 
 
 def test_the_same_seed_gives_the_same_run_under_another_hash_seed() -> None:

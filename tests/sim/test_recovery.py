@@ -1,4 +1,4 @@
-"""A cluster that has lost all disks but one goes on with what is on that, and loses nothing else."""
+"""A cluster that is recovered from one disk keeps everything that this disk had."""
 
 from collections import Counter
 from pathlib import Path
@@ -16,21 +16,21 @@ def test_nothing_is_lost_that_the_node_had_received(seed: int, tmp_path: Path) -
 
 
 @pytest.mark.thorough
-def test_what_is_rare_in_a_recovery_happens_here(tmp_path: Path) -> None:
+def test_the_seeds_cover_the_rare_events_of_a_recovery(tmp_path: Path) -> None:
     counts = Counter[str]()
     for seed in range(2000, 2004):
         counts += run(seed, SECONDS, tmp_path / str(seed), kind=Recovery).counts
-    for thing in (
+    for event in (
         "WfRuns kept",
         "WfRuns lost",
-        "copies installed",
+        "snapshots installed",
         "ledger calls",
         "recoveries",
         "recoveries interrupted",
         "recoveries refused",
-        "reports of what was lost",
+        "reports of lost attempts",
     ):
-        assert counts[thing] > 0, f"nothing of this: {thing}; {counts}"
+        assert counts[event] > 0, f"no {event} in {counts}"
 
 
 def test_the_same_seed_gives_the_same_recovery(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""A state that is not that of the others is replaced by a copy, whoever has it."""
+"""A state that differs from the majority's is replaced by a snapshot, on a leader as on a follower."""
 
 from pathlib import Path
 
@@ -22,17 +22,17 @@ def test_a_state_that_differs_from_the_others_is_replaced(
     monkeypatch.setattr(limits, "CHECKSUM_EVERY_ENTRIES", 10)
     cluster = Nodes(1, tmp_path)
     cluster.compares_states = False
-    spoiled = keys.META + b"spoiled"
+    corrupted = keys.META + b"corrupt"
     with capture_logs() as lines:
         for node in cluster.nodes:
             node.start()
         cluster._define()
         (leader,) = cluster.leaders()
         wrong = leader if leads else next(node for node in cluster.nodes if node is not leader)
-        wrong.store.put(spoiled, b"")
+        wrong.store.put(corrupted, b"")
         for number in range(20):
             Call(cluster, "PutExternalEventDef", PutExternalEventDefRequest(name=f"e{number}"), lambda _: None).send()
             cluster.world.run(cluster.world.now + 0.1)
-        cluster._until(lambda: wrong.store.get(spoiled) is None, SECONDS, lambda: "the state is as it was")
+        cluster._until(lambda: wrong.store.get(corrupted) is None, SECONDS, lambda: "the state was not replaced")
     assert [line["event"] for line in lines].count(WRONG) == 1
     assert not leads or wrong not in cluster.leaders()

@@ -7,7 +7,7 @@ import pytest
 
 from konik.statemachine import dedup
 from konik.statemachine.commands.schedules import firings
-from tests.sim.nodes import FailedLife
+from tests.sim.nodes import SimulationFailure
 from tests.sim.scheduling import run_with_schedules
 
 SECONDS = 4.0
@@ -19,12 +19,12 @@ def test_every_scheduled_time_is_accounted_for_once(tmp_path):
 
 
 @pytest.mark.thorough
-def test_that_holds_for_other_seeds(seed, tmp_path):
+def test_every_scheduled_time_is_accounted_for_with_other_seeds(seed, tmp_path):
     run_with_schedules(seed, SECONDS, tmp_path)
 
 
 @pytest.mark.thorough
-def test_the_lives_have_failovers_and_every_kind_of_firing(tmp_path):
+def test_the_seeds_have_failovers_and_every_kind_of_firing(tmp_path):
     counts = Counter()
     for seed in range(3000, 3010):
         counts += run_with_schedules(seed, SECONDS, tmp_path / str(seed)).counts
@@ -34,17 +34,17 @@ def test_the_lives_have_failovers_and_every_kind_of_firing(tmp_path):
 
 @pytest.mark.thorough
 def test_a_schedule_that_ignores_its_runs_is_noticed(tmp_path):
-    with patch.object(firings, "is_blocked", lambda schedule: False), pytest.raises(FailedLife, match="overlap"):
+    with patch.object(firings, "is_blocked", lambda schedule: False), pytest.raises(SimulationFailure, match="overlap"):
         run_with_schedules(0, SECONDS, tmp_path)
 
 
 @pytest.mark.thorough
-def test_a_trigger_that_is_carried_out_twice_is_noticed(tmp_path):
+def test_a_trigger_that_runs_twice_is_noticed(tmp_path):
     recall = dedup.recall
 
     def forgetful(view, command, now_ms):
         return None if command.method == "TriggerSchedule" else recall(view, command, now_ms)
 
-    with patch.object(dedup, "recall", forgetful), pytest.raises(FailedLife, match="answered|triggered"):
+    with patch.object(dedup, "recall", forgetful), pytest.raises(SimulationFailure, match="answered|triggered"):
         for seed in range(5):
             run_with_schedules(seed, SECONDS, tmp_path / str(seed))

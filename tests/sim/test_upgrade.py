@@ -1,4 +1,4 @@
-"""A cluster is upgraded under faults: old and new replicas apply alike, and change their behaviour at one entry."""
+"""During an upgrade with faults, old and new replicas apply entries equally, and switch at the same entry."""
 
 from collections import Counter
 from pathlib import Path
@@ -11,23 +11,23 @@ from tests.sim.upgrade import Upgrade
 SECONDS = 6.0
 
 
-def test_no_promise_is_broken_by_an_upgrade(seed: int, tmp_path: Path) -> None:
+def test_no_guarantee_is_broken_by_an_upgrade(seed: int, tmp_path: Path) -> None:
     run(seed, SECONDS, tmp_path, kind=Upgrade)
 
 
 @pytest.mark.thorough
-def test_what_is_rare_in_an_upgrade_happens_here(tmp_path: Path) -> None:
+def test_the_seeds_cover_the_rare_events_of_an_upgrade(tmp_path: Path) -> None:
     counts = Counter[str]()
     for seed in range(2000, 2010):
         counts += run(seed, SECONDS, tmp_path / str(seed), kind=Upgrade).counts
-    for thing in (
+    for event in (
         "WfRuns that the later release has counted",
-        "copies installed",
-        "nodes taken back",
+        "snapshots installed",
+        "nodes rolled back",
         "old releases refused",
-        "risen under faults",
+        "versions raised during faults",
     ):
-        assert counts[thing] > 0, f"nothing of this: {thing}; {counts}"
+        assert counts[event] > 0, f"no {event} in {counts}"
 
 
 def test_the_same_seed_gives_the_same_upgrade(tmp_path: Path) -> None:

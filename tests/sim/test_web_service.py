@@ -3,7 +3,7 @@
 import pytest
 
 from konik.statemachine import dedup
-from tests.sim.nodes import FailedLife, run
+from tests.sim.nodes import SimulationFailure, run
 from tests.sim.web_service import WebService
 
 
@@ -14,12 +14,12 @@ def test_start_policies_and_requests_take_effect_once_across_a_failover(tmp_path
 
 
 @pytest.mark.thorough
-def test_they_do_under_every_fault(seed, tmp_path):
+def test_start_policies_and_requests_take_effect_once_under_every_fault(seed, tmp_path):
     assert run(seed, 6.0, tmp_path, kind=WebService).orders
 
 
 @pytest.mark.thorough
 def test_the_simulation_notices_a_request_id_that_is_forgotten(tmp_path, monkeypatch):
     monkeypatch.setattr(dedup, "_recall_client", lambda *args: None)
-    with pytest.raises(FailedLife, match="Violation"):
+    with pytest.raises(SimulationFailure, match="Violation"):
         run(0, 2.0, tmp_path, kind=WebService)

@@ -1,10 +1,11 @@
-"""A cluster of whole nodes that is upgraded one by one, while calls, tasks and faults go on.
+"""A rolling upgrade to an artificial later release, during calls, tasks and faults.
 
-The later release knows one version more and behaves differently once that is in force: its RunWf counts the WfRuns that
-it starts. Its request has one field more, a weight, which all callers send all the time and the later release adds up.
-It also has an index that is new, that of all WfRuns of a tenant, which is filled while the cluster goes on.
-One node may be taken back before the last has been upgraded, and afterwards one may be tried with the old release,
-which must refuse to go on. The order and the moments have a chance of their own, made of the seed.
+The later release knows one more version. Once that is active, RunWf counts the runs that it starts, and adds up a new
+field of its request, a weight, which callers always send. The release also has a new index of all runs of a tenant,
+which is filled in the background.
+
+One node may be rolled back before the last is upgraded. Afterwards one may be started with the old release, and must
+refuse to run. A separate random number generator picks the order and the times.
 """
 
 from collections.abc import Container
@@ -41,19 +42,19 @@ INDEX: Final = {index_keys.letter(indexes.all_wf_runs("")): NewIndex(Change(LATE
 EARLIER: Final = THIS._replace(indexes=INDEX)
 """This release, as if it had no such index yet."""
 
-LOOK_SECONDS = 0.05
-ALMOST_SECONDS = 1.0
-"""For so long all members but one have the later release, and that one has had it."""
+POLL_SECONDS = 0.05
+ROLLBACK_SECONDS = 1.0
+"""How long the last member stays on the old release after its rollback."""
 
 
 def later_release() -> Release:
-    """Made anew for each life, so that it has whatever a mutant has planted into METHODS."""
+    """Builds the release for each simulation, so that it includes a mutant's changes to METHODS."""
     before = METHODS["RunWf"]
 
     def run_wf(context: Any, request: Any) -> Any:
         if behaves_differently(context.txn):
             context.txn.put(STARTED, keys.long(started(context.txn) + 1))
-        if request.weight:  # which nobody has to ask the version for
+        if request.weight:  # No version check is needed: the field is dropped until its version is active.
             context.txn.put(WEIGHED, keys.long(weighed(context.txn) + request.weight))
         return before.run(context, RunWfRequest.FromString(request.SerializeToString()))
 
@@ -74,7 +75,7 @@ def weighed(state: Readable) -> int:
 
 
 class UpgradedNode(Node):
-    """It ends when its release does not know the version in force."""
+    """A node that exits if its release does not know the active version."""
 
     cluster: "Upgrade"
 
@@ -106,7 +107,7 @@ class UpgradedNode(Node):
 
 
 class UpgradeStep(NamedTuple):
-    """Of an upgrade: after a pause that release is installed on that node, and its process is replaced."""
+    """After the pause, the release is installed on the node, and the node is restarted."""
 
     node: Node
     release: Release
@@ -114,7 +115,7 @@ class UpgradeStep(NamedTuple):
 
 
 class Upgrade(Nodes):
-    """From this release to a later one. Each round of a life ends with the upgrade done, if the last has not."""
+    """Upgrades from this release to a later one. The upgrade is complete at the end of the first round."""
 
     node_class = UpgradedNode
 
@@ -123,15 +124,15 @@ class Upgrade(Nodes):
         for node in self.nodes:
             node.installed = node.release = EARLIER
         self.compares_states = True
-        self._chance = chance = Random(f"{seed}/upgrade")
+        self._rng = rng = Random(f"{seed}/upgrade")
         self._later = later_release()
-        self._steps = _steps(chance.sample(self.nodes, len(self.nodes)), self._later, chance)
+        self._steps = _steps(rng.sample(self.nodes, len(self.nodes)), self._later, rng)
         self._stepped: Node | None = None
         self.raised_at: int | None = None
         """The entry that has raised the version."""
 
     def encoded(self, request: Message) -> bytes:
-        """As callers send it who know the later release, whatever the nodes have."""
+        """Adds the later release's field, whichever release the nodes run."""
         raw = super().encoded(request)
         if not isinstance(request, RunWfRequest):
             return raw
@@ -139,34 +140,34 @@ class Upgrade(Nodes):
         later.weight = WEIGHT
         return super().encoded(later)
 
-    # what the operator does
+    # the operator
 
-    def _suffer(self) -> None:
-        super()._suffer()
-        if self.raised_at is not None and self._chance.random() < 0.5:
-            self._steps.append(UpgradeStep(self._chance.choice(self.nodes), EARLIER, self._chance.random()))
-        self._look()
+    def _start_faults(self) -> None:
+        super()._start_faults()
+        if self.raised_at is not None and self._rng.random() < 0.5:
+            self._steps.append(UpgradeStep(self._rng.choice(self.nodes), EARLIER, self._rng.random()))
+        self._schedule_step()
 
-    def _look(self) -> None:
-        """Goes on with the next step when the last one is over."""
-        if self._is_known() and self._steps:
+    def _schedule_step(self) -> None:
+        """Starts the next step when the previous one is complete."""
+        if self._is_step_complete() and self._steps:
             self.world.after(self._steps[0].pause, self._step)
         elif self._steps:
-            self.world.after(LOOK_SECONDS, self._look)
+            self.world.after(POLL_SECONDS, self._schedule_step)
 
     def _step(self) -> None:
         node, release, _ = self._steps.pop(0)
         if release is EARLIER and self.raised_at is None and self._may_rise():
-            self._look()
+            self._schedule_step()
             return
         self._stepped, node.installed = node, release
-        self.counts["nodes taken back"] += self.raised_at is None and release is EARLIER
+        self.counts["nodes rolled back"] += self.raised_at is None and release is EARLIER
         self.world.note(node.name, "gets a release that knows version", release.known)
         self._restart(node)
-        self._look()
+        self._schedule_step()
 
-    def _is_known(self) -> bool:
-        """Whether what was installed last runs, and no process believes that another one knows more than it does."""
+    def _is_step_complete(self) -> bool:
+        """Returns whether the last installed release is running, and no node overestimates a peer's version."""
         last = self._stepped
         if last is not None and (last.services is None or last.release is not last.installed):
             return False
@@ -175,53 +176,54 @@ class Upgrade(Nodes):
         return all(peer.machine_version <= knows[name] for name, peer in hellos)
 
     def _may_rise(self) -> bool:
-        """Whether all members have the later release, since who lacks it is not one at the moment. Then the version may
-        be rising already, and nobody can be taken back."""
+        """Returns whether all current members have the later release, which rules out a rollback."""
         return all(node.installed is self._later for node in self.nodes if node not in self.joining)
 
     def _restart(self, node: Node) -> None:
-        """If it is down it comes back by itself."""
-        seconds = self._chance.choice((0.01, 0.3)) * self._chance.random()
-        if node.is_awake and self._chance.random() < 0.5:
+        """Restarts the node. A node that is down restarts by itself."""
+        seconds = self._rng.choice((0.01, 0.3)) * self._rng.random()
+        if node.is_awake and self._rng.random() < 0.5:
             stop(self, node, seconds)
         elif node.services is not None:
             self.crash(node, seconds)
 
-    # what must come of it
+    # checks
 
     def applied(self, node: Node, index: int) -> None:
-        """The version rises once, at the same entry everywhere, when all have the code for it."""
+        """Checks that the version rises once, at the same entry on all nodes, and only when all members know it."""
         assert node.services is not None
         now = node.services.machine.version
         if now > node.release.known:
-            raise Violation(f"{node.name} applies entry {index} by version {now}, it knows {node.release.known}")
+            raise Violation(
+                f"{node.name} applies entry {index} with version {now}, but knows only {node.release.known}"
+            )
         if now == LATER and self.raised_at is None:
             self.raised_at = index
-            self.counts["risen under faults"] += self.is_faulty
+            self.counts["versions raised during faults"] += self.is_faulty
             members = [other for other in self.nodes if other not in self.joining]
             if old := [other.name for other in members if other.release.known < LATER]:
                 raise Violation(f"the version rises at entry {index}, and {old} do not know it")
         if (now == LATER) != (self.raised_at is not None and index >= self.raised_at):
-            raise Violation(f"{node.name} has version {now} behind entry {index}, it rose at {self.raised_at}")
+            raise Violation(f"{node.name} has version {now} after entry {index}, but it rose at {self.raised_at}")
 
     def refused(self, node: Node, error: BaseException) -> None:
-        """Its release does not know what is in force: that is right of an old one. It gets the later one again."""
+        """Checks that only an old release refuses the active version, and installs the later one again."""
         self.world.note(node.name, "refuses", error)
         if self.raised_at is None or node.release.known == LATER:
-            raise Violation(f"{node.name} with version {node.release.known} ends: {error}")
+            raise Violation(f"{node.name} with version {node.release.known} exits: {error}")
         self.counts["old releases refused"] += 1
         node.installed = self._later
-        self.world.after(LOOK_SECONDS, node.start)
+        self.world.after(POLL_SECONDS, node.start)
 
-    def turned_away(self, newcomer: Node, rejection: Rejection) -> None:
-        """The operator installs the later release where that is what is missing.
+    def on_add_refused(self, newcomer: Node, rejection: Rejection) -> None:
+        """Installs the later release if the node was refused for its version.
 
-        Where it is installed already, the leader has not heard the new process yet.
+        If it is installed already, the leader has not seen the new process yet.
         """
         if "knows only up to" in rejection.message and newcomer.release.known < LATER:
             if self.raised_at is None:
-                raise Violation(f"{newcomer.name}, which knows {newcomer.release.known}, is turned away: {rejection}")
-            self.counts["old releases turned away"] += 1
+                raise Violation(f"{newcomer.name}, which knows {newcomer.release.known}, is refused: {rejection}")
+            self.counts["old releases not admitted"] += 1
             newcomer.installed = self._later
             self._restart(newcomer)
 
@@ -233,10 +235,10 @@ class Upgrade(Nodes):
         if not super()._is_done():
             return False
         if query(services[0].machine, "SearchWfRun", SearchWfRunRequest()).code is Code.UNAVAILABLE:
-            return False  # the index is not whole yet
+            return False  # The index is not complete yet.
         count, weight = started(self.nodes[0].store), weighed(self.nodes[0].store)
         if weight != count * WEIGHT:
-            raise Violation(f"{count} WfRuns began with the version in force, and weigh {weight}")
+            raise Violation(f"{count} runs started under the later version, but their weight is {weight}")
         self.counts["WfRuns that the later release has counted"] = count
         return True
 
@@ -245,12 +247,12 @@ class Upgrade(Nodes):
         return f"{super()._unfinished()}; raised at {self.raised_at}, steps left {len(self._steps)}, known {knows}"
 
 
-def _steps(order: list[Node], later: Release, chance: Random) -> list[UpgradeStep]:
-    """One node after the other; in half of all upgrades one goes back before the last has been upgraded."""
-    pause = chance.choice((0.1, 0.4, 1.0))
-    steps = [UpgradeStep(node, later, chance.random() * pause) for node in order]
-    if chance.random() < 0.5:
-        back = chance.randrange(len(order) - 1)
-        steps.insert(chance.randrange(back + 1, len(order)), UpgradeStep(order[back], EARLIER, chance.random() * pause))
-        steps.append(UpgradeStep(order[back], later, ALMOST_SECONDS))
+def _steps(order: list[Node], later: Release, rng: Random) -> list[UpgradeStep]:
+    """Plans the upgrade of one node after the other. In half of the seeds, one is rolled back before the last step."""
+    pause = rng.choice((0.1, 0.4, 1.0))
+    steps = [UpgradeStep(node, later, rng.random() * pause) for node in order]
+    if rng.random() < 0.5:
+        back = rng.randrange(len(order) - 1)
+        steps.insert(rng.randrange(back + 1, len(order)), UpgradeStep(order[back], EARLIER, rng.random() * pause))
+        steps.append(UpgradeStep(order[back], later, ROLLBACK_SECONDS))
     return steps

@@ -132,8 +132,8 @@ class WebService(Nodes):
             Call(self, method, request, answers.append).send()
             self._until(partial(bool, answers), START_SECONDS_MAX, lambda: "the workflow could not be defined")
 
-    def _suffer(self):
-        super()._suffer()
+    def _start_faults(self):
+        super()._start_faults()
         self._order()
 
     def _order(self):
@@ -151,8 +151,8 @@ class WebService(Nodes):
     def _unfinished(self):
         return f"open calls: {[(order.id, order.open) for order in self.orders]}; {super()._unfinished()}"
 
-    def _live_a_round(self, seconds, steps):
-        super()._live_a_round(seconds, steps)
+    def _run_round(self, seconds, steps):
+        super()._run_round(seconds, steps)
         machine = self.nodes[0].services.machine  # All nodes have the same state now.
         for order in self.orders:
             order.check(machine)

@@ -1,9 +1,8 @@
-"""What is run in a simulated cluster: WfSpecs of three tasks, each of which adds one to the variable `n`.
+"""The workflows of a simulated cluster. Each runs three tasks, which add one to the variable `n`.
 
-One of them runs by itself, one waits for an event, and one has every other type of node around its tasks.
-A fourth, in `python_workload`, has Python's semantics and is aborted.
-
-A second tenant has definitions of the same names, and there they mean something else.
+One needs no input, one waits for an event, and one has every other type of node around its tasks. A fourth, in
+`python_workload`, has Python's semantics and is aborted. The second tenant has different definitions under the same
+names.
 """
 
 from collections.abc import Callable
@@ -24,17 +23,17 @@ FIRST, OTHER = "default", "other"
 
 AT_ONCE, WAITING, EVERY_NODE, CHILD = "at-once", "waiting", "every-node", "child"
 WF_SPECS = (AT_ONCE, WAITING, EVERY_NODE, ABORTED)
-"""Those that callers run."""
+"""The workflows that callers start."""
 
 TASKS = 3
-"""Of every WfRun in the first tenant, those of its children included."""
+"""The number of tasks of each run in the first tenant, including those of its children."""
 
 QUOTA = 4
-"""Of the other tenant, in commands per second. Each node lets one through in half a second."""
+"""The other tenant's quota, in commands per second. Each node admits one command in half a second."""
 
 
 def definitions() -> list[tuple[str, str, Message]]:
-    """The commands with which a cluster begins, each with its tenant."""
+    """Returns the commands that set up a cluster, each with its tenant."""
     quota = PutQuotaRequest(write_requests_per_second=QUOTA)
     quota.tenant.id = OTHER
     return [
@@ -92,7 +91,7 @@ def _wait(thread: WorkflowThread) -> None:
 
 
 def _only_add(thread: WorkflowThread) -> None:
-    """Ends in the step that begins it."""
+    """Finishes in the transaction that starts it."""
     n = thread.declare_int("n").required()
     n.assign(n.add(1))
 
@@ -102,7 +101,7 @@ def _add_once(thread: WorkflowThread) -> None:
 
 
 def _use_every_node(thread: WorkflowThread) -> None:
-    """Nobody fills in the form, so that it is cancelled, and the failure handled."""
+    """The form is never filled in, so it is cancelled, and the failure handler runs."""
     n = thread.declare_int("n").required()
     sleepers = thread.declare_json_arr("sleepers", default_value=[1, 2, 3])
 

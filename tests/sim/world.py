@@ -1,4 +1,4 @@
-"""Virtual time, one source of chance, and a record of what happened: the same seed gives the same run."""
+"""Virtual time, one random number generator and a trace. The same seed gives the same simulation."""
 
 import hashlib
 import heapq
@@ -10,19 +10,19 @@ from typing import NamedTuple
 
 TRACE_LINES = 400
 ROUNDING_SECONDS = 1e-9
-BEGINNING = 1_700_000_035.0
-"""By wall clocks that are right: five seconds before a minute is over, for which metrics are counted."""
+START_TIME = 1_700_000_035.0
+"""The wall clock at the start: five seconds before the end of a minute, so that a metric window closes."""
 
 DRIFTS = (0.0, 0.0, 0.001, 0.05)
-"""By how much at most the clocks of a life are fast or slow; a bad one is by 0.0001."""
+"""The largest relative drift of the clocks in one simulation. A bad real clock drifts by 0.0001."""
 
 
 class Violation(Exception):
-    """The cluster did what it must never do."""
+    """The cluster has broken an invariant or a guarantee."""
 
 
 class Event:
-    """Something that will happen, unless cancelled."""
+    """A scheduled callback, which can be cancelled."""
 
     __slots__ = ("work",)
 
@@ -60,11 +60,11 @@ class World:
         return self
 
     def after(self, delay: float, work: Callable[[], None]) -> Event:
-        """Let `work` happen `delay` seconds from now."""
+        """Schedules `work` in `delay` seconds."""
         return self.at(self.now + delay if delay > 0 else self.now, work)
 
     def at(self, time: float, work: Callable[[], None]) -> Event:
-        """Let `work` happen then; what is due at the same time happens in the order of asking."""
+        """Schedules `work` at that time. Events with equal times run in the order of scheduling."""
         event = Event(work)
         self._scheduled += 1
         heapq.heappush(self._queue, (time, self._scheduled, event))
@@ -80,14 +80,14 @@ class World:
         self.now = until
 
     def note(self, who: str, *what: object) -> None:
-        """Put a line into the trace."""
+        """Adds a line to the trace."""
         line = Line(self.now, who, what)
         self.trace.append(line)
         self._digest.update(repr(line).encode())
 
     @property
     def fingerprint(self) -> str:
-        """Of the whole trace so far."""
+        """A hash of the whole trace so far."""
         return self._digest.hexdigest()
 
     def chance(self, probability: float) -> bool:
@@ -97,7 +97,7 @@ class World:
         return low + (high - low) * self.random.random()
 
     def rate(self, drift: float) -> float:
-        """Of a clock that is at most so fast or slow."""
+        """Draws the rate of a clock that drifts by at most `drift`."""
         return 1 + self.between(-drift, drift)
 
 
@@ -105,7 +105,7 @@ class NodeTime:
     """Clock and scheduler of one process: its work stops when it crashes, and waits while it is suspended."""
 
     def __init__(self, world: World, rate: float = 1.0) -> None:
-        """Its clock goes `rate` times as fast as the world's."""
+        """The clock runs `rate` times as fast as the world's."""
         self._world, self._rate = world.shared, rate
         self._offset = world.between(0, 1000)
         self.dead = False
@@ -116,7 +116,7 @@ class NodeTime:
         return self._world.now * self._rate + self._offset
 
     def wall(self) -> float:
-        return BEGINNING + self._world.now * self._rate
+        return START_TIME + self._world.now * self._rate
 
     def call_soon(self, work: Callable[[], None]) -> Event:
         return self.after(0.0, work)
@@ -125,14 +125,14 @@ class NodeTime:
         return self.after(when - self.monotonic(), work)
 
     def after(self, delay: float, work: Callable[[], None]) -> Event:
-        """In `delay` seconds by this clock, in this process; never early, however it is rounded."""
+        """Schedules `work` in this process, after `delay` seconds of its clock. Rounding never makes it early."""
         event, world = Event(work), self._world
         seconds = delay / self._rate + ROUNDING_SECONDS if delay > 0 else ROUNDING_SECONDS
         world.at(world.now + seconds, partial(self._happen, event))
         return event
 
     def suspend(self, seconds: float) -> None:
-        """Like SIGSTOP: what is due meanwhile happens afterwards, in order."""
+        """Suspends the process, like SIGSTOP. Events that become due meanwhile run afterwards, in order."""
         self.suspended_until = max(self.suspended_until, self._world.now + seconds)
 
     def resume(self) -> None:

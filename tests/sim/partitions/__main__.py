@@ -2,8 +2,8 @@
 
 It stops after SECONDS of real time. A failure prints its seed and, with `--trace`, the end of its trace.
 
-With `--short`, a life has one round of faults instead of two, and crashes are aimed at the steps of splits, moves and
-backups (`steps.py`). The same seed gives a different life with and without it.
+With `--short`, a seed has one round of faults instead of two, and crashes are aimed at the steps of splits, moves and
+backups (`steps.py`). The same seed gives a different simulation with and without it.
 """
 
 import argparse
@@ -16,18 +16,18 @@ from collections import Counter
 from math import inf
 from pathlib import Path
 
-from tests.sim.partitions.cluster import FailedLife, Partitioned, run
+from tests.sim.partitions.cluster import Partitioned, SimulationFailure, run
 from tests.sim.partitions.moves import Moving
 from tests.sim.partitions.splits import Splitting
 from tests.sim.partitions.steps import Step
 
-LIFE_SECONDS = 8.0
-SHORT_LIFE_SECONDS = 3.0
+SIMULATED_SECONDS = 8.0
+SHORT_SECONDS = 3.0
 PROGRESS_SEEDS = 25
 MEMORY = Path("/dev/shm")
 """Syncs cost nothing in this directory. The simulation invents what a crash loses, so it does not need them."""
 KINDS: tuple[type[Partitioned], ...] = (Partitioned, Splitting, Moving)
-"""The kinds of life. Seeds take turns."""
+"""The kinds of simulation. Seeds take turns."""
 
 
 def main() -> int:
@@ -38,8 +38,8 @@ def main() -> int:
     parser.add_argument("--trace", action="store_true")
     parser.add_argument("--short", action="store_true")
     arguments = parser.parse_args()
-    seconds = SHORT_LIFE_SECONDS if arguments.short else LIFE_SECONDS
-    # A life's objects stay reachable until it ends, so one collection after each life is enough.
+    seconds = SHORT_SECONDS if arguments.short else SIMULATED_SECONDS
+    # A simulation's objects stay reachable until it ends, so one collection after each simulation is enough.
     gc.freeze()
     gc.disable()
     started, cpu_started = time.perf_counter(), time.process_time()
@@ -58,7 +58,7 @@ def main() -> int:
                 totals += run(
                     seed, seconds, Path(directory), kind=KINDS[seed % len(KINDS)], short=arguments.short
                 ).counts
-            except FailedLife as failure:
+            except SimulationFailure as failure:
                 failed.append(seed)
                 if arguments.trace:
                     print(*failure.cluster.world.trace, sep="\n")

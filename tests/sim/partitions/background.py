@@ -93,7 +93,7 @@ class Cleaner:
         self._cluster = cluster
         self._runs: list[str] = []
         self._jobs: list[BulkJobId] = []
-        self._doomed: set[str] = set()
+        self._must_be_deleted: set[str] = set()
         """The runs that had finished before a job was created."""
         self._is_busy = False
 
@@ -103,7 +103,7 @@ class Cleaner:
         if not self._is_busy:
             return
         if self._runs and cluster.world.chance(0.25) and len(self._jobs) < BULK_JOBS_MAX:
-            self._doomed.update(self._runs)
+            self._must_be_deleted.update(self._runs)
             self._jobs.append(BulkJobId(id=f"job-{len(self._jobs)}"))
             cluster.counts["bulk jobs"] += 1
             everything = BulkDeleteWfRun(wf_spec_name=AT_ONCE, wf_run_status=COMPLETED, earliest_start={})
@@ -124,5 +124,5 @@ class Cleaner:
 
     def check(self) -> None:
         left = {run.id.id for group in self._cluster.groups for run in stored(group.machine.view, OTHER, WF_RUNS)}
-        if missed := left & self._doomed:
+        if missed := left & self._must_be_deleted:
             raise Violation(f"no bulk job has deleted {sorted(missed)}")

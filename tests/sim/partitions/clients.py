@@ -98,7 +98,7 @@ def _taker(number: int) -> str:
     return f"taker-{number}"
 
 
-class Quitter:
+class Terminator:
     """Terminates a WfRun that waits for a key, then puts an event for that key, and starts a WfRun that needs it."""
 
     def __init__(self, cluster: "Partitioned", pause: float) -> None:
@@ -112,13 +112,13 @@ class Quitter:
         key = f"key-{self._count}"
         self._count += 1
         cluster.counts["abandoned waits"] += 1
-        quitter, heir = (RunWfRequest(wf_spec_name=SINGLE, id=f"{role}-{key}") for role in ("quitter", "heir"))
-        quitter.variables["key"].str = heir.variables["key"].str = key
+        terminated, successor = (RunWfRequest(wf_spec_name=SINGLE, id=f"{role}-{key}") for role in ("quitter", "heir"))
+        terminated.variables["key"].str = successor.variables["key"].str = key
         self._call_in_turn(
-            ("RunWf", quitter),
-            ("TerminateWfRun", TerminateWfRunRequest(wf_run_id=WfRunId(id=quitter.id))),
+            ("RunWf", terminated),
+            ("TerminateWfRun", TerminateWfRunRequest(wf_run_id=WfRunId(id=terminated.id))),
             ("PutCorrelatedEvent", PutCorrelatedEventRequest(key=key, external_event_def_id={"name": SINGLE})),
-            ("RunWf", heir),
+            ("RunWf", successor),
         )
         world.after(world.between(0, 2) * self._pause, self.begin)
 
@@ -127,7 +127,7 @@ class Quitter:
             self._cluster.call(*calls[0], lambda _: self._call_in_turn(*calls[1:]))
 
     def is_done(self) -> bool:
-        """Each heir has got its event. If one was lost, the cluster never comes to rest."""
+        """Each successor has got its event. If one was lost, the cluster never comes to rest."""
         for id in (f"heir-key-{number}" for number in range(self._count)):
             found = query(self._cluster.home(id).machine, "GetWfRun", WfRunId(id=id))
             if found.code is not Code.OK or WfRun.FromString(found.body).status != COMPLETED:
@@ -135,7 +135,7 @@ class Quitter:
         return True
 
     def check(self) -> None:
-        """No key still has the event that its heir has taken."""
+        """No key still has the event that its successor has taken."""
         for number in range(self._count):
             id = CorrelatedEventId(key=f"key-{number}", external_event_def_id={"name": SINGLE})
             if any(query(group.machine, "GetCorrelatedEvent", id).code is Code.OK for group in self._cluster.groups):

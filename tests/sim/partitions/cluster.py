@@ -28,10 +28,10 @@ from tests.sim import workload
 from tests.sim.clients import Call, Caller
 from tests.sim.counts import check_metrics
 from tests.sim.faults import Cause
-from tests.sim.guarantees import Promises
-from tests.sim.ledgers import Scribe, check_ledgers
+from tests.sim.guarantees import Guarantees
+from tests.sim.ledgers import LedgerClient, check_ledgers
 from tests.sim.node import Node
-from tests.sim.nodes import NAMES, PORTIONS, REST_SECONDS, ROUNDS, Nodes
+from tests.sim.nodes import NAMES, REST_SECONDS, ROUNDS, SMALL_LIMITS, Nodes
 from tests.sim.partitions import background, clients, tracers
 from tests.sim.partitions.cuts import Cuts
 from tests.sim.partitions.group import Group, Replica
@@ -47,11 +47,11 @@ SETTLING_SECONDS_MAX = 25.0
 """After the last fault: lost nodes are noticed, and batches and attempts time out and are repeated."""
 
 DEAD_MACHINES = "machines that crash"
-"""Its name among the weathers that can be left out."""
+"""The name of this background fault."""
 
 
 class Client(Protocol):
-    """A workload. Each seed has a different selection of them, which keeps a life short."""
+    """A workload. Each seed has a different selection of them, which keeps a simulation short."""
 
     def begin(self) -> None:
         """Starts making calls, until the faults end."""
@@ -60,7 +60,7 @@ class Client(Protocol):
         """Whether the calls are answered, and the work that they have started is finished."""
 
     def check(self) -> None:
-        """Raises Violation if the cluster at rest has broken a promise."""
+        """Raises Violation if the cluster at rest has broken a guarantee."""
 
 
 class Partitioned:
@@ -68,7 +68,7 @@ class Partitioned:
 
     group_class: type[Group] = Group
     operation = "BACKUP"
-    """The operation at whose steps a short life aims its crashes."""
+    """The operation at whose steps a short simulation aims its crashes."""
 
     def __init__(self, seed: int, directory: Path, left_out: Container[Cause] = ()) -> None:
         self.world = world = World(seed)
@@ -76,12 +76,12 @@ class Partitioned:
         draw = world.random.choice
         self.counts: Counter[str] = Counter()
         self.requests: Counter[str] = Counter()
-        self.promises = Promises()
+        self.guarantees = Guarantees()
         self.wf_runs: list[str] = []
         self.histories: dict[str, list[Operation]] = {}
         self.is_faulty = False
         self.is_short = False
-        """A short life has one round of faults, with crashes that are aimed at steps."""
+        """A short simulation has one round of faults, with crashes that are aimed at steps."""
         self.step_crashes = StepCrashes(self)
         self.batch_records = draw((1, 3, lanes.BATCH_RECORDS_MAX))
         self.sent_per_entry = draw((3, limits.SENT_PER_ENTRY_MAX))
@@ -96,14 +96,14 @@ class Partitioned:
         self._founds_with_faults = world.chance(0.3)
         as_nodes = cast(Nodes, self)
         self._callers = [Caller(as_nodes, 0.6) for _ in range(draw((0, 1, 1, 2)))]
-        self._scribes = [Scribe(as_nodes, f"scribe-{number}", 3, draw((0.1, 0.3))) for number in range(2)]
+        self._ledger_clients = [LedgerClient(as_nodes, f"client-{number}", 3, draw((0.1, 0.3))) for number in range(2)]
         self._clients: list[Client] = [tracers.Writer(self, name, draw((0.05, 0.3))) for name in tracers.WRITERS]
         optional = (
             clients.QueueUser(self, 0.4),
             clients.Registrar(self, draw((0.1, 1.0))),
             background.Backfiller(self, 2.0),
             background.Cleaner(self),
-            clients.Quitter(self, 0.5),
+            clients.Terminator(self, 0.5),
         )
         self._clients += [client for client in optional if world.chance(0.6)]
 
@@ -135,7 +135,7 @@ class Partitioned:
             number = self.routing.owner(route.slot) if route.reach is routes.Reach.SLOT else routing.DEFINITIONS
         return self.groups[number].serving() if number < len(self.groups) else None
 
-    def understood(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
+    def interpret(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
         self._is_misrouted(result)
         return result
 
@@ -163,9 +163,9 @@ class Partitioned:
     def encoded(self, request: Message) -> bytes:
         return request.SerializeToString(deterministic=True)
 
-    # -- one life ---------------------------------------------------------------------------------------------------
+    # -- one simulation ---------------------------------------------------------------------------------------------
 
-    def live(self, seconds: float) -> None:
+    def simulate(self, seconds: float) -> None:
         """Founds the cluster, and runs it with faults for that long. Raises Violation."""
         self._found()
         for group in self.groups:
@@ -174,8 +174,8 @@ class Partitioned:
         for _ in range(rounds):
             if self.is_short:
                 self.step_crashes.begin()
-            self.suffer()
-            for client in (*self._callers, *self._scribes, *self._clients, self.cuts):
+            self.start_faults()
+            for client in (*self._callers, *self._ledger_clients, *self._clients, self.cuts):
                 client.begin()
             self.world.run(self.world.now + seconds / rounds)
             self.heal()
@@ -202,10 +202,10 @@ class Partitioned:
             group.start()
             self._initialise(group, define if group.number == routing.DEFINITIONS else lambda: None)
         if self._founds_with_faults:
-            self.suffer()
+            self.start_faults()
             self.world.run(self.world.now + 3.0)
             self.heal()
-        self._until(lambda: self.counts["defined"] > 0, "nothing could be defined")
+        self._until(lambda: self.counts["defined"] > 0, "the definitions were not registered")
 
     def _initialise(self, group: Group, then: Callable[[], None]) -> None:
         """Repeats the command until it succeeds, as a supervisor does."""
@@ -221,10 +221,10 @@ class Partitioned:
 
         repeat()
 
-    def suffer(self) -> None:
+    def start_faults(self) -> None:
         self.is_faulty = True
         for group in self.groups:
-            group.suffer()
+            group.start_faults()
         self.world.after(self.world.between(0, 8.0), self._crash_machine)
 
     def _crash_machine(self) -> None:
@@ -245,21 +245,21 @@ class Partitioned:
             group.heal()
 
     def is_done(self) -> bool:
-        if len(self.promises.started) < len(self.wf_runs):
+        if len(self.guarantees.started) < len(self.wf_runs):
             return False
         started: dict[Group, dict[str, int]] = {group: {} for group in self.groups}
-        for id, began in self.promises.started.items():
-            started[self.home(id)][id] = began
+        for id, initial in self.guarantees.started.items():
+            started[self.home(id)][id] = initial
         return all(group.is_done(started[group]) for group in self.groups) and all(it.is_done() for it in self._clients)
 
     def _is_quiet(self) -> bool:
         return all(group.is_quiet() and not _backlog(group) for group in self.groups)
 
     def check(self) -> None:
-        """Checks the promises of a cluster at rest."""
+        """Checks the guarantees of a cluster at rest."""
         for checked in (*self.groups, *self._clients):
             checked.check()
-        check_ledgers(self.histories, self._scribes)
+        check_ledgers(self.histories, self._ledger_clients)
         check_metrics([(group.machine, group.state) for group in self.groups])
         first, *others = [(routing.current(it.state).table, list(definitions.stored(it.state))) for it in self.groups]
         if differing := [number for number, copy in enumerate(others, 1) if copy != first]:
@@ -269,7 +269,7 @@ class Partitioned:
         deadline = self.world.now + SETTLING_SECONDS_MAX
         while not holds():
             if self.world.now >= deadline:
-                unanswered = sorted(set(self.wf_runs) - set(self.promises.started))
+                unanswered = sorted(set(self.wf_runs) - set(self.guarantees.started))
                 groups = [f"{group.unfinished()}; backlog {_backlog(group)}" for group in self.groups]
                 raise Violation("\n".join([f"{failure}; not answered: {unanswered}", *groups]))
             self.world.run(self.world.now + 0.1)
@@ -281,8 +281,8 @@ def _backlog(group: Group) -> int:
     return sum(spool.summary(node.store).records for node in group.running()[:1] for spool in spools)
 
 
-class FailedLife(Violation):
-    """A life that went wrong, with its cluster."""
+class SimulationFailure(Violation):
+    """A simulation has failed. `cluster` has its trace."""
 
     def __init__(self, cluster: Partitioned, error: Exception) -> None:
         super().__init__(f"seed {cluster.seed}: {type(error).__name__}: {error}")
@@ -297,22 +297,22 @@ def run(
     kind: type[Partitioned] = Partitioned,
     short: bool = False,
 ) -> Partitioned:
-    """Runs one life. Raises FailedLife."""
+    """Runs one simulation. Raises FailedLife."""
     cluster = kind(seed, directory, left_out)
     cluster.is_short = short
     try:
         with (
             capture_logs() as lines,
             tracers.declared(),
-            patch.multiple(limits, **PORTIONS, SENT_PER_ENTRY_MAX=cluster.sent_per_entry),
+            patch.multiple(limits, **SMALL_LIMITS, SENT_PER_ENTRY_MAX=cluster.sent_per_entry),
             patch.object(lanes, "BATCH_RECORDS_MAX", cluster.batch_records),
         ):
-            cluster.live(seconds)
+            cluster.simulate(seconds)
         cluster.counts.update(line["event"] for line in lines if line["log_level"] == "warning")
-        if errors := [line for line in lines if cluster.groups[0].is_flaw(line) or "refused a batch" in line["event"]]:
+        if errors := [line for line in lines if cluster.groups[0].is_error(line) or "refused a batch" in line["event"]]:
             raise Violation(f"logged: {errors}")
     except Exception as error:
-        raise FailedLife(cluster, error) from error
+        raise SimulationFailure(cluster, error) from error
     finally:
         for group in cluster.groups:
             cluster.counts += group.counts

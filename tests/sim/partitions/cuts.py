@@ -22,7 +22,7 @@ class Snapshot(NamedTuple):
     table: Routing
     definitions: int
     sent: frozenset[str]
-    """The letters that this partition's writers have sent."""
+    """The tracers that this partition's writers have sent."""
     in_transit: frozenset[str]
     received: frozenset[str]
 
@@ -57,7 +57,7 @@ class Cuts:
                 frozenset(guid for address in tracers.ADDRESSES for guid in tracers.received(node.store, address)),
             )
         except StoreError:
-            return  # The node finds the damage itself, and another replica reaches the cut.
+            return  # The node detects the corruption itself, and another replica reaches the cut.
         snapshots = self._snapshots.setdefault(cut.number, {})
         if snapshots.setdefault(node.cluster.number, snapshot) is snapshot:
             self._check(cut.number, snapshots)

@@ -60,7 +60,7 @@ class Replica(Node):
         return self.services is not None and self.is_awake and not self.is_dying and self._is_ready()
 
     def _is_ready(self) -> bool:
-        with suppress(StoreError):  # of which the node has died
+        with suppress(StoreError):  # The node has died of this error.
             return definitions.is_ready(self.store, self.cluster.number)
         return False
 
@@ -109,8 +109,8 @@ class Group(Nodes):
     def node_for(self, method: str, tenant: str, request: bytes) -> Node | None:
         return self.whole.node_for(method, tenant, request)
 
-    def understood(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
-        return self.whole.understood(call, sent_as, result)
+    def interpret(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
+        return self.whole.interpret(call, sent_as, result)
 
     def submit_internal(self, method: str, request: bytes, done: Callable[[Result], None]) -> None:
         """Hands the command to any replica that runs. `done` is never called if there is none, or if it dies."""
@@ -123,11 +123,11 @@ class Group(Nodes):
 
     def start_workers(self) -> None:
         for worker in self._workers:
-            worker.live()
+            worker.run()
 
-    def suffer(self) -> None:
+    def start_faults(self) -> None:
         self.is_faulty = True
-        self.network.conditions = self._bad
+        self.network.conditions = self._faulty
         self.faults.begin()
 
     def crash(self, node: Node, seconds: float) -> None:
@@ -143,19 +143,19 @@ class Group(Nodes):
 
     def is_done(self, started: dict[str, int]) -> bool:
         """Whether these WfRuns of the partition have completed, and all its replicas are members again."""
-        self.promises.started = started
+        self.guarantees.started = started
         return self._is_done()
 
     def _has_finished(self, machine: Machine) -> bool:
-        return self.promises.is_done(machine)
+        return self.guarantees.is_done(machine)
 
     def is_quiet(self) -> bool:
         return self._is_quiet()
 
     def check(self) -> None:
-        """Checks what one partition promises at rest."""
+        """Checks what one partition guarantees at rest."""
         streams = [(worker.process, worker.stream) for worker in self._workers if worker.stream and worker.process]
-        self.promises.at_rest(list(self.nodes), streams)
+        self.guarantees.at_rest(list(self.nodes), streams)
         check_counts(self.machine, self.state)
 
     def unfinished(self) -> str:

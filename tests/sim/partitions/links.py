@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from tests.sim.partitions.group import Replica
 
 BAD_LINKS = "links that lose and repeat batches"
-"""Its name among the weathers that can be left out."""
+"""The name of this background fault."""
 
 _BROKEN = refused(Code.UNAVAILABLE, "the link has broken")
 
@@ -41,17 +41,17 @@ class Links:
 
         cluster.counts["batches"] += 1
         self._travel("batches", arrive)
-        if self._strikes("batches repeated"):
+        if self._occurs("batches repeated"):
             cluster.world.after(cluster.world.between(0, 3.0), arrive)
-        if self._strikes("links broken"):
+        if self._occurs("links broken"):
             answer(_BROKEN)
 
     def _travel(self, what: str, arrive: Callable[[], None]) -> None:
         world = self._cluster.world
-        if not self._strikes(f"{what} lost"):
-            world.after(world.between(0, 3.0 if self._strikes(f"{what} delayed") else 0.002), arrive)
+        if not self._occurs(f"{what} lost"):
+            world.after(world.between(0, 3.0 if self._occurs(f"{what} delayed") else 0.002), arrive)
 
-    def _strikes(self, trouble: str) -> bool:
-        strikes = self._cluster.is_faulty and self._cluster.world.chance(self._trouble)
-        self._cluster.counts[trouble] += strikes
-        return strikes
+    def _occurs(self, trouble: str) -> bool:
+        occurs = self._cluster.is_faulty and self._cluster.world.chance(self._trouble)
+        self._cluster.counts[trouble] += occurs
+        return occurs

@@ -1,7 +1,7 @@
-"""Lives in which replicas move between four nodes while they suffer faults, with the real `PlacementDuties`.
+"""Simulations in which replicas move between four nodes during faults, with the real `PlacementDuties`.
 
 An operator starts and cancels the removal of nodes, and rebalances. No replica may be deleted while it is a member. At
-rest, the promises of `cluster.py` must hold, and each partition must have three voters on the nodes of its placement.
+rest, the guarantees of `cluster.py` must hold, and each partition must have three voters on the nodes of its placement.
 """
 
 from collections.abc import Callable, Container, Iterator
@@ -73,7 +73,7 @@ class MovingReplica(Replica):
 
     def _member(self, name: str) -> Hello | None:
         other = self.cluster.node(name)
-        if name not in self.hellos or self.standings[name] is not Admission.MEMBER or other.services is None:
+        if name not in self.hellos or self.admissions[name] is not Admission.MEMBER or other.services is None:
             return None
         addresses = self.cluster.whole.configs[name].me
         return other.hello()._replace(peer_address=str(addresses.peer), client_address=str(addresses.client))
@@ -122,16 +122,16 @@ class MovingGroup(Group):
         if self.number == DEFINITIONS:
             super().remove(node, identity, seconds)
 
-    def _take_in(self, newcomer: Node) -> None:
+    def _add_member(self, newcomer: Node) -> None:
         """Beyond partition 0 no operator is needed, so this only waits for the leader to admit the replica."""
         if self.number == DEFINITIONS:
-            super()._take_in(newcomer)
+            super()._add_member(newcomer)
         elif newcomer in self.joining:
             core = None if newcomer.services is None else newcomer.services.driver.core
             if core is not None and core.is_voter and core.commit >= core.membership_since:
                 self.joining.remove(newcomer)
             else:
-                self.world.after(OPERATOR_SECONDS, partial(self._take_in, newcomer))
+                self.world.after(OPERATOR_SECONDS, partial(self._add_member, newcomer))
 
 
 class Moving(Partitioned):
@@ -151,10 +151,10 @@ class Moving(Partitioned):
         for group in self.groups[1:]:
             group.found_on(list(self.routing.table.placements[group.number].nodes))
 
-    def live(self, seconds: float) -> None:
+    def simulate(self, seconds: float) -> None:
         with patch.object(leadership, "STEADY_SECONDS", 0.5), patch.object(duties, "ANSWER_SECONDS_MAX", 1.0):
             self._supervise()
-            super().live(seconds)
+            super().simulate(seconds)
 
     def _initialise(self, group: Group, then: Callable[[], None]) -> None:
         if group.number == DEFINITIONS:  # The leaders of the others initialise them.
@@ -186,8 +186,8 @@ class Moving(Partitioned):
 
     # -- the operator -----------------------------------------------------------------------------------------------
 
-    def suffer(self) -> None:
-        super().suffer()
+    def start_faults(self) -> None:
+        super().start_faults()
         self._operate()
 
     def _operate(self) -> None:

@@ -1,7 +1,7 @@
-"""Lives in which partitions split while they suffer faults, with the real `Forker` and the real directories.
+"""Simulations in which partitions split during faults, with the real `Forker` and the real directories.
 
-The splits follow one another, of any partition and also of a cluster that has always had one. At rest, the promises of
-`cluster.py` must hold, no partition may store another's keys, and the metrics must add up over all partitions.
+The splits follow one another, of any partition and also of a cluster that has always had one. At rest, the guarantees
+of `cluster.py` must hold, no partition may store another's keys, and the metrics must add up over all partitions.
 """
 
 import shutil
@@ -29,7 +29,7 @@ from konik.statemachine.partitions.split import belonging, census, plans, record
 from konik.statemachine.rejection import Code
 from konik.statemachine.timing import entry_time
 from tests.sim.corruption import BAD_DISKS
-from tests.sim.data_directory import take_up
+from tests.sim.data_directory import import_log
 from tests.sim.faults import Cause
 from tests.sim.node import Node
 from tests.sim.nodes import NAMES
@@ -119,7 +119,7 @@ class ForkingGroup(Group):
 
 
 class _AndBadDisks:
-    """Damage that a fork has copied would be reported by a disk that the simulation takes to be sound."""
+    """Leaves out corrupted disks too, because a fork would copy the corruption to a disk that counts as intact."""
 
     def __init__(self, left_out: Container[Cause]) -> None:
         self._left_out = left_out
@@ -146,9 +146,9 @@ class Splitting(Partitioned):
         if len(self.groups) == 1:
             self.routing = routing.SINGLE
 
-    def live(self, seconds: float) -> None:
+    def simulate(self, seconds: float) -> None:
         draw = self.world.random.choice
-        # A short life stores few keys, and a census can be interrupted only if it takes several batches.
+        # A short simulation stores few keys, and a census can be interrupted only if it takes several batches.
         batches = (15, 15, 150, 1_000) if self.is_short else (150, 1_000)
         small = {"SPLIT_KEYS_PER_BATCH": draw(batches), "SPLIT_SILENT_MS_MAX": draw((2_000, 60_000, 60_000))}
         with (
@@ -158,7 +158,7 @@ class Splitting(Partitioned):
         ):
             self._coordinate()
             self._supervise()
-            super().live(seconds)
+            super().simulate(seconds)
 
     def _initialise(self, group: Group, then: Callable[[], None]) -> None:
         if self.routing is not routing.SINGLE:
@@ -170,8 +170,8 @@ class Splitting(Partitioned):
         else:
             self.world.after(POLL_SECONDS, lambda: self._initialise(group, then))
 
-    def suffer(self) -> None:
-        super().suffer()
+    def start_faults(self) -> None:
+        super().start_faults()
         self.world.after(self.world.between(0, 1.5 if self.is_short else 2.0), self._ask_for_split)
 
     def _ask_for_split(self) -> None:
@@ -188,7 +188,7 @@ class Splitting(Partitioned):
         return min([super().time_at(node), *self._times_ms.values()])
 
     def on_forked(self, node: ForkingReplica, child: int) -> None:
-        """Strikes in the short time between the fork and the child's first entry, which random faults rarely meet."""
+        """Injects faults between the fork and the child's first entry, a short time that random faults rarely hit."""
         world, group = self.world, node.cluster
         version = routing.current(node.store).version
         self._times_ms.setdefault(child, entry_time.now_ms(node.store))
@@ -257,11 +257,11 @@ class Splitting(Partitioned):
 
     def _add_child(self) -> None:
         child = self.add_group()
-        child.promises._delivered = self.groups[0].promises._delivered
+        child.guarantees._delivered = self.groups[0].guarantees._delivered
         self.counts["splits"] += 1
         child.start_workers()
         if self.is_faulty:
-            child.suffer()
+            child.start_faults()
 
     def _place(self, node: ForkingReplica) -> None:
         group = node.cluster
@@ -270,7 +270,7 @@ class Splitting(Partitioned):
         node.is_placed = True
         if node.directory.exists():
             self.counts["founders with the state" if node.state.exists() else "founders without the state"] += 1
-            take_up(node)
+            import_log(node)
             node.start()
         else:
             self.counts["replicas that join a child"] += 1

@@ -1,7 +1,8 @@
 """The steps of a split, a move and a backup, and crashes that are aimed at them.
 
-Some steps last only milliseconds, so random crashes rarely meet them. A short life therefore draws a few steps, and
-crashes a replica as soon as it is in one of them. Every crash, aimed or random, is counted under its replica's steps.
+Some steps last only milliseconds, so random crashes rarely hit them. A short simulation therefore draws a few steps,
+and crashes a replica as soon as it is in one of them. Every crash, aimed or random, is counted under its replica's
+steps.
 """
 
 from contextlib import suppress
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
     from tests.sim.partitions.group import Replica
 
 AIMED_CRASHES = "crashes that are aimed at a step"
-"""Its name among the weathers that can be left out."""
+"""The name of this background fault."""
 
 DOWN_SECONDS_MAX = 0.5
 
@@ -104,6 +105,6 @@ class StepCrashes:
 
     def _steps(self, node: "Replica") -> list[Step]:
         if node.services is not None and not node.is_dying:
-            with suppress(StoreError):  # The node dies of the damage.
+            with suppress(StoreError):  # The node dies of the corruption.
                 return list(self._cluster.steps(node))
         return []

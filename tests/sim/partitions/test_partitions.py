@@ -1,4 +1,4 @@
-"""Clusters with several partitions keep their promises under faults."""
+"""Clusters with several partitions keep their guarantees during faults."""
 
 from pathlib import Path
 
@@ -26,7 +26,7 @@ def test_nothing_is_lost_or_applied_twice_while_replicas_move(seed: int, tmp_pat
 
 
 @pytest.mark.thorough
-def test_a_short_life_crashes_replicas_during_a_split(tmp_path: Path) -> None:
+def test_a_short_simulation_crashes_replicas_during_a_split(tmp_path: Path) -> None:
     counts = run(1, 2.0, tmp_path, kind=Splitting, short=True).counts
     assert counts["aimed crashes"] > 0
     assert any(counts[step.counter] for step in steps_of("SPLIT"))

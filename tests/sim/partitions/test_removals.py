@@ -10,8 +10,8 @@ from tests.sim.partitions.moves import NODES, Moving
 def test_a_dead_node_can_be_removed_while_the_removal_of_a_live_one_waits_for_it(tmp_path: Path) -> None:
     cluster = Moving(1, tmp_path)
     cluster._founds_with_faults = False
-    staying, live, dead = sorted(cluster.routing.table.placements[1].nodes)
-    [spare] = set(NODES) - {staying, live, dead}
+    staying, simulate, dead = sorted(cluster.routing.table.placements[1].nodes)
+    [spare] = set(NODES) - {staying, simulate, dead}
 
     def remove(name: str, until: Placement) -> None:
         def is_placed() -> bool:
@@ -26,11 +26,11 @@ def test_a_dead_node_can_be_removed_while_the_removal_of_a_live_one_waits_for_it
         with tracers.declared():
             cluster._supervise()
             cluster._found()
-            remove(spare, until=Placement(nodes=[staying, live, dead]))
+            remove(spare, until=Placement(nodes=[staying, simulate, dead]))
             for group in cluster.groups:
                 group.node(dead).crash()
             cluster.world.run(cluster.world.now + 2)
-            remove(live, until=Placement(nodes=[staying, dead], leaving=live))
+            remove(simulate, until=Placement(nodes=[staying, dead], leaving=simulate))
             remove(dead, until=Placement(nodes=[staying]))
     finally:
         for group in cluster.groups:

@@ -1,6 +1,6 @@
-"""Letters: messages whose only effect is to be recorded, so that a loss, a duplicate or a wrong order shows.
+"""Tracers: messages whose only effect is to be recorded, so that a loss, a duplicate or a wrong order shows.
 
-The engine's own messages would hide most duplicates, because their handlers are idempotent. A letter is an
+The engine's own messages would hide most duplicates, because their handlers are idempotent. A tracer is an
 ExternalEvent whose guid names its writer and its number. It is sent from the writer's home to that of its WfRunId, and
 stored there under its position. The writer's home counts what it has sent.
 """
@@ -29,32 +29,32 @@ from tests.sim.world import Violation
 if TYPE_CHECKING:
     from tests.sim.partitions.cluster import Partitioned
 
-SEND: Final = "konik.SendLetter"
-_KIND: Final = "Letter"
+SEND: Final = "konik.SendTracer"
+_KIND: Final = "Tracer"
 
 WRITERS: Final = tuple(f"writer-{number}" for number in range(3))
 ADDRESSES: Final = tuple(f"address-{number}" for number in range(4))
 
 
-def slot_of_writer(letter: ExternalEvent) -> int:
-    return slots.of_wf_run(FIRST, WfRunId(id=letter.id.guid.partition("/")[0]))
+def slot_of_writer(tracer: ExternalEvent) -> int:
+    return slots.of_wf_run(FIRST, WfRunId(id=tracer.id.guid.partition("/")[0]))
 
 
-def _send(context: Context, letter: ExternalEvent) -> Empty:
-    ownership.require(context.txn, slot_of_writer(letter))
-    count = ExternalEvent(id=letter.id)
-    count.id.wf_run_id.id, _, number = letter.id.guid.partition("/")
+def _send(context: Context, tracer: ExternalEvent) -> Empty:
+    ownership.require(context.txn, slot_of_writer(tracer))
+    count = ExternalEvent(id=tracer.id)
+    count.id.wf_run_id.id, _, number = tracer.id.guid.partition("/")
     count.id.guid, count.content.int = "count", int(number)
     context.save(EXTERNAL_EVENTS, external_event_key(context.tenant, count.id), count)
-    context.send(messages.KINDS[_KIND], letter)
+    context.send(messages.KINDS[_KIND], tracer)
     return Empty()
 
 
-def _receive(context: Context, letter: ExternalEvent) -> None:
-    position = sum(1 for _ in _events(context.txn, letter.id.wf_run_id.id))
-    letter.id.guid = f"{position:05}/{letter.id.guid}"
-    letter.content.bool = context.command is not None and context.command.method == SEND
-    context.save(EXTERNAL_EVENTS, external_event_key(context.tenant, letter.id), letter)
+def _receive(context: Context, tracer: ExternalEvent) -> None:
+    position = sum(1 for _ in _events(context.txn, tracer.id.wf_run_id.id))
+    tracer.id.guid = f"{position:05}/{tracer.id.guid}"
+    tracer.content.bool = context.command is not None and context.command.method == SEND
+    context.save(EXTERNAL_EVENTS, external_event_key(context.tenant, tracer.id), tracer)
 
 
 def _events(state: View, wf_run: str) -> Iterable[tuple[bytes, bytes]]:
@@ -63,18 +63,18 @@ def _events(state: View, wf_run: str) -> Iterable[tuple[bytes, bytes]]:
 
 
 def received(state: View, address: str) -> list[str]:
-    """Returns the guids with which the letters were sent, in the order of their arrival."""
+    """Returns the guids with which the tracers were sent, in the order of their arrival."""
     return [EXTERNAL_EVENTS.parse(raw).id.guid.partition("/")[2] for _, raw in _events(state, address)]
 
 
 def _received_at_once(state: View, address: str) -> set[str]:
-    """Returns the guids of the letters that the sending command has delivered itself, within one partition."""
+    """Returns the guids of the tracers that the sending command has delivered itself, within one partition."""
     found = (EXTERNAL_EVENTS.parse(raw) for _, raw in _events(state, address))
-    return {letter.id.guid.partition("/")[2] for letter in found if letter.content.bool}
+    return {tracer.id.guid.partition("/")[2] for tracer in found if tracer.content.bool}
 
 
 def sent(state: View) -> frozenset[str]:
-    """Returns the guids of the letters of all writers whose homes are in this state."""
+    """Returns the guids of the tracers of all writers whose homes are in this state."""
     guids = set[str]()
     for writer in WRITERS:
         for _, raw in _events(state, writer):
@@ -83,14 +83,14 @@ def sent(state: View) -> frozenset[str]:
 
 
 def in_transit(state: View) -> list[str]:
-    """Returns the guids of the letters that are in the outbox, or deferred."""
+    """Returns the guids of the tracers that are in the outbox, or deferred."""
     deferred = (DEFERRED.parse(raw) for _, raw in state.scan(keys.DEFERRED, keys.after(keys.DEFERRED)))
     waiting = [*outbox.SPOOL.after(state, 0), *deferred]
     return [ExternalEvent.FromString(message.request).id.guid for message in waiting if message.kind == _KIND]
 
 
 RELEASE: Final = THIS._replace(
-    methods=ChainMap({SEND: Method(SEND, Kind.INTERNAL, ExternalEvent, None, lambda letter: letter, _send)}, METHODS)
+    methods=ChainMap({SEND: Method(SEND, Kind.INTERNAL, ExternalEvent, None, lambda tracer: tracer, _send)}, METHODS)
 )
 
 
@@ -105,7 +105,7 @@ def declared() -> Iterator[None]:
 
 
 class Writer:
-    """Sends one letter after the other, for as long as there are faults."""
+    """Sends one tracer after the other, for as long as there are faults."""
 
     def __init__(self, cluster: "Partitioned", name: str, pause: float) -> None:
         self._cluster, self._name, self._pause = cluster, name, pause
@@ -121,7 +121,7 @@ class Writer:
         self._count += 1
         address, guid = world.random.choice(ADDRESSES), f"{self._name}/{self._count}"
         self._sent[address].append(guid)
-        self._cluster.counts["letters"] += 1
+        self._cluster.counts["tracers"] += 1
         id = ExternalEventId(
             wf_run_id=WfRunId(id=address), external_event_def_id=ExternalEventDefId(name="go"), guid=guid
         )
@@ -132,7 +132,7 @@ class Writer:
         return not self._is_busy
 
     def check(self) -> None:
-        """At rest, each address has this writer's letters once, and in the order that `messages.py` promises."""
+        """At rest, each address has this writer's tracers once, and in the order that `messages.py` promises."""
         for address, sent in self._sent.items():
             state = self._cluster.home(address).state
             arrived = [guid for guid in received(state, address) if guid.startswith(f"{self._name}/")]

@@ -31,7 +31,7 @@ RECOVERY_SECONDS = 1.5
 COMPLETION_SECONDS_MAX = 60.0
 
 
-class Life:
+class Simulation:
     def __init__(self, seed: int, directory: Path) -> None:
         self.world = world = World(seed)
         draw = world.random.choice
@@ -66,7 +66,7 @@ class Life:
         partition.run(id)
         return id
 
-    def live(self, seconds: float) -> None:
+    def simulate(self, seconds: float) -> None:
         """Runs workers and workflows, with faults for `seconds`, and then until all is at rest. Raises Violation."""
         world = self.world
         for task_def in TASK_DEFS:
@@ -171,19 +171,19 @@ class Life:
 
 
 @contextmanager
-def started(seed: int, directory: Path) -> Iterator[Life]:
-    """Yields a life without workers, runs or faults. Raises Violation if a node logs an error."""
-    life = Life(seed, directory)
+def started(seed: int, directory: Path) -> Iterator[Simulation]:
+    """Yields a simulation without workers, runs or faults. Raises Violation if a node logs an error."""
+    simulation = Simulation(seed, directory)
     try:
         with capture_logs() as lines:
-            life.start()
-            yield life
+            simulation.start()
+            yield simulation
     except Violation as violation:
-        violation.add_note("\n".join(map(str, list(life.world.trace)[-60:])))
+        violation.add_note("\n".join(map(str, list(simulation.world.trace)[-60:])))
         raise
     finally:
-        for partition in life.partitions:
+        for partition in simulation.partitions:
             for node in partition.running():
                 node.crash()
-    if flaws := [line for line in lines if life.partitions[0].is_flaw(line)]:
-        raise Violation(f"logged: {flaws}")
+    if errors := [line for line in lines if simulation.partitions[0].is_error(line)]:
+        raise Violation(f"logged: {errors}")

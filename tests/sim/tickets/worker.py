@@ -11,12 +11,18 @@ from tests.sim.clients import Call
 from tests.sim.world import Violation
 
 if TYPE_CHECKING:
-    from tests.sim.tickets.simulation import Life
+    from tests.sim.tickets.simulation import Simulation
 
 
 class Worker:
-    def __init__(self, life: "Life", name: str, task_def: str, slots: int) -> None:
-        self._life, self._world, self.name, self.task_def, self._slots = life, life.world, name, task_def, slots
+    def __init__(self, simulation: "Simulation", name: str, task_def: str, slots: int) -> None:
+        self._simulation, self._world, self.name, self.task_def, self._slots = (
+            simulation,
+            simulation.world,
+            name,
+            task_def,
+            slots,
+        )
         self._request = PollTaskRequest(task_def_id=TaskDefId(name=task_def), client_id=name)
         self._running = 0
         self._connect()
@@ -27,7 +33,7 @@ class Worker:
         self._connect()
 
     def _connect(self) -> None:
-        self.gateway = self._world.random.choice(self._life.gateways)
+        self.gateway = self._world.random.choice(self._simulation.gateways)
         self.stream = self.gateway.dispatcher.open("default", self._on_ready)
         self.polls = 0
         """Its unanswered polls."""
@@ -44,7 +50,7 @@ class Worker:
             self.stream.ask(self._request)
 
     def _on_ready(self) -> None:
-        self.gateway.time.after(self._world.between(0, self._life.link_seconds), self._write)
+        self.gateway.time.after(self._world.between(0, self._simulation.link_seconds), self._write)
 
     def _write(self) -> None:
         while (relayed := self.stream.take()) is not None:
@@ -60,16 +66,16 @@ class Worker:
         self._world.note(self.name, "gets", *_name(task))
         if not self.polls or task.task_def_id.name != self.task_def:
             raise Violation(f"{self.name} did not ask for {_name(task)}")
-        if _name(task) in self._life.delivered:
+        if _name(task) in self._simulation.delivered:
             raise Violation(f"{_name(task)} was delivered twice")
-        self._life.delivered.add(_name(task))
-        self._life.counts["attempts replaced"] += task.attempt_number > 0
+        self._simulation.delivered.add(_name(task))
+        self._simulation.counts["attempts replaced"] += task.attempt_number > 0
         self.polls, self._running, self.idle_since = self.polls - 1, self._running + 1, self._world.now
-        self._world.after(self._world.between(0, self._life.task_seconds), partial(self._finish, task))
+        self._world.after(self._world.between(0, self._simulation.task_seconds), partial(self._finish, task))
 
     def _finish(self, task: ScheduledTask) -> None:
         report = ReportTaskRun(task_run_id=task.task_run_id, attempt_number=task.attempt_number, status=TASK_SUCCESS)
-        Call(self._life.homes[task.task_run_id.wf_run_id.id], "ReportTask", report, lambda _: None).send()
+        Call(self._simulation.homes[task.task_run_id.wf_run_id.id], "ReportTask", report, lambda _: None).send()
         self._running -= 1
         self._poll()
 
