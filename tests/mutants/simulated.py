@@ -113,9 +113,9 @@ _LOG_AND_STATE = (
     Mutant(
         "a lost disk's vote leaves the list before its new directory gets one",
         "tests.sim.node",
-        "        self._make(identity, Membership.of(*self.cluster.names).including(newcomer))\n",
+        "        self._format(identity, Membership.of(*self.cluster.names).including(newcomer))\n",
         "        founders, own, met = self.founders, self.identity, self.met\n"
-        "        self._make(identity, Membership.of(*self.cluster.names).including(newcomer))\n"
+        "        self._format(identity, Membership.of(*self.cluster.names).including(newcomer))\n"
         "        self.founders, self.identity, self.met = founders, own, met\n",
         NODES,
     ),
