@@ -63,7 +63,7 @@ def list_schedules(reader: Reader, request: ListSchedulesRequest) -> ScheduleLis
         schedule = SCHEDULED_WF_RUNS.parse(raw)
         if request.wf_spec_name not in ("", schedule.wf_spec_id.name):
             return None
-        next_ms = cron.next_start_ms(schedule, reader.now_ms)
+        next_ms = cron.Cron.of(schedule).next_ms(reader.now_ms)
         upcoming = UpcomingRun(schedule=shown(reader, schedule))
         if next_ms is not None and not upcoming.schedule.state.paused:
             set_timestamp(upcoming.next_start, next_ms)

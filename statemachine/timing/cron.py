@@ -1,40 +1,71 @@
 """Computes when a schedule is due, from a cron expression with five fields, in UTC or in the schedule's time zone.
 
-cronsim follows Debian's cron, and so did state machine version 1. LittleHorse differs in the two day fields, so
-`debian_equivalent` translates the expression of a new schedule.
+Expressions are evaluated as Debian's cron does it. LittleHorse differs in the two day fields, so `debian_equivalent`
+translates the expression of a new schedule.
+
+Logs and stored schedules from before the request limits can hold expressions of megabytes. An expression is therefore
+read in chunks and only once for each command, and the search for a time does not depend on its length.
 """
 
 import re
-from datetime import UTC, datetime
-from typing import Final
-
-from cronsim import CronSim, CronSimError
+from bisect import bisect_left
+from calendar import monthrange
+from collections.abc import Iterator
+from datetime import MAXYEAR, date
+from functools import cache, partial
+from typing import Final, NamedTuple
 
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import TimeZone
 from konik.statemachine import limits
 from konik.statemachine.timing import zones
 
-_PART: Final = r"(\*|\d+|[A-Za-z]{3})(-(\d+|[A-Za-z]{3}))?(/\d+)?"
-_FIELD: Final = re.compile(rf"{_PART}(,{_PART})*")
-"""cronsim would also accept seconds, L for the last day, and # for the nth weekday of a month."""
+
+class _Field(NamedTuple):
+    name: str
+    values: range
+    words: tuple[str, ...] = ()
+    """The names of the values, from the first one on."""
+
+
+_FIELDS: Final = (
+    _Field("minute", range(60)),
+    _Field("hour", range(24)),
+    _Field("day-of-month", range(1, 32)),
+    _Field("month", range(1, 13), ("JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC")),
+    _Field("day-of-week", range(8), ("SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT")),
+)
+
+_SPAN: Final = re.compile(r"(\*|\d++|[A-Za-z]{3})(?:-(\d++|[A-Za-z]{3}))?")
+"""A term of a field's list, without its step."""
+_DIGITS_MAX: Final = 4_300
+"""The length of a number, with its leading zeros. It is the most that `int` reads."""
+
+_CHUNK_CHARACTERS: Final = 65_536
+_COMMA: Final = re.compile(",")
+_BLANK: Final = re.compile(r"\s")
 
 _UNRESTRICTED: Final = ("*", "*/1")
 _SUNDAYS: Final = (
-    (r"(?<!SUN)-SUN\b", "-7"),  # In a range, SUN is the last day of the week.
-    (r"\bSUN-7\b", "7-7"),
-    (r"(^|,)0*7/", r"\g<1>0/"),  # Steps from Sunday start at the first day.
+    (re.compile(r"(?<!SUN)-SUN\b", re.IGNORECASE), "-7"),  # In a range, SUN is the last day of the week.
+    (re.compile(r"\bSUN-7\b", re.IGNORECASE), "7-7"),
+    (re.compile(r"(?<![^,])0*+7/"), "0/"),  # Steps from Sunday start at the first day.
 )
+
+_EPOCH_DAY: Final = date(1970, 1, 1).toordinal()
+_LEAP_YEAR: Final = 2000
+_DAY_MINUTES: Final = 24 * 60
+_MINUTE_MS: Final = 60_000
 
 
 def debian_equivalent(expression: str) -> str | None:
-    """Translates an expression from LittleHorse's dialect to cronsim's. Returns None if no change is needed."""
-    fields = expression.split()
-    if len(fields) != 5:
+    """Translates an expression from LittleHorse's dialect to Debian's. Returns None if no change is needed."""
+    fields = expression.split(maxsplit=len(_FIELDS))
+    if len(fields) != len(_FIELDS):
         return None
     minute, hour, day, month, weekday = fields
     for pattern, replacement in _SUNDAYS:
-        weekday = re.sub(pattern, replacement, weekday, flags=re.IGNORECASE)
+        weekday = ",".join(pattern.sub(replacement, chunk) for chunk in _chunks(weekday, _COMMA))
     if day not in _UNRESTRICTED and weekday not in _UNRESTRICTED:
         # Either field may match. Debian's cron requires both to match if one of them starts with a star.
         day, weekday = re.sub(r"^\*", "1-31", day), re.sub(r"^\*", "0-7", weekday)
@@ -42,51 +73,137 @@ def debian_equivalent(expression: str) -> str | None:
     return None if translated == fields else " ".join(translated)
 
 
-def next_start_ms(schedule: ScheduledWfRun, after_ms: int) -> int | None:
-    """`next_ms` for a schedule, with the meaning that its expression had when it was stored."""
-    expression = schedule.equivalent_cron_expression or schedule.cron_expression
-    if schedule.options.HasField("time_zone"):
-        return next_in_zone_ms(expression, schedule.options.time_zone, after_ms)
-    return next_ms(expression, after_ms)
+def normal_form(expression: str) -> str:
+    """Returns the expression in upper case, with single spaces. It need not be valid."""
+    return " ".join(filter(None, (" ".join(chunk.upper().split()) for chunk in _chunks(expression, _BLANK))))
 
 
-def next_in_zone_ms(expression: str, zone: TimeZone, after_ms: int) -> int | None:
-    """`next_ms` on the zone's wall clock, with the rules of Debian's cron for clock changes.
+class Cron:
+    """A parsed cron expression, on the wall clock of a time zone or in UTC."""
 
-    An expression whose minute or hour starts with a star follows the clock, so it keeps its interval. Any other one
-    names times of day: a skipped time fires when the clock changes, and a repeated time fires only the first time.
+    def __init__(self, expression: str, zone: TimeZone | None = None) -> None:
+        """Raises ValueError with the reason if the expression is invalid."""
+        # With more fields than that, a rejection's message is cut before the count.
+        texts = expression.split(maxsplit=limits.MESSAGE_CHARACTERS_MAX)
+        if len(texts) != len(_FIELDS):
+            raise ValueError(f"it has {len(texts)} fields, not 5: minute, hour, day of month, month, day of week")
+        values = [_values(field, text) for field, text in zip(_FIELDS, texts, strict=True)]
+        for field, found in zip(_FIELDS, values, strict=True):
+            if not found:
+                raise ValueError(f"Bad {field.name}")
+        self._minutes, self._hours, self._days, self._months, weekdays = values
+        self._weekdays = {weekday % 7 for weekday in weekdays}
+        self._needs_both_days = texts[2].startswith("*") or texts[4].startswith("*")
+        self._follows_clock = texts[0].startswith("*") or texts[1].startswith("*")
+        self._zone = zone
+        if self._needs_both_days and all(self._days[0] > monthrange(_LEAP_YEAR, month)[1] for month in self._months):
+            raise ValueError("Bad day-of-month")
+
+    @classmethod
+    def of(cls, schedule: ScheduledWfRun) -> "Cron":
+        """Parses a schedule's expression, with the meaning that it had when it was stored."""
+        zone = schedule.options.time_zone if schedule.options.HasField("time_zone") else None
+        return cls(schedule.equivalent_cron_expression or schedule.cron_expression, zone)
+
+    def next_ms(self, after_ms: int) -> int | None:
+        """Returns the first time after `after_ms`, in milliseconds since the epoch, or None if there is none.
+
+        Clock changes follow Debian's rules. An expression whose minute or hour starts with a star follows the clock, so
+        it keeps its interval. Any other one names times of day: a skipped time fires when the clock changes, and a
+        repeated time fires only the first time.
+        """
+        if (zone := self._zone) is None:
+            return self._next_on_clock_ms(after_ms)
+        for period in range(zones.period_at(zone, after_ms), len(zone.offsets)):
+            offset_ms = zone.offsets[period] * 1000
+            begin_ms = zone.transitions[period - 1] * 1000 if period else after_ms
+            wall_ms = max(after_ms, begin_ms - 1) + offset_ms
+            if period and not self._follows_clock:
+                reached_ms = begin_ms - 1 + zone.offsets[period - 1] * 1000  # The wall clock just before the change.
+                wall_ms = reached_ms if after_ms < begin_ms else max(wall_ms, reached_ms)
+            match_ms = self._next_on_clock_ms(wall_ms)
+            if match_ms is None:
+                break
+            due_ms = max(match_ms - offset_ms, begin_ms)
+            if period == len(zone.transitions) or due_ms < zone.transitions[period] * 1000:
+                return due_ms
+        return None
+
+    def _next_on_clock_ms(self, after_ms: int) -> int | None:
+        if after_ms + _MINUTE_MS > limits.TIME_MS_MAX:
+            return None
+        today, earliest = divmod(after_ms // _MINUTE_MS + 1, _DAY_MINUTES)
+        for day in self._days_from(date.fromordinal(_EPOCH_DAY + today)):
+            if (minute := self._minute_from(earliest if day == today else 0)) is not None:
+                return (day * _DAY_MINUTES + minute) * _MINUTE_MS
+        return None
+
+    def _days_from(self, start: date) -> Iterator[int]:
+        """Yields the matching days, counted from the epoch. The rarest, a leap day's weekday, is 40 years apart."""
+        for year in range(start.year, MAXYEAR + 1):
+            for month in self._months:
+                if (year, month) < (start.year, start.month):
+                    continue
+                before = date(year, month, 1).toordinal() - 1  # Ordinals that divide by 7 are Sundays.
+                first, last = start.day if (year, month) == (start.year, start.month) else 1, monthrange(year, month)[1]
+                for day in self._days if self._needs_both_days else range(first, last + 1):
+                    is_weekday = (before + day) % 7 in self._weekdays
+                    if first <= day <= last and (is_weekday or not self._needs_both_days and day in self._days):
+                        yield before + day - _EPOCH_DAY
+
+    def _minute_from(self, earliest: int) -> int | None:
+        """Returns the first matching minute of a day that is not before `earliest`."""
+        for hour in self._hours[bisect_left(self._hours, earliest // 60) :]:
+            if (place := bisect_left(self._minutes, earliest - hour * 60)) < len(self._minutes):
+                return hour * 60 + self._minutes[place]
+        return None
+
+
+def _values(field: _Field, text: str) -> list[int]:
+    """Returns the values of a field in order, or none if one of its terms is invalid.
+
+    Raises ValueError for a syntax error, which is reported before the invalid terms of any field.
     """
-    follows_clock = any(field.startswith("*") for field in expression.split()[:2])
-    for period in range(zones.period_at(zone, after_ms), len(zone.offsets)):
-        offset_ms = zone.offsets[period] * 1000
-        begin_ms = zone.transitions[period - 1] * 1000 if period else after_ms
-        wall_ms = max(after_ms, begin_ms - 1) + offset_ms
-        if period and not follows_clock:
-            reached_ms = begin_ms - 1 + zone.offsets[period - 1] * 1000  # The wall clock just before the change.
-            wall_ms = reached_ms if after_ms < begin_ms else max(wall_ms, reached_ms)
-        match_ms = next_ms(expression, wall_ms)
-        if match_ms is None:
-            break
-        due_ms = max(match_ms - offset_ms, begin_ms)
-        if period == len(zone.transitions) or due_ms < zone.transitions[period] * 1000:
-            return due_ms
-    return None
+    found, is_valid = set[int](), True
+    for chunk in _chunks(text, _COMMA):
+        span_of = cache(partial(_span, field))
+        for term in set(chunk.split(",")):
+            span, has_step, digits = term.partition("/")
+            values = span_of(span, has_step)
+            if values is None or has_step and not digits.isdecimal():
+                raise ValueError(f"the field {text} cannot be read")
+            if values and (step := _number(digits) if has_step else 1):
+                found.update(values[::step])
+            else:
+                is_valid = False
+    return sorted(found) if is_valid else []
 
 
-def next_ms(expression: str, after_ms: int) -> int | None:
-    """Returns the first time after `after_ms` that matches, in milliseconds since the epoch, or None if none does.
+def _span(field: _Field, text: str, has_step: str) -> range | None:
+    """Returns the values of a term before its step is applied: none if it is invalid, and None for a syntax error."""
+    if text == "*":
+        return field.values
+    if (match := _SPAN.fullmatch(text)) is None:
+        return None
+    first = _value(field, match[1])
+    last = _value(field, match[2]) if match[2] else field.values[-1] if has_step else first
+    return range(0) if first is None or last is None else range(first, last + 1)
 
-    Raises ValueError with the reason if the expression is invalid.
-    """
-    fields = expression.split()
-    if len(fields) != 5:
-        raise ValueError(f"it has {len(fields)} fields, not 5: minute, hour, day of month, month, day of week")
-    wrong = next((field for field in fields if _FIELD.fullmatch(field) is None), None)
-    if wrong is not None:
-        raise ValueError(f"the field {wrong} cannot be read")
-    try:
-        due = next(CronSim(" ".join(fields), datetime.fromtimestamp(after_ms // 1000, UTC)), None)
-    except CronSimError as error:
-        raise ValueError(str(error)) from error
-    due_ms = None if due is None else int(due.timestamp()) * 1000
-    return due_ms if due_ms is not None and due_ms <= limits.TIME_MS_MAX else None
+
+def _value(field: _Field, text: str) -> int | None:
+    word = text.upper()
+    value = field.values[field.words.index(word)] if word in field.words else _number(text)
+    return value if value is not None and value in field.values else None
+
+
+def _number(text: str) -> int | None:
+    return int(text) if len(text) <= _DIGITS_MAX and text.isascii() and text.isdecimal() else None
+
+
+def _chunks(text: str, separator: re.Pattern[str]) -> Iterator[str]:
+    """Splits the text at some of its separators, so that splitting one chunk further takes little memory."""
+    start = 0
+    while (found := separator.search(text, start + _CHUNK_CHARACTERS)) is not None:
+        yield text[start : found.start()]
+        start = found.end()
+    yield text[start:]

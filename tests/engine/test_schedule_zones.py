@@ -27,7 +27,7 @@ def ms(time):
 def firings(expression, name, after, count):
     found = [ms(after)]
     for _ in range(count):
-        found.append(cron.next_in_zone_ms(expression, time_zones.rules(name), found[-1]))
+        found.append(cron.Cron(expression, time_zones.rules(name)).next_ms(found[-1]))
     return [datetime.fromtimestamp(each // 1000, time_zones.load(name)) for each in found[1:]]
 
 

@@ -154,7 +154,7 @@ def test_a_list_says_when_each_schedule_starts_the_next_run(nightly: Cluster) ->
 
 def test_the_calendar_has_its_odd_days() -> None:
     leap = int(datetime(2027, 1, 1, tzinfo=UTC).timestamp()) * 1000
-    due = cron.next_ms("0 0 29 2 *", leap)
+    due = cron.Cron("0 0 29 2 *").next_ms(leap)
     assert due is not None and datetime.fromtimestamp(due / 1000, UTC) == datetime(2028, 2, 29, tzinfo=UTC)
 
 

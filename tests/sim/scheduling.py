@@ -182,5 +182,5 @@ def _next_ms(schedule, after_ms):
 
 def run_with_schedules(seed: int, seconds: float, directory: Path) -> Nodes:
     """Runs one simulation. Raises SimulationFailure."""
-    with patch.object(cron, "next_start_ms", _next_ms), patch.multiple(limits, **SHORTER):
+    with patch.object(cron.Cron, "next_ms", _next_ms), patch.multiple(limits, **SHORTER):
         return run(seed, seconds, directory, kind=Scheduling)

@@ -11,7 +11,6 @@ from konik.statemachine.context import Context
 from konik.statemachine.queries.schedules import add_parent, shown_state
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.timing import cron
 from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 
@@ -62,12 +61,12 @@ def backfill_schedule(context: Context, request: BackfillScheduleRequest) -> Sch
     if not request.HasField("start") or not 0 <= start_ms <= end_ms:
         raise invalid("a backfill needs a start that is in the past, and not after its end or before 1970")
     runs.check_inputs(context, schedule.request(start_ms))
-    time_ms = cron.next_start_ms(schedule.definition, start_ms - 1)
+    time_ms = schedule.time_after(start_ms - 1)
     while time_ms is not None and time_ms <= end_ms:
         if len(state.backfill) == limits.SCHEDULE_BACKFILL_TIMES_MAX:
             raise invalid(f"the period has more than {limits.SCHEDULE_BACKFILL_TIMES_MAX} scheduled times; split it")
         set_timestamp(state.backfill.add(), time_ms)
-        time_ms = cron.next_start_ms(schedule.definition, time_ms)
+        time_ms = schedule.time_after(time_ms)
     if not state.backfill:
         raise invalid(f"schedule {request.id.id} has no scheduled time in that period")
     state.backfill_total = len(state.backfill)

@@ -112,7 +112,7 @@ def _derived_id(context: Context, definition: ScheduledWfRun) -> str:
 
     Masked inputs are left out, because a reader could test guesses against the digest.
     """
-    identity = ScheduledWfRun(cron_expression=" ".join(definition.cron_expression.upper().split()))
+    identity = ScheduledWfRun(cron_expression=cron.normal_form(definition.cron_expression))
     identity.options.time_zone.name = definition.options.time_zone.name
     for name in sorted(set(definition.variables) - masked_inputs(context, definition)):
         identity.variables[name].CopyFrom(definition.variables[name])
@@ -151,7 +151,7 @@ def _state(context: Context, definition: ScheduledWfRun) -> ScheduleState:
     state = state_of(context, definition)
     if state is None:
         state = ScheduleState()
-        if (next_ms := cron.next_start_ms(definition, context.now_ms)) is not None:
+        if (next_ms := cron.Cron.of(definition).next_ms(context.now_ms)) is not None:
             set_timestamp(state.next_time, next_ms)
     return state
 
@@ -165,7 +165,7 @@ def _restart_timer(schedule: Schedule, keeps_missed: bool) -> None:
     if keeps_missed and schedule.next_ms is not None and schedule.next_ms <= now_ms:
         return
     try:
-        next_ms = cron.next_start_ms(schedule.definition, now_ms)
+        next_ms = schedule.time_after(now_ms)
     except ValueError as error:
         raise invalid(f"{schedule.definition.cron_expression!r} is no cron expression: {error}") from error
     if next_ms is None:

@@ -26,7 +26,7 @@ from konik.statemachine.storage.tables import (
     schedule_state_key,
     scheduled_wf_run_key,
 )
-from konik.statemachine.timing import cron, entry_time, timers
+from konik.statemachine.timing import entry_time, timers
 from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 
@@ -40,7 +40,7 @@ def _on_timer(context: Context, timer: ScheduledStart, created_ms: int) -> None:
     if schedule.next_ms != time_ms:
         return
     if not version.SCHEDULE_STATE.is_active(context.txn):
-        schedule.start_timer(cron.next_start_ms(definition, time_ms))
+        schedule.start_timer(schedule.time_after(time_ms))
         context.send(runs.START_UNTRACKED, schedule.request(time_ms))
         return
     now_ms = entry_time.now_ms(context.txn)
@@ -55,7 +55,7 @@ def _on_timer(context: Context, timer: ScheduledStart, created_ms: int) -> None:
 def _catch_up(schedule: Schedule, time_ms: int, now_ms: int) -> int | None:
     """Skips a batch of due times, or up to the first one that counts, which then fires. Returns the next time."""
     for _ in range(limits.SCHEDULE_SKIPPED_PER_BATCH):
-        next_ms = cron.next_start_ms(schedule.definition, time_ms)
+        next_ms = schedule.time_after(time_ms)
         is_latest = next_ms is None or next_ms > now_ms
         if schedule.state.paused:
             _skip(schedule.state, time_ms, Firing.SKIPPED_PAUSED)

@@ -15,23 +15,31 @@ from konik.statemachine.storage.tables import (
     scheduled_wf_run_key,
 )
 from konik.statemachine.timing import entry_time, timers, zones
+from konik.statemachine.timing.cron import Cron
 from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 
 class Schedule:
     """A schedule. Exactly one of its timers is valid: the one for `state.next_time`."""
 
-    __slots__ = ("context", "definition", "key", "state")
+    __slots__ = ("_cron", "context", "definition", "key", "state")
 
     def __init__(self, context: Context, definition: ScheduledWfRun, state: ScheduleState) -> None:
         self.context = context
         self.definition = definition
         self.state = state
         self.key = scheduled_wf_run_key(context.tenant, definition.id)
+        self._cron: Cron | None = None
 
     @property
     def next_ms(self) -> int | None:
         return milliseconds(self.state.next_time) if self.state.HasField("next_time") else None
+
+    def time_after(self, time_ms: int) -> int | None:
+        """Returns the next scheduled time, or None. Raises ValueError if the cron expression is invalid."""
+        if self._cron is None:
+            self._cron = Cron.of(self.definition)
+        return self._cron.next_ms(time_ms)
 
     def save(self) -> None:
         """Stores the state."""
