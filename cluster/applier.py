@@ -162,7 +162,7 @@ class Applier:
         self._wake_waiters()
 
     def _run(self) -> None:
-        if self._scheduled or self._stopped or self._pauses:
+        if self._scheduled or self._stopped:
             return
         if self.halted or self.doubted is not None:
             return

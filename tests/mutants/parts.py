@@ -411,9 +411,16 @@ _APPLYING = (
     Mutant(
         "nothing is applied while the state is replaced",
         "konik.cluster.applier",
-        "if self._scheduled or self._stopped or self._pauses:",
-        "if self._scheduled or self._stopped:",
+        "while self._queue and not self.halted and not self._pauses:",
+        "while self._queue and not self.halted:",
         APPLIER + "test_nothing_is_applied_while_the_state_is_being_replaced",
+    ),
+    Mutant(
+        "a pause between two entries takes effect before the second",
+        "konik.cluster.applier",
+        "while self._queue and not self.halted and not self._pauses:",
+        "paused = self._pauses\n        while self._queue and not self.halted and not paused:",
+        APPLIER + "test_a_pause_after_an_entry_keeps_the_state_at_that_entry",
     ),
     Mutant(
         "what comes behind a defect is told to nobody before the others have been asked",

@@ -141,6 +141,15 @@ def test_nothing_is_applied_while_the_state_is_being_replaced(world: World, cloc
     assert world.machine.applied == [6] and (world.applier.applied, world.applier.applied_term) == (6, 1)
 
 
+def test_a_pause_after_an_entry_keeps_the_state_at_that_entry(world: World) -> None:
+    """A backup takes its snapshot that way, at the entry of its cut."""
+    world.on_entry = lambda index: world.applier.pause()
+    world.applier.feed([entry(1, 1), entry(2, 2)])
+    assert world.machine.applied == [1]
+    world.applier.resume()
+    assert world.machine.applied == [1, 2]
+
+
 def test_an_entry_that_is_half_applied_when_the_state_is_replaced_is_never_finished(
     world: World, clock: HandClock
 ) -> None:
