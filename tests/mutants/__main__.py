@@ -6,27 +6,54 @@ Exits with code 1 if a test passes with its mutant, or fails without one.
 """
 
 import argparse
+import multiprocessing
 import os
 import subprocess
 import sys
+import tempfile
+import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from rich.console import Console
-from rich.progress import track
 
-from tests.mutants import core, gateway, merging, messages, parts, placements, routes, simulated, splits, tickets
+from tests.mutants import (
+    core,
+    gateway,
+    merging,
+    messages,
+    parts,
+    placements,
+    planting,
+    routes,
+    simulated,
+    splits,
+    tickets,
+)
 from tests.mutants.mutant import Mutant
-from tests.mutants.planting import packed
 
 ROOT = Path(__file__).parents[2]
-SEEDS_MAX = 40
-"""In which a simulation must notice."""
-PYTEST = (sys.executable, "-m", "pytest", "-q", "-x", "-m", "", "-p", "no:cacheprovider")
-SIDE_BY_SIDE = ("-n", str(os.cpu_count()), "--dist", "loadfile")
+PRELOADED = (
+    "tests.mutants.planting",
+    "grpc.aio",
+    "hypothesis.strategies",
+    "konik.api.pb.service_pb2",
+    "littlehorse.workflow",
+    "lmdb",
+    "pydantic_settings",
+    "pytest_asyncio",
+    "structlog",
+    "xdist.plugin",
+)
+"""Each mutant is forked from a process that has imported these, which takes longer than most tests do.
+
+None of them may import a module that a mutant breaks.
+"""
+PROGRESS_MUTANTS = 10
+SLOW_SECONDS = 30
+"""A mutant that takes longer is named. If its test is a simulation, it needs a better `first_seed`."""
 
 MUTANTS = (
     *simulated.MUTANTS,
@@ -43,46 +70,51 @@ MUTANTS = (
 
 
 class Outcome(NamedTuple):
-    noticed: bool
-    said: str
+    is_noticed: bool
+    seconds: float
+    output: str
 
 
 def outcome(mutant: Mutant) -> Outcome:
-    """Of its test, in a process that has the defect."""
-    environment = {
-        **os.environ,
-        **packed(mutant),
-        "KONIK_FIRST_SEED": str(mutant.first_seed),
-        "KONIK_SEEDS": str(SEEDS_MAX),
-        "KONIK_TEST_SECONDS_MAX": "3",  # what a mutant keeps from happening is not waited for any longer
-    }
-    command = (*PYTEST, "-p", "tests.mutants.planting", f"tests/{mutant.test}")
-    run = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True)
-    noticed = run.returncode == pytest.ExitCode.TESTS_FAILED
-    return Outcome(noticed, run.stdout + run.stderr)
+    """Runs the mutant's test in a new process."""
+    started = time.monotonic()
+    with tempfile.TemporaryDirectory() as directory:
+        log = Path(directory, "log")
+        process = multiprocessing.Process(target=planting.run_test, args=(mutant, log))
+        process.start()
+        process.join()
+        return Outcome(process.exitcode == pytest.ExitCode.TESTS_FAILED, time.monotonic() - started, log.read_text())
 
 
-def sound(mutants: Sequence[Mutant]) -> bool:
-    """Whether all their tests pass without a mutant."""
+def pass_without_mutants(mutants: Sequence[Mutant]) -> bool:
+    """Returns whether the tests of these mutants pass on the unchanged source."""
     tests = sorted({f"tests/{mutant.test}" for mutant in mutants})
-    return subprocess.run((*PYTEST, *SIDE_BY_SIDE, *tests), cwd=ROOT).returncode == pytest.ExitCode.OK
+    command = (sys.executable, "-m", "pytest", *planting.PYTEST_OPTIONS, "-n", "auto", "--dist", "loadfile", *tests)
+    return subprocess.run(command, env=os.environ | {"KONIK_SEEDS": "2"}).returncode == pytest.ExitCode.OK
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--only", default="", metavar="TEXT", help="rules whose words or test contain this")
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("--only", default="", metavar="TEXT", help="only the mutants whose rule or test contains this")
     arguments = parser.parse_args()
     mutants = [mutant for mutant in MUTANTS if arguments.only in mutant.rule or arguments.only in mutant.test]
-    if not sound(mutants):
+    if not mutants:
+        parser.error(f"no mutant's rule or test contains {arguments.only!r}")
+    os.chdir(ROOT)
+    if not pass_without_mutants(mutants):
         return 1
-    console = Console()
+    multiprocessing.set_start_method("forkserver")
+    multiprocessing.set_forkserver_preload(list(PRELOADED))
+    unnoticed = 0
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        outcomes = track(pool.map(outcome, mutants), "Breaking rules", total=len(mutants), console=console)
-        found = dict(zip(mutants, outcomes, strict=True))
-    unnoticed = [mutant for mutant in mutants if not found[mutant].noticed]
-    for mutant in unnoticed:
-        console.print(f"not noticed: {mutant.rule}\n{found[mutant].said}", markup=False)
-    console.print(f"{len(mutants)} rules broken, {len(unnoticed)} not noticed")
+        for number, (mutant, found) in enumerate(zip(mutants, pool.map(outcome, mutants), strict=True), 1):
+            if not found.is_noticed:
+                unnoticed += 1
+                print(f"not noticed: {mutant.rule}\n{found.output}")
+            elif found.seconds > SLOW_SECONDS:
+                print(f"noticed only after {found.seconds:.0f} s: {mutant.rule}\n{found.output}")
+            if number % PROGRESS_MUTANTS == 0 or number == len(mutants):
+                print(f"{number} of {len(mutants)} rules broken, {unnoticed} not noticed", flush=True)
     return 1 if unnoticed else 0
 
 

@@ -1,20 +1,22 @@
-"""A pytest plugin that loads one module with a defect in it: the mutant that the environment holds."""
+"""Runs a mutant's test in a process that imports one module with the bug in it."""
 
-import json
+import gc
 import os
 import sys
 from collections.abc import Sequence
 from importlib.machinery import ModuleSpec, SourceFileLoader
+from pathlib import Path
 from types import CodeType, ModuleType
+
+import pytest
 
 from tests.mutants.mutant import Mutant
 
-VARIABLE = "KONIK_MUTANT"
-
-
-def packed(mutant: Mutant) -> dict[str, str]:
-    """What the environment of the process needs."""
-    return {VARIABLE: json.dumps(mutant)}
+PYTEST_OPTIONS = ("-q", "-x", "-m", "", "-p", "no:cacheprovider")
+SEEDS_MAX = 40
+"""A simulation must notice its mutant within this many seeds."""
+WAIT_SECONDS_MAX = 3
+"""How long a test waits for something that the mutant prevents."""
 
 
 class BrokenLoader(SourceFileLoader):
@@ -27,7 +29,7 @@ class BrokenLoader(SourceFileLoader):
 
 
 class Finder:
-    """Finds the mutant's module where all others look, and gives it the loader that breaks it."""
+    """Finds the mutant's module through the other finders, and gives it the loader that breaks it."""
 
     def __init__(self, mutant: Mutant) -> None:
         self._mutant = mutant
@@ -44,5 +46,21 @@ class Finder:
         return spec
 
 
-if VARIABLE in os.environ:
-    sys.meta_path.insert(0, Finder(Mutant(*json.loads(os.environ[VARIABLE]))))
+def run_test(mutant: Mutant, log: Path) -> None:
+    """Writes pytest's output to `log`, and exits with pytest's exit code."""
+    with log.open("wb") as output:
+        for stream in (sys.stdout, sys.stderr):
+            os.dup2(output.fileno(), stream.fileno())
+    if mutant.module in sys.modules:
+        print(f"{mutant.module} was imported before the fork, so it cannot be broken")
+        sys.exit(pytest.ExitCode.USAGE_ERROR)
+    gc.freeze()  # A collection would touch, and so copy, every page that is shared with the parent.
+    sys.meta_path.insert(0, Finder(mutant))
+    os.environ.update(
+        KONIK_FIRST_SEED=str(mutant.first_seed),
+        KONIK_SEEDS=str(SEEDS_MAX),
+        KONIK_TEST_SECONDS_MAX=str(WAIT_SECONDS_MAX),
+    )
+    # The plugins were imported before the fork, which pytest would warn of.
+    options = (*PYTEST_OPTIONS, "--tb=line", "-W", "ignore::pytest.PytestAssertRewriteWarning")
+    sys.exit(pytest.main([*options, f"tests/{mutant.test}"]))
