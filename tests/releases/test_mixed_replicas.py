@@ -1,69 +1,59 @@
-"""Until version 2 is active, this code must write exactly the bytes that release 71a44a8 writes.
+"""While a release's version of the state machine is active, this code must write exactly that release's bytes.
 
 Replicas of both releases apply the same log during a rolling upgrade. The logs here come from the release's own tests.
 """
 
-import os
-import pickle
-import subprocess
-from pathlib import Path
-
 import pytest
 
-from konik.statemachine.entry import Batch, ClientId, Command, CommandId
-from konik.statemachine.machine import Machine
-from konik.testing.engine import MemoryView
-from tests.releases.history import release
-from tests.releases.recording.entries import Changes
+from tests.releases import histories
+from tests.releases.recording import replay
+
+SHOWN_MAX = 20
+CONTEXT_BYTES = 200
 
 
-def record(file):
-    old = release("71a44a8")
-    environment = os.environ | {"KONIK_HISTORIES": str(file), "PYTHONPATH": str(Path(__file__).with_name("recording"))}
-    command = [old.python, "-m", "pytest", "-q", "-p", "entries", "-p", "no:cacheprovider", "tests/engine"]
-    done = subprocess.run(command, cwd=old.source, env=environment, capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout[-3000:] + done.stderr
-
-
-def histories(file):
-    with file.open("rb") as stream:
-        while stream.peek(1):
-            yield pickle.load(stream)
-
-
-def batch(version, time_ms, floors, commands):
-    commands = [
-        Command(method, tenant, principal, CommandId(*id), client_id and ClientId(*client_id), request)
-        for method, tenant, principal, id, client_id, request in commands
-    ]
-    return Batch(version, time_ms, tuple(CommandId(*each) for each in floors), tuple(commands))
-
-
-def first_difference(events):
-    view = MemoryView()
-    machine, changes = Machine(view, lambda index, command, error: None), Changes(view)
-    for kind, argument, expected in events:
-        if kind == "write":
-            view.write(expected)
-            machine.replaced()
-        elif kind == "term":
-            machine.begin_term(*argument)
-        else:
-            list(machine.apply(argument[0], batch(*argument[1:])))
-        if (actual := changes.take()) != expected:
-            key = min(key for key in actual.keys() | expected.keys() if actual.get(key, 0) != expected.get(key, 0))
-            was, now = (each.get(key, "unchanged") for each in (expected, actual))
-            return f"entry {argument[0]}, key {key}:\n  71a44a8: {was!r:.600}\n  now:     {now!r:.600}"
+def first_difference(steps):
+    outcomes = replay.outcomes(steps)
+    for kind, argument, expected in steps:
+        try:
+            actual = next(outcomes)
+        except Exception as error:
+            return f"{_named(kind, argument)} raises {error!r}"
+        if actual != expected:
+            outcomes.close()
+            return f"{_named(kind, argument)}, {_contrasted(expected, actual)}"
+    outcomes.close()
     return None
 
 
-@pytest.mark.thorough
-def test_every_entry_of_version_1_changes_the_same_bytes(tmp_path):
-    record(file := tmp_path / "histories")
-    differences, entries = [], 0
-    for test, events in histories(file):
-        entries += len(events)
-        if difference := first_difference(events):
+def _named(kind, argument):
+    return f"entry {argument[0]} {[command[0] for command in argument[-1]][:3]}" if kind == "entry" else kind
+
+
+def _contrasted(expected, actual):
+    for was, now in zip(expected[:2], actual[:2], strict=True):
+        for key in sorted(was.keys() | now.keys()):
+            values = [each.get(key, b"(unchanged)") for each in (was, now)]
+            if values[0] != values[1]:
+                old, new = (b"(deleted)" if each is None else each for each in values)
+                common = next((at for at, pair in enumerate(zip(old, new, strict=False)) if pair[0] != pair[1]), 0)
+                part = slice(max(0, common - CONTEXT_BYTES // 2), common + CONTEXT_BYTES)
+                return f"key {key}:\n  release: {old[part]}\n  now:     {new[part]}"
+    return f"fuel: {expected[2]} in the release, {actual[2]} now"
+
+
+def assert_same_bytes(recorded, steps_min):
+    differences, count = [], 0
+    for test, steps in recorded:
+        count += len(steps)
+        if difference := first_difference(steps):
             differences.append(f"{test}: {difference}")
-    assert entries > 10_000
-    assert not differences, "\n".join(differences)
+    if differences:
+        pytest.fail("\n".join([f"{len(differences)} histories differ:", *differences[:SHOWN_MAX]]), pytrace=False)
+    assert count > steps_min
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("commit", ["71a44a8", "298013d8"])
+def test_every_entry_changes_the_same_bytes_as_in_the_release(commit):
+    assert_same_bytes(histories.of_release(commit), 10_000)
