@@ -67,16 +67,17 @@ test-waiting: setup ## The rest of `test`: real processes, sockets and the brows
 	$(V)/pytest -q -rs tests/chaos
 	$(V)/pytest -q -rs tests/console # Separately: Playwright's event loop conflicts with asyncio tests.
 
-thorough: test partitioned mutants chaos dependencies ## The slow tests too. Run it before a release and after changes to cluster/
-	KONIK_SEEDS=100 $(V)/pytest -q -n 2 tests/sim
-	$(V)/pytest -q -rs -m thorough --ignore=tests/console
-	$(V)/pytest -q -rs -m thorough tests/console
+thorough: setup ## `test` and the slow tests, without the parts that have passed on this commit: PARTS="chaos mutants"; OPTIONS=--list
+	@$(V)/python -m tests.thorough $(OPTIONS) $(PARTS)
+
+soak: setup ## More seeds and longer fault injection than `thorough` has: SECONDS=600 for each; PARTS and OPTIONS as above
+	@$(V)/python -m tests.thorough --soak $(or $(SECONDS),600) $(OPTIONS) $(PARTS)
 
 CLIENT_TESTS = $(shell grep -l client_cluster tests/compat/test_*.py tests/processes/test_*.py) \
 	tests/processes/test_sdk.py tests/processes/test_published_client.py
 
 partitioned: setup ## The tests of the SDK and of LittleHorse's clients, against three partitions
-	KONIK_TEST_PARTITIONS=3 $(V)/pytest -q -rs $(CLIENT_TESTS)
+	KONIK_TEST_PARTITIONS=3 $(V)/pytest -q -rs -n 2 --dist loadfile $(CLIENT_TESTS)
 
 unit: setup ## Tests within one process
 	$(V)/pytest -q -n 2 $(filter-out tests/unit/%,$(COMPUTING)) tests/unit tests/security
@@ -154,10 +155,6 @@ bars: ## The former name of `benchmark WRITE=--write`
 sim: setup ## Simulate whole nodes: SEED=1 SEEDS=200 STEPS=20000
 	$(V)/python -m tests.sim.run_nodes $(or $(SEED),1) $(or $(SEEDS),200) inf $(or $(STEPS),20000)
 
-soak: setup ## Run both simulations for a fixed time each: SECONDS=600
-	$(V)/python -m tests.sim.run_raft 1 1000000 $(or $(SECONDS),600)
-	$(V)/python -m tests.sim.run_nodes 1 1000000 $(or $(SECONDS),600)
-
 mutants: setup ## Break each safety rule, and check that its test fails: ONLY=text
 	$(V)/python -m tests.mutants $(if $(ONLY),--only "$(ONLY)")
 
@@ -178,4 +175,4 @@ comparison: ## Write the table in docs/comparison.md; needs a server (LHC_API_PO
 	.venv-comparison/bin/python scripts/comparison.py
 
 clean: ## Remove build output
-	rm -rf .venv .venv-comparison .mypy .mypy_cache .ruff_cache .pytest_cache .import_linter_cache build dist *.egg-info
+	rm -rf .venv .venv-comparison .mypy .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .thorough build dist *.egg-info

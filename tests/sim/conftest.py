@@ -1,14 +1,39 @@
-"""Selects the seeds of the simulations: KONIK_SEEDS of them, starting at KONIK_FIRST_SEED."""
+"""Runs each test that has the parameter `seed` with 100 seeds.
+
+`@pytest.mark.seeds(quick=1, thorough=100)` says how many of them `make test` and `make thorough` run. `make soak` runs
+the rest. KONIK_SEEDS and KONIK_FIRST_SEED select other seeds, none of which is marked.
+"""
 
 import os
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
-FIRST = int(os.environ.get("KONIK_FIRST_SEED", "0"))
-COUNT = int(os.environ.get("KONIK_SEEDS", "2"))
+from tests.sim.world import SCRATCH
+
+SEEDS = 100
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Runs a test that has the parameter `seed` once for each seed."""
-    if "seed" in metafunc.fixturenames:
-        metafunc.parametrize("seed", range(FIRST, FIRST + COUNT))
+    if "seed" not in metafunc.fixturenames:
+        return
+    first = int(os.environ.get("KONIK_FIRST_SEED", "0"))
+    if "KONIK_SEEDS" in os.environ:
+        metafunc.parametrize("seed", range(first, first + int(os.environ["KONIK_SEEDS"])))
+    else:
+        marker = metafunc.definition.get_closest_marker("seeds")
+        marks = _marks(**marker.kwargs) if marker else _marks()
+        metafunc.parametrize("seed", [pytest.param(seed, marks=mark) for seed, mark in enumerate(marks, first)])
+
+
+def _marks(quick: int = 1, thorough: int = SEEDS) -> list[list[pytest.MarkDecorator]]:
+    return [[]] * quick + [[pytest.mark.thorough]] * (thorough - quick) + [[pytest.mark.soak]] * (SEEDS - thorough)
+
+
+@pytest.fixture
+def tmp_path() -> Iterator[Path]:
+    """Replaces pytest's directory by one in memory, which is removed at once."""
+    with tempfile.TemporaryDirectory(dir=SCRATCH) as directory:
+        yield Path(directory)

@@ -23,6 +23,7 @@ from tests.sim.internal_errors import InternalErrors
 from tests.sim.nodes import Nodes, SimulationFailure, run
 from tests.sim.recovery import Recovery
 from tests.sim.upgrade import Upgrade
+from tests.sim.world import SCRATCH
 
 SIMULATED_SECONDS = 10.0
 OTHERS: dict[int, type[Nodes]] = {0: Upgrade, 1: Recovery, 2: BackupAndRestore, 3: InternalErrors}
@@ -45,7 +46,7 @@ def simulated(
 ) -> Nodes:
     """Runs one simulation with all faults of the seed, or only with `causes`. Raises SimulationFailure."""
     left_out = () if causes is None else AllBut(causes)
-    with tempfile.TemporaryDirectory() as directory:
+    with tempfile.TemporaryDirectory(dir=SCRATCH) as directory:
         if steps is None:
             return run(seed, SIMULATED_SECONDS, Path(directory), left_out, kind=kind)
         return run(seed, inf, Path(directory), left_out, steps, kind)

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from konik.statemachine.entry import Result
 from tests.sim.guarantees import Guarantees, RequestKey
 from tests.sim.nodes import Nodes, run
@@ -25,5 +27,6 @@ class Histories(Nodes):
         self.guarantees = WithoutCallChecks()
 
 
+@pytest.mark.seeds(quick=0, thorough=0)  # It is for the mutants. `test_nodes.py` has the same seeds, with more checks.
 def test_histories_are_linearisable(seed: int, tmp_path: Path) -> None:
     run(seed, SECONDS, tmp_path, kind=Histories)

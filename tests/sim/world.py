@@ -6,6 +6,7 @@ import random
 from collections import deque
 from collections.abc import Callable
 from functools import partial
+from pathlib import Path
 from typing import NamedTuple
 
 TRACE_LINES = 400
@@ -15,6 +16,8 @@ START_TIME = 1_700_000_035.0
 
 DRIFTS = (0.0, 0.0, 0.001, 0.05)
 """The largest relative drift of the clocks in one simulation. A bad real clock drifts by 0.0001."""
+SCRATCH = Path("/dev/shm") if Path("/dev/shm").is_dir() else None
+"""A directory in memory for the nodes' files. The simulation decides what a crash loses, so it needs no real syncs."""
 
 
 class Violation(Exception):

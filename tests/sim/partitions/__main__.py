@@ -20,12 +20,11 @@ from tests.sim.partitions.cluster import Partitioned, SimulationFailure, run
 from tests.sim.partitions.moves import Moving
 from tests.sim.partitions.splits import Splitting
 from tests.sim.partitions.steps import Step
+from tests.sim.world import SCRATCH
 
 SIMULATED_SECONDS = 8.0
 SHORT_SECONDS = 3.0
 PROGRESS_SEEDS = 25
-MEMORY = Path("/dev/shm")
-"""Syncs cost nothing in this directory. The simulation invents what a crash loses, so it does not need them."""
 KINDS: tuple[type[Partitioned], ...] = (Partitioned, Splitting, Moving)
 """The kinds of simulation. Seeds take turns."""
 
@@ -53,7 +52,7 @@ def main() -> int:
         if time.perf_counter() - started > arguments.seconds:
             break
         totals["seeds"] += 1
-        with tempfile.TemporaryDirectory(dir=MEMORY if MEMORY.is_dir() else None) as directory:
+        with tempfile.TemporaryDirectory(dir=SCRATCH) as directory:
             try:
                 totals += run(
                     seed, seconds, Path(directory), kind=KINDS[seed % len(KINDS)], short=arguments.short

@@ -1,0 +1,46 @@
+"""Every test that `make test` leaves out runs in exactly one part of `make thorough` or `make soak`."""
+
+import subprocess
+from collections import Counter
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+
+from tests.thorough.parts import PYTEST, THOROUGH, command_line, soak
+
+ROOT = Path(__file__).parents[2]
+SOAK = soak(1)
+
+
+def collected(command: Sequence[str]) -> list[str]:
+    """Returns the ids of the tests that this pytest command would run."""
+    run = subprocess.run([*command, "--collect-only"], cwd=ROOT, capture_output=True, text=True)
+    assert run.returncode == pytest.ExitCode.OK, run.stdout + run.stderr
+    return [line for line in run.stdout.splitlines() if line.startswith("tests/") and "::" in line]
+
+
+def test_every_test_file_is_given_to_exactly_one_part() -> None:
+    def is_below(file: Path, paths: Sequence[str]) -> bool:
+        return any(file.is_relative_to(ROOT / path) for path in paths)
+
+    given = Counter[Path]()
+    files = list((ROOT / "tests").rglob("test_*.py"))
+    for part in THOROUGH:
+        ignored = [it.removeprefix("--ignore=") for it in command_line(part, THOROUGH) if it.startswith("--ignore=")]
+        given.update(file for file in files if is_below(file, part.paths) and not is_below(file, ignored))
+    assert given == Counter(files)
+
+
+def test_contributing_names_every_part() -> None:
+    page = (ROOT / "CONTRIBUTING.md").read_text()
+    assert [part.name for part in THOROUGH if f"`{part.name}`" not in page] == []
+
+
+@pytest.mark.thorough
+def test_the_parts_collect_every_slow_test_once_and_a_hundred_seeds_of_partitions() -> None:
+    commands = [command_line(part, parts) for parts in (THOROUGH, SOAK) for part in parts if part.paths]
+    in_parts = Counter(test for command in commands for test in collected(command))
+    assert in_parts == Counter(collected([*PYTEST, "-m", "thorough or soak"]))
+    seeds = Counter(test.partition("[")[0] for test in collected([*PYTEST, "-m", "", "tests/sim/partitions"]))
+    assert [count for test, count in seeds.items() if "nothing_is_lost" in test] == [100, 100, 100]
