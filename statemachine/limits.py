@@ -1,6 +1,7 @@
 """The state machine's limits. A name includes its unit.
 
-Limits are part of the replicated behaviour: changing one changes the result of old log entries.
+Limits are part of the replicated behaviour: changing one changes the result of old log entries. `admission.py` has the
+limits of requests, which are checked before the log.
 """
 
 # --- Values ---------------------------------------------------------------------------------------------------------

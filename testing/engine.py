@@ -9,11 +9,12 @@ from sortedcontainers import SortedList  # pyright: ignore[reportMissingTypeStub
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS
 from konik.api.pb.internal_pb2 import OfferTickets
 from konik.api.pb.task_requests_pb2 import PollTaskResponse, ReportTaskRun, ScheduledTask
-from konik.statemachine import version
-from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Effect, Result
+from konik.statemachine import admission, version
+from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Effect, Result, rejected
 from konik.statemachine.machine import Machine
 from konik.statemachine.meta import term
-from konik.statemachine.rejection import Code
+from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS, Release
 from konik.statemachine.storage import keys
 from konik.statemachine.tasks.delivery import Delivery
@@ -125,12 +126,19 @@ class Engine:
         )
 
     def answer(self, method: str, request: Message, client_id: ClientId | None = None, **at: Any) -> Result:
-        """Applies a command in its own entry. `at` may set its node, nonce, number, tenant and principal."""
+        """Checks a command's limits as an API server does, and applies it in its own entry.
+
+        `at` may set its node, nonce, number, tenant and principal.
+        """
+        try:
+            request = _admitted(method, request)
+        except Rejection as rejection:
+            return rejected(rejection)
         (result,) = self.apply(self.command(method, request, client_id, **at))
         return result
 
     def call(self, method: str, request: Message, response: type[Message] | None = None) -> Any:
-        (result,) = self.apply(self.command(method, request))
+        result = self.answer(method, request)
         if self.unexpected:
             raise self.unexpected.pop()
         if result.code is not Code.OK:
@@ -138,7 +146,10 @@ class Engine:
         return response.FromString(result.body) if response else None
 
     def get(self, method: str, id: Message, response: type[Message], *, last_first: bool = False) -> Any:
-        request = id.SerializeToString()
+        try:
+            request = _admitted(method, id).SerializeToString()
+        except Rejection as rejection:
+            raise Refused(rejected(rejection)) from None
         result = self.machine.query(method, self.tenant, self.principal, request, last_first=last_first)
         if result.code is not Code.OK:
             raise Refused(result)
@@ -238,3 +249,8 @@ class Engine:
 
     def fail(self, task: ScheduledTask) -> None:
         self.report(task, status=TASK_FAILED)
+
+
+def _admitted(method: str, request: Message) -> Message:
+    is_public = method in METHODS and METHODS[method].kind is not Kind.INTERNAL
+    return admission.read(type(request), request.SerializeToString()) if is_public else request

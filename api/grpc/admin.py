@@ -7,7 +7,7 @@ from typing import Final, TypeVar
 
 import structlog
 from google.protobuf.json_format import MessageToDict
-from google.protobuf.message import DecodeError, Message
+from google.protobuf.message import Message
 
 from konik.api.auth.listener import Listener
 from konik.api.auth.operators import require_operator
@@ -16,8 +16,9 @@ from konik.api.grpc.responses import RpcContext, abort, observed, write
 from konik.api.pb import cluster_pb2, splits_pb2
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
+from konik.statemachine import admission
 from konik.statemachine.entry import Result, ok
-from konik.statemachine.rejection import Code, invalid
+from konik.statemachine.rejection import Code
 
 SERVICE: Final = cluster_pb2.DESCRIPTOR.services_by_name["Cluster"].full_name
 STATUS_PATH: Final = f"/{SERVICE}/Status"
@@ -68,7 +69,9 @@ class AdminService:
     async def _send_backup(self, request: bytes, context: RpcContext) -> Result:
         operator = await require_operator(context, self._listener, self._serving)
         log.info(ASKED, principal=operator, method="Backup")
-        return await backup.send(self._administration.backup(_read(cluster_pb2.BackupRequest, request)), context)
+        return await backup.send(
+            self._administration.backup(admission.read(cluster_pb2.BackupRequest, request)), context
+        )
 
     async def audit(self, request: bytes, context: RpcContext) -> None:
         """Streams audit records to the caller."""
@@ -78,7 +81,7 @@ class AdminService:
 
     async def _send_audit(self, request: bytes, context: RpcContext) -> Result:
         await require_operator(context, self._listener, self._serving)
-        wanted = _read(cluster_pb2.AuditRequest, request)
+        wanted = admission.read(cluster_pb2.AuditRequest, request)
         async with aclosing(self._administration.audit(wanted)) as parts:
             async for part in parts:
                 await write(context, part)
@@ -119,7 +122,7 @@ class AdminService:
 
         async def authorised(raw: bytes, context: RpcContext) -> Result:
             operator = await require_operator(context, self._listener, self._serving)
-            request = _read(kind, raw)
+            request = admission.read(kind, raw)
             if not name.startswith("Get"):
                 log.info(ASKED, principal=operator, method=name, request=MessageToDict(request))
             return await action(request)
@@ -131,12 +134,3 @@ class AdminService:
             return result.body
 
         return call
-
-
-def _read(kind: type[Request], raw: bytes) -> Request:
-    request = kind()
-    try:
-        request.ParseFromString(raw)
-    except DecodeError:
-        raise invalid(f"the request cannot be read as {kind.DESCRIPTOR.name}") from None
-    return request

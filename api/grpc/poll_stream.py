@@ -5,7 +5,6 @@ from collections.abc import AsyncIterator
 from typing import Final
 
 import grpc
-from google.protobuf.message import DecodeError
 
 from konik.api.auth.callers import caller
 from konik.api.auth.listener import Listener
@@ -14,9 +13,10 @@ from konik.api.grpc.streams import WorkerStream
 from konik.api.grpc.unary import admit
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster.gateway.router import Router
+from konik.statemachine import admission
 from konik.statemachine.commands.workers import check_poll
 from konik.statemachine.entry import Result
-from konik.statemachine.rejection import Code, invalid
+from konik.statemachine.rejection import Code
 
 METHOD: Final = "PollTask"
 
@@ -63,13 +63,10 @@ class _Polls(WorkerStream):
     """The TaskDef that the worker was last authorised for."""
 
     async def on_message(self, raw: bytes) -> None:
-        try:
-            request = PollTaskRequest.FromString(raw)
-        except DecodeError:
-            raise invalid(f"a request of {METHOD} cannot be read as PollTaskRequest") from None
+        request = admission.read(PollTaskRequest, raw)
         check_poll(request)
         if request.task_def_id.name != self._task_def:
-            await self.require(METHOD, raw)
+            await self.require(METHOD, request.SerializeToString())
             self._task_def = request.task_def_id.name
         self.polls.ask(request)
 

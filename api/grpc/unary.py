@@ -2,13 +2,12 @@
 
 The API server authenticates the caller, and the partition that serves the call authorises it.
 
-Every call gets a status. A caller never sees a traceback, and an unparsable request never reaches the log.
+Every call gets a status. A caller never sees a traceback, and a request that cannot be parsed or exceeds a
+limit never reaches the log.
 """
 
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
-
-from google.protobuf.message import DecodeError
 
 from konik.api.auth.callers import LEADER, TIME, TIMING, Caller, caller
 from konik.api.auth.listener import Listener
@@ -16,9 +15,10 @@ from konik.api.grpc.methods import Rpc
 from konik.api.grpc.responses import RpcContext, abort, timed
 from konik.cluster.callers.frontend import Call
 from konik.cluster.gateway.router import Router
+from konik.statemachine import admission
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.registry import Kind
-from konik.statemachine.rejection import Code, Rejection, invalid
+from konik.statemachine.rejection import Code, Rejection
 
 
 class Unary:
@@ -76,7 +76,7 @@ class Unary:
         by = await caller(context, self._listener)
         call = Call(self._rpc.name, by.tenant, by.principal, by.client_id, by.stale, by.last_first)
         try:
-            return call, canonical_request(self._rpc, request)
+            return call, admission.canonical(self._rpc.request, request)
         except Rejection:
             if (refusal := await self._serving.admit(call)) is not None:
                 raise Rejection(refusal.code, refusal.message, retry_ms=refusal.retry_ms) from None
@@ -86,17 +86,3 @@ class Unary:
 async def admit(serving: Router, method: str, by: Caller) -> Result | None:
     """Returns a refusal, or None if the caller may open a stream. The permission for any one object suffices."""
     return await serving.admit(Call(method, by.tenant, by.principal))
-
-
-def canonical_request(rpc: Rpc, raw: bytes) -> bytes:
-    """Returns the request as the log stores it: serialised deterministically, without unknown fields.
-
-    Raises Rejection (INVALID_ARGUMENT) if it cannot be parsed.
-    """
-    message = rpc.request()
-    try:
-        message.ParseFromString(raw)
-    except DecodeError:
-        raise invalid(f"the request of {rpc.name} cannot be read as {rpc.request.DESCRIPTOR.name}") from None
-    message.DiscardUnknownFields()
-    return message.SerializeToString(deterministic=True)

@@ -11,8 +11,6 @@ from functools import partial
 from time import perf_counter
 from typing import Final
 
-from google.protobuf.message import DecodeError
-
 from konik.api.auth.callers import Caller, caller
 from konik.api.auth.listener import Listener
 from konik.api.grpc.responses import RpcContext, abort, observed
@@ -26,6 +24,7 @@ from konik.api.telemetry.metrics import CALLS
 from konik.cluster.callers.frontend import Call
 from konik.cluster.gateway.router import Router
 from konik.cluster.tickets.interface import AssignedTask
+from konik.statemachine import admission
 from konik.statemachine.commands.workers import check_poll
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code, invalid
@@ -116,14 +115,7 @@ class _Work(WorkerStream):
         return not self.owed
 
     async def on_message(self, raw: bytes) -> None:
-        request = WorkRequest()
-        try:
-            request.ParseFromString(raw)
-        except DecodeError:
-            raise invalid(f"a request of {METHOD} cannot be read as WorkRequest") from None
-        request.DiscardUnknownFields()
-        if len(request.reports) > REQUESTS_PER_STREAM_MAX:
-            raise invalid(f"a message has {len(request.reports)} reports; {REQUESTS_PER_STREAM_MAX} at most")
+        request = admission.read(WorkRequest, raw)
         if request.HasField("worker"):
             if self._worker is not None:
                 raise invalid("`worker` is allowed only in the first message of a stream")
@@ -201,11 +193,12 @@ class _Work(WorkerStream):
             self.polls.ask(worker)
 
     def _report(self, report: ReportTaskRun) -> None:
+        raw = admission.canonical_report(report)
         self._reports += 1
         if self._delivered:
             self._delivered.pop(_attempt(report), None)
         done = partial(self._on_report_result, self._reports, perf_counter())
-        self._serving.submit(self._call, report.SerializeToString(deterministic=True), done)
+        self._serving.submit(self._call, raw, done)
 
     def _on_report_result(self, number: int, started: float, result: Result) -> None:
         CALLS.observe(REPORT, result.code.name, perf_counter() - started)

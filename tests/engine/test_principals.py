@@ -118,7 +118,7 @@ NOWHERE = {"nowhere": acls((ACL_TASK, READ))}
         ("boss", put("ada", global_acls=acls((ACL_TASK, 55))), Code.INVALID_ARGUMENT, "55 is no ACLAction"),
         (
             "boss",
-            put("ada", global_acls=acls((ACL_TASK, READ), name="x" * 70_000)),
+            put("ada", global_acls=acls(*[(ACL_TASK, READ)] * 70, name="x" * 1_000)),
             Code.INVALID_ARGUMENT,
             "may have 65536 at most",
         ),

@@ -124,6 +124,7 @@ def test_bytes_are_taken_as_well(address: str, greet: dict[str, Any]) -> None:
         ("PutTaskDef", {"name": "Not A Name"}, 400, "invalid_argument", "must be a valid hostname"),
         ("GetTaskDef", {"nam": "greet"}, 400, "invalid_argument", 'no field named "nam"'),
         ("RunWf", {"variables": {"m": {"int": 1}, "n": {"int": "x"}}}, 400, "invalid_argument", "variables.int"),
+        ("PutTaskDef", b'{"name": "%b"}' % (b"x" * 2_000), 400, "invalid_argument", "name has 2,000 bytes; the limit"),
         ("GetTaskDef", b"{", 400, "invalid_argument", "cannot be read as TaskDefId"),
         ("GetTaskDef", b'{"name": "\xff"}', 400, "invalid_argument", "cannot be read as TaskDefId"),
         ("GetTaskDef", b"[" * 200_000, 400, "invalid_argument", "cannot be read as TaskDefId"),

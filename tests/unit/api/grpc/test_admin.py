@@ -120,7 +120,7 @@ async def test_a_question_to_the_audit_that_cannot_be_read_is_refused(serving, c
     with pytest.raises(grpc.aio.AioRpcError) as refused:
         await client.channel.unary_stream(AUDIT_PATH)(b"\xff").read()
     assert refused.value.code() is grpc.StatusCode.INVALID_ARGUMENT
-    assert refused.value.details() == "the request cannot be read as AuditRequest"
+    assert refused.value.details().startswith("the request cannot be read as AuditRequest")
 
 
 MEGABYTE = bytes(1 << 20)

@@ -15,7 +15,7 @@ from konik.api.grpc.methods import RPCS
 from konik.api.grpc.unary import Unary
 from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.api.pb.ids_pb2 import TaskDefId
-from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.cluster.callers.proposer import QUEUE_FULL
 from konik.statemachine.entry import ClientId, ok, refused
 from konik.statemachine.registry import Kind
@@ -48,11 +48,18 @@ async def test_a_method_goes_to_the_node_as_what_it_is_registered_for(serving, c
     )
 
 
-@pytest.mark.parametrize("name", [name for name, _, _ in UNARY])
-async def test_malformed_bytes_never_reach_the_node(serving, client, name):
+@pytest.mark.parametrize(("name", "request_type"), [(name, request_type) for name, _, request_type in UNARY])
+async def test_malformed_bytes_never_reach_the_node(serving, client, name, request_type):
     error = await client.refusal(name, MALFORMED)
     assert error.code() is grpc.StatusCode.INVALID_ARGUMENT
-    assert name in error.details()
+    assert f"cannot be read as {request_type.DESCRIPTOR.name}" in error.details()
+    assert serving.calls == []
+
+
+async def test_a_request_beyond_a_limit_never_reaches_the_node(serving, client):
+    error = await client.refusal("ScheduleWf", ScheduleWfRequest(cron_expression="0," * 1_500_000).SerializeToString())
+    assert error.code() is grpc.StatusCode.INVALID_ARGUMENT
+    assert error.details() == "ScheduleWfRequest.cron_expression has 3,000,000 bytes; the limit is 2,048"
     assert serving.calls == []
 
 

@@ -326,7 +326,7 @@ async def test_what_is_on_its_way_on_a_half_closed_stream_is_not_lost(serving, c
         ([message(polls=1)], "the first message"),
         ([message(first=True), message(first=True)], "allowed only in the first message of a stream"),
         ([message(first=True), message(held=[])], "`held` is allowed only in the first message"),
-        ([message(*["a"] * 1_001, first=True)], "1001 reports; 1000 at most"),
+        ([message(*["a"] * 1_001, first=True)], "WorkRequest.reports has 1,001 items; the limit is 1,000"),
         ([WorkRequest(worker=PollTaskRequest(client_id="w" * 501)).SerializeToString()], "500 at most"),
     ],
 )
@@ -337,6 +337,18 @@ async def test_a_message_that_makes_no_sense_ends_the_stream(serving, client, me
     assert await how_it_ends(call) is grpc.StatusCode.INVALID_ARGUMENT
     assert why in await call.details()
     assert serving.submitted == []
+
+
+async def test_an_oversized_report_is_submitted_as_a_failure_and_its_stream_continues(serving, client):
+    call, _ = await opened(serving, client)
+    oversized = report("a")
+    oversized.output.str = "x" * 5_000_000
+    await call.write(WorkRequest(reports=[oversized, report("b")]).SerializeToString())
+    await serving.until(lambda: len(serving.submitted) == 2)
+    first, second = (ReportTaskRun.FromString(made[1]) for made in serving.submitted)
+    assert (first.status, first.task_run_id) == (TaskStatus.TASK_OUTPUT_SERDE_ERROR, oversized.task_run_id)
+    assert first.ByteSize() < 1_000 and second == report("b")
+    call.cancel()
 
 
 @pytest.mark.parametrize("denied", ["PollTask", "ReportTask"])

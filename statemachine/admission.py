@@ -1,0 +1,347 @@
+"""The limits of requests. The API server and the test kit check them before a request reaches the log or a query.
+
+Applying an entry never checks them, because a log can hold entries from before a limit. They can therefore change
+without a new version. Handlers have narrower rules of their own, which are replicated behaviour (`limits.py`).
+
+A field that creates a name has a short limit. A field that refers to an object allows everything that can be stored, so
+an object from before a limit can still be read, run and deleted.
+"""
+
+from collections.abc import Iterator, Mapping
+from functools import cache
+from typing import Any, Final, NamedTuple, TypeVar
+
+from google.protobuf.descriptor import Descriptor, FieldDescriptor
+from google.protobuf.message import DecodeError, Message
+
+from konik.api.pb.enums_pb2 import TASK_ERROR, TASK_OUTPUT_SERDE_ERROR, TASK_PENDING, TASK_RUNNING
+from konik.api.pb.task_requests_pb2 import ReportTaskRun
+from konik.statemachine.limits import DEFINITION_MESSAGES_MAX, OBJECT_BYTES_MAX
+from konik.statemachine.rejection import Code, Rejection, invalid
+
+M = TypeVar("M", bound=Message)
+
+
+class Limit(NamedTuple):
+    """The largest size that is admitted. Data that is too large to store gets RESOURCE_EXHAUSTED, as in LittleHorse."""
+
+    most: int
+    unit: str
+    code: Code = Code.INVALID_ARGUMENT
+
+
+NAME_BYTES_MAX: Final = Limit(1_024, "bytes")
+CRON_BYTES_MAX: Final = Limit(2_048, "bytes")
+"""An expression that lists every value of every field has about 400."""
+ID_BYTES_MAX: Final = Limit(4_096, "bytes")
+"""Also for the names of graph nodes, which SDKs compose from other names, and for paths."""
+TEXT_BYTES_MAX: Final = Limit(65_536, "bytes")
+STORED_BYTES_MAX: Final = Limit(OBJECT_BYTES_MAX, "bytes", Code.RESOURCE_EXHAUSTED)
+JSON_BYTES_MAX: Final = Limit(4 << 20, "bytes", Code.RESOURCE_EXHAUSTED)
+"""JSON is stored without its whitespace and most of its escapes, so it may arrive longer."""
+
+FILTER_ITEMS_MAX: Final = Limit(100, "items")
+LIST_ITEMS_MAX: Final = Limit(1_000, "items")
+DEFINITION_ITEMS_MAX: Final = Limit(DEFINITION_MESSAGES_MAX, "items")
+VALUE_ITEMS_MAX: Final = Limit(300_000, "items", Code.RESOURCE_EXHAUSTED)
+"""More than the numbers that fit into one stored object."""
+
+_FIELDS_BY_LIMIT: Final = {
+    NAME_BYTES_MAX: """
+        PutExternalEventDefRequest.name PutStructDefRequest.name PutTaskDefRequest.name PutUserTaskDefRequest.name
+        PutWfSpecRequest.name PutWorkflowEventDefRequest.name PutWorkflowMigrationPlanRequest.name
+        PutTenantRequest.id PutPrincipalRequest.id PutPrincipalRequest.per_tenant_acls[]
+        PutTaskDefRequest.fingerprint PutWfSpecRequest.fingerprint GetLatestWfSpecRequest.fingerprint
+        VariableDef.name VariableAssignment.variable_name VariableMutation.lhs_name ThreadSpec.temporaries[]
+        StartThreadNode.variables[] StartMultipleThreadsNode.variables[] UserTaskField.name SourceText.name
+        FailureDef.failure_name FailureHandlerDef.specific_failure FailureEdge.classes[] FailureEdge.only_if
+        TaskNode.non_retryable[] Node.places[] IndexedInput.path IndexedInput.keys[] InputIndex.unindexed[]
+        TimeZone.name TimeZone.version RunWfRequest.trace_parent
+        RegisterTaskWorkerRequest.task_worker_id PollTaskRequest.client_id PollTaskRequest.task_worker_version
+        HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
+    """,
+    CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
+    ID_BYTES_MAX: """
+        RunWfRequest.id RunWfRequest.event_guid ScheduleWfRequest.id CreateBulkJobRequest.id
+        PutExternalEventRequest.guid PutRequestRequest.guid ResolveIncidentRequest.id ListIncidentRunsRequest.id
+        PutWfSpecRequest.thread_specs[] PutWfSpecRequest.entrypoint_thread_name ThreadGroup.branches[]
+        StartThreadNode.thread_spec_name StartMultipleThreadsNode.thread_spec_name
+        FailureHandlerDef.handler_spec_name InterruptDef.handler_spec_name
+        ThreadSpec.nodes[] Edge.sink_node_name FailureEdge.sink_node_name
+        VariableAssignment.NodeOutputReference.node_name WaitForChildWfNode.child_wf_run_source_node
+        VariableAssignment.json_path VariableMutation.lhs_json_path VariableMutation.NodeOutputSource.jsonpath
+        JsonIndex.field_path LHPath.Selector.key SourceText.file InputMatch.path
+        LHTaskError.classes[] LHTaskException.classes[] ServerACL.name ServerACL.prefix
+    """,
+    TEXT_BYTES_MAX: """
+        PutStructDefRequest.description PutTaskDefRequest.description PutUserTaskDefRequest.description
+        UserTaskField.description UserTaskField.display_name Edge.label
+        AssignUserTaskRunRequest.user_id AssignUserTaskRunRequest.user_group CompleteUserTaskRunRequest.user_id
+        SaveUserTaskRunProgressRequest.user_id PutUserTaskRunCommentRequest.user_id
+        EditUserTaskRunCommentRequest.user_id DeleteUserTaskRunCommentRequest.user_id
+        CountStepsRequest.bookmark ListExternalEventsRequest.bookmark ListIncidentRunsRequest.bookmark
+        ListIncidentsRequest.bookmark ListNodeRunsRequest.bookmark ListSchedulesRequest.bookmark
+        ListTaskQueuesRequest.bookmark ListTaskRunsRequest.bookmark ListThreadRunsRequest.bookmark
+        ListUserTaskRunRequest.bookmark ListVariablesRequest.bookmark ListWorkflowEventsRequest.bookmark
+        SearchBulkJobRequest.bookmark SearchCorrelatedEventRequest.bookmark SearchExternalEventDefRequest.bookmark
+        SearchExternalEventRequest.bookmark SearchNodeRunRequest.bookmark SearchPrincipalRequest.bookmark
+        SearchQuotaRequest.bookmark SearchStructDefRequest.bookmark SearchTaskDefRequest.bookmark
+        SearchTaskRunRequest.bookmark SearchTenantRequest.bookmark SearchUserTaskDefRequest.bookmark
+        SearchUserTaskRunRequest.bookmark SearchVariableRequest.bookmark SearchWfMetricWindowRequest.bookmark
+        SearchWfRunRequest.bookmark SearchWfSpecRequest.bookmark SearchWorkflowEventDefRequest.bookmark
+        SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
+    """,
+    # First the data, and then the references.
+    STORED_BYTES_MAX: """
+        VariableValue.str VariableValue.bytes VariableValue.time_zone InlineStruct.fields[]
+        InlineStructDef.fields[] InlineStructBuilder.fields[] StructFieldDef.description PutTaskDefRequest.signature
+        PutWfSpecRequest.module NopNode.program VariableAssignment.program Node.source NopNode.source SourceText.text
+        FailureDef.message LHTaskError.message LHTaskError.text LHTaskException.name LHTaskException.message
+        PutCheckpointRequest.logs PutUserTaskRunCommentRequest.comment EditUserTaskRunCommentRequest.comment
+        AbortWfRunRequest.reason TerminateWfRunRequest.reason ResolveIncidentRequest.reason
+
+        BulkJobId.id CorrelatedEventId.key ExternalEventDefId.name ExternalEventId.guid PrincipalId.id
+        ScheduledWfRunId.id StructDefId.name TaskDefId.name TaskRunId.task_guid TenantId.id UserTaskDefId.name
+        UserTaskRunId.user_task_guid VariableId.name WfRunId.id WfSpecId.name WorkflowEventDefId.name
+        WorkflowMigrationPlanId.name
+        RunWfRequest.wf_spec_name RunWfRequest.variables[] PutCorrelatedEventRequest.key
+        ScheduleWfRequest.wf_spec_name ScheduleWfRequest.variables[] ScheduleOptions.time_variable
+        CompleteUserTaskRunRequest.results[] SaveUserTaskRunProgressRequest.results[]
+        BulkDeleteWfRun.wf_spec_name ResolveIncidentRequest.wf_spec_name
+        UserTaskNode.user_task_def_name RunChildWfNode.wf_spec_name RunChildWfNode.inputs[]
+        WfSpec.ParentWfSpecReference.wf_spec_name
+        PutWorkflowMigrationPlanRequest.thread_migrations[] ThreadMigrationPlanRequest.new_thread_name
+        ThreadMigrationPlanRequest.node_migrations[] NodeMigrationPlan.new_node_name
+        ApplyWorkflowMigrationPlanRequest.migration_vars_by_thread[] MigrationVars.var_assignment_by_var_name[]
+        WfSpecVersionMigration.thread_spec_migrations[] ThreadSpecMigration.new_thread_spec_name
+        ThreadSpecMigration.node_migrations[] NodeMigration.new_node_name
+        AuditRequest.wf_run_id AuditRequest.principal AwaitWorkflowEventsRequest.after
+        CountNodeRunRequest.WfSpecFilter.wf_spec_name CountRecentRunsRequest.wf_spec_name
+        CountTaskRunRequest.task_def_name GetLatestUserTaskDefRequest.name GetLatestWfSpecRequest.name
+        ListIncidentRunsRequest.wf_spec_name ListIncidentsRequest.wf_spec_name ListSchedulesRequest.wf_spec_name
+        SearchExternalEventDefRequest.prefix SearchPrincipalRequest.tenant_id SearchQuotaRequest.tenant_id
+        SearchScheduledWfRunRequest.wf_spec_name SearchStructDefRequest.name SearchStructDefRequest.prefix
+        SearchTaskDefRequest.prefix SearchTaskRunRequest.task_def_name
+        SearchUserTaskDefRequest.name SearchUserTaskDefRequest.prefix SearchUserTaskRunRequest.user_task_def_name
+        SearchUserTaskRunRequest.user_id SearchUserTaskRunRequest.user_group
+        SearchVariableRequest.var_name SearchVariableRequest.wf_spec_name SearchWfMetricWindowRequest.wf_spec_name
+        SearchWfRunRequest.wf_spec_name SearchWfRunRequest.id_prefix VariableMatch.var_name
+        SearchWfSpecRequest.name SearchWfSpecRequest.prefix SearchWfSpecRequest.task_def_name
+        SearchWorkflowEventDefRequest.prefix SearchWorkflowMigrationPlanRequest.prefix
+        SearchWorkflowMigrationPlanRequest.wf_spec_name TaskDefMetricsQueryRequest.task_def_name
+    """,
+    JSON_BYTES_MAX: "VariableValue.json_obj VariableValue.json_arr",
+    FILTER_ITEMS_MAX: """
+        SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
+        ListThreadRunsRequest.statuses
+    """,
+    LIST_ITEMS_MAX: """
+        LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys
+        LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
+        AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports
+    """,
+    DEFINITION_ITEMS_MAX: """
+        PutTaskDefRequest.input_vars PutUserTaskDefRequest.fields PutWfSpecRequest.thread_specs
+        PutWfSpecRequest.sources InputIndex.fields InputIndex.unindexed
+        ThreadSpec.nodes ThreadSpec.variable_defs ThreadSpec.interrupt_defs ThreadSpec.temporaries
+        Node.outgoing_edges Node.failure_handlers Node.failure_edges Node.places Edge.variable_mutations
+        TaskNode.variables StartThreadNode.variables StartMultipleThreadsNode.variables ThreadGroup.branches
+        WaitForThreadsNode.ThreadsToWaitFor.threads WaitForThreadsNode.per_thread_failure_handlers
+        UserTaskNode.actions UTActionTrigger.UTATask.mutations RunChildWfNode.inputs
+        VariableAssignment.FormatString.args InlineStructBuilder.fields MapBuilder.entries
+        PutWorkflowMigrationPlanRequest.thread_migrations ThreadMigrationPlanRequest.node_migrations
+        ApplyWorkflowMigrationPlanRequest.migration_vars_by_thread MigrationVars.var_assignment_by_var_name
+        WfSpecVersionMigration.thread_spec_migrations ThreadSpecMigration.node_migrations
+        RunWfRequest.variables ScheduleWfRequest.variables TimeZone.transitions TimeZone.offsets
+        CompleteUserTaskRunRequest.results SaveUserTaskRunProgressRequest.results
+        PutPrincipalRequest.per_tenant_acls ServerACLs.acls
+        AwaitWorkflowEventRequest.workflow_events_to_ignore HeldAttempts.attempts
+    """,
+    VALUE_ITEMS_MAX: "Array.items Map.entries InlineStruct.fields InlineStructDef.fields",
+}
+
+FIELDS: Final[Mapping[str, Limit]] = {
+    name: limit for limit, names in _FIELDS_BY_LIMIT.items() for name in names.split()
+}
+"""The limit of every string, bytes, list and map in a request. `[]` names each string of a list, or key of a map."""
+
+DEPTH_MAX: Final = 100
+"""Nested messages. protobuf's parser enforces it."""
+
+
+class Totals(NamedTuple):
+    """The limits of a whole request, which bound the product of its nested lists."""
+
+    bytes_max: int = 4 << 20
+    parts_max: int = 100_000
+    """Messages, and items of lists and maps."""
+    json_elements_max: int = OBJECT_BYTES_MAX
+    """Commas and opening brackets in all its JSON values. No document that can be stored has more."""
+
+
+_WITH_VALUES: Final = Totals(parts_max=VALUE_ITEMS_MAX.most + 1_000)
+
+TOTALS: Final[Mapping[str, Totals]] = {
+    "RunWfRequest": _WITH_VALUES._replace(bytes_max=8 << 20),  # Each input is stored on its own.
+    "ReportTaskRun": _WITH_VALUES._replace(bytes_max=OBJECT_BYTES_MAX),
+    "WorkRequest": Totals(bytes_max=8 << 20),
+    "ScheduleWfRequest": _WITH_VALUES,
+    "PutCheckpointRequest": _WITH_VALUES,
+    "PutExternalEventRequest": _WITH_VALUES,
+    "PutCorrelatedEventRequest": _WITH_VALUES,
+    "PutRequestRequest": _WITH_VALUES,
+}
+"""The requests whose totals are not the default ones."""
+
+
+def read(kind: type[M], raw: bytes) -> M:
+    """Parses and checks a request. Raises Rejection, naming the field, its size and its limit.
+
+    A task's report that exceeds a limit becomes a report of that failure instead. Workers resend a refused report, and
+    its task would wait for its timeout.
+    """
+    rules = _rules(kind.DESCRIPTOR)
+    if len(raw) > rules.totals.bytes_max and kind is not ReportTaskRun:
+        raise _too_large(kind, len(raw), rules.totals.bytes_max, "bytes")
+    try:
+        request = kind.FromString(raw)
+    except DecodeError:
+        cause = f"it is malformed, or nests more than {DEPTH_MAX} messages"
+        raise invalid(f"the request cannot be read as {kind.DESCRIPTOR.name}: {cause}") from None
+    if len(raw) > rules.safe_bytes:
+        try:
+            _check(request, len(raw), rules)
+        except Rejection as rejection:
+            if not isinstance(request, ReportTaskRun):
+                raise
+            _replace_result(request, rejection.message)
+    request.DiscardUnknownFields()
+    return request
+
+
+def canonical(kind: type[Message], raw: bytes) -> bytes:
+    """Like `read`, but returns the request as the log stores it: serialised deterministically."""
+    return read(kind, raw).SerializeToString(deterministic=True)
+
+
+def canonical_report(report: ReportTaskRun) -> bytes:
+    """Like `canonical`, for one of the reports in a WorkRequest. `read` leaves them unchecked."""
+    raw = report.SerializeToString(deterministic=True)
+    return raw if len(raw) <= _rules(ReportTaskRun.DESCRIPTOR).safe_bytes else canonical(ReportTaskRun, raw)
+
+
+def _replace_result(report: ReportTaskRun, reason: str) -> None:
+    """Gives the report the result that LittleHorse gives one that is too large. Raises Rejection for a bad id."""
+    report.ClearField("result")
+    report.ClearField("log_output")
+    if report.status not in (TASK_RUNNING, TASK_PENDING):
+        report.status, report.error.type = TASK_OUTPUT_SERDE_ERROR, TASK_ERROR
+        message = f"RESOURCE_EXHAUSTED: the report is too large to be stored: {reason}"
+        report.error.message = report.log_output.str = message
+    _check(report.task_run_id, report.task_run_id.ByteSize(), _rules(report.task_run_id.DESCRIPTOR))
+
+
+class _Rule(NamedTuple):
+    """What is checked in one field."""
+
+    name: str
+    items: Limit | None
+    """For a list or a map."""
+    text: Limit | None
+    """For a string or bytes, the strings of a list, or the keys of a map."""
+    inner: Descriptor | None
+    """The type of its messages."""
+    is_map: bool
+
+
+class _Rules(NamedTuple):
+    """What is checked in one type of request."""
+
+    totals: Totals
+    fields: Mapping[FieldDescriptor, _Rule]
+    safe_bytes: int
+    """A request of at most this size cannot exceed a limit, because every item takes at least one byte."""
+    safe_bytes_in: Mapping[Descriptor, int]
+    """The same for the limits within each type of message. In a smaller request, such a message is skipped."""
+
+
+def _check(request: Message, size: int, rules: _Rules) -> None:
+    """Checks the lengths of all lists on one level before it enters any of them, so it stops early."""
+    totals, level, parts, json_elements = rules.totals, [[request]], 0, 0
+    if size > totals.bytes_max:
+        raise _too_large(request, size, totals.bytes_max, "bytes")
+    while level:
+        below: list[Any] = []
+        for field, value in (each for messages in level for message in messages for each in message.ListFields()):
+            if (rule := rules.fields.get(field)) is None:
+                continue
+            name, items, text, inner, is_map = rule
+            if items is not None and len(value) > items.most:
+                raise _exceeded(name, len(value), items)
+            parts += 1 if items is None and inner is not None else 0 if items is None else len(value)
+            if parts > totals.parts_max:
+                raise _too_large(request, parts, totals.parts_max, "or more messages and list items")
+            if text is not None and size > text.most:
+                _check_texts(rule, text, (value,) if items is None else value)
+            if text is JSON_BYTES_MAX and size > totals.json_elements_max:
+                json_elements += value.count(",") + value.count("[") + value.count("{")
+            if inner is not None and size > rules.safe_bytes_in[inner]:
+                below.append((value,) if items is None else value.values() if is_map else value)
+        level = below
+    if json_elements > totals.json_elements_max:
+        raise _too_large(request, json_elements, totals.json_elements_max, "JSON elements")
+
+
+def _check_texts(rule: _Rule, limit: Limit, texts: Any) -> None:
+    for text in texts:
+        if 4 * len(text) > limit.most and (size := len(text if text.isascii() else _encoded(text))) > limit.most:
+            place = "" if rule.items is None else "a key of " if rule.is_map else "an item of "
+            raise _exceeded(place + rule.name, size, limit)
+
+
+def _encoded(text: str | bytes) -> bytes:
+    return text.encode() if isinstance(text, str) else text
+
+
+def _exceeded(what: str, size: int, limit: Limit) -> Rejection:
+    return Rejection(limit.code, f"{what} has {size:,} {limit.unit}; the limit is {limit.most:,}")
+
+
+def _too_large(request: Message | type[Message], size: int, most: int, unit: str) -> Rejection:
+    return _exceeded(f"the {request.DESCRIPTOR.name}", size, Limit(most, unit, Code.RESOURCE_EXHAUSTED))
+
+
+@cache
+def _rules(request: Descriptor) -> _Rules:
+    totals = TOTALS.get(request.name, Totals())
+    fields = dict(_rules_within(request))
+    safe_bytes_in = {
+        message: min((*totals, *(limit.most for _, rule in _rules_within(message) for limit in rule[1:3] if limit)))
+        for message in {request, *(rule.inner for rule in fields.values() if rule.inner)}
+    }
+    return _Rules(totals, fields, safe_bytes_in[request], safe_bytes_in)
+
+
+def _rules_within(root: Descriptor) -> Iterator[tuple[FieldDescriptor, _Rule]]:
+    """Yields the rules for the fields of a message, and of all messages that it can contain."""
+    pending, seen = [root], {root}
+    while pending:
+        for field in pending.pop().fields:
+            rule = _rule(field)
+            if rule.items or rule.text or rule.inner:
+                yield field, rule
+            if rule.inner is not None and rule.inner not in seen:
+                seen.add(rule.inner)
+                pending.append(rule.inner)
+
+
+@cache
+def _rule(field: FieldDescriptor) -> _Rule:
+    name, inner = field.full_name.removeprefix("konik.v1."), field.message_type
+    if is_map := inner is not None and inner.GetOptions().map_entry:
+        inner = inner.fields_by_name["value"].message_type
+    if inner is ReportTaskRun.DESCRIPTOR:
+        inner = None  # One report must not end its stream.
+    if field.is_repeated:
+        return _Rule(name, FIELDS.get(name), FIELDS.get(f"{name}[]"), inner, is_map)
+    return _Rule(name, None, FIELDS.get(name), inner, False)
