@@ -95,6 +95,7 @@ dependencies: setup ## Test with the lowest and the newest versions that pyproje
 releases: setup ## Record the data and the public API of each release again, from git history
 	$(V)/python -m tests.releases.record_data
 	$(V)/python -m tests.releases.record_api
+	$(V)/python -m tests.releases.histories
 
 console: setup ## Build the console and test it in a browser; needs Node and Debian's chromium
 	$(V)/python scripts/console_contract.py

@@ -12,7 +12,7 @@ import pytest
 
 from konik.cluster.data_directory import has_data_directory
 from tests.processes.server_processes import Cluster
-from tests.releases.history import release
+from tests.releases.history import RELEASES, release
 from tests.unit.cluster.recovery.backup_making import backup_of, state
 
 FILES = Path(__file__).parents[2] / "deploy" / "helm" / "konik" / "files"
@@ -85,9 +85,10 @@ def test_no_pods_are_fine_unless_no_name_resolves_at_all(script):
 
 
 @pytest.mark.thorough
-def test_the_scale_down_job_loads_in_the_image_of_the_last_release(tmp_path):
+@pytest.mark.parametrize("commit", RELEASES[1:])
+def test_the_scale_down_job_loads_in_the_image_of_a_release(commit, tmp_path):
     load = f"import runpy; runpy.run_path({str(FILES / 'scale_down.py')!r})"
-    subprocess.run([release().python, "-c", load], cwd=tmp_path, check=True)
+    subprocess.run([release(commit).python, "-c", load], cwd=tmp_path, check=True)
 
 
 @pytest.mark.thorough

@@ -11,6 +11,7 @@ import yaml
 from konik.cluster.config.address import Address
 from konik.cluster.partitions.layout import peer_address
 from konik.statemachine.partitions.routing import PARTITIONS_MAX
+from tests.releases.history import RELEASES, release
 
 CHART = Path(__file__).parents[2] / "deploy" / "helm" / "konik"
 BACKUP = "konik-20260101T000000000000Z.backup"
@@ -173,11 +174,10 @@ def test_the_alert_for_a_cluster_that_is_down_names_the_job_of_the_release():
 
 
 @pytest.mark.thorough
-def test_the_values_of_the_last_release_are_enough(tmp_path):
+@pytest.mark.parametrize("commit", RELEASES[1:])
+def test_the_values_of_a_release_are_enough(commit, tmp_path):
     """`helm upgrade --reuse-values` leaves out the defaults of values that are new."""
-    from tests.releases.history import release
-
-    released = release().source / CHART.relative_to(CHART.parents[2])
+    released = release(commit).source / CHART.relative_to(CHART.parents[2])
     chart = shutil.copytree(CHART, tmp_path / "konik")
     shutil.copy(released / "values.yaml", chart)
     for file in (released / "ci").iterdir():

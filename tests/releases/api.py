@@ -14,6 +14,7 @@ METHODS = {
     for service, declared in SERVICES.items()
     for method in declared.methods
 }
+_SOLD_OUT = ["SoldOut", "Failure", "Exception"]
 
 
 def value(given):
@@ -34,14 +35,16 @@ def _codec(method):
 class Api:
     def __init__(self, address):
         self._channel = grpc.insecure_channel(address, options=[("grpc.use_local_subchannel_pool", 1)])
+        self.settle = lambda: None
+        """Waits for the messages between partitions. One partition has none."""
 
     def close(self):
         self._channel.close()
 
-    def call(self, method, request=None, /, *, metadata=(), **fields):
+    def call(self, method, request=None, /, *, metadata=(), seconds=SECONDS_MAX, **fields):
         path, declared = METHODS[method]
         send = self._channel.unary_unary(path, *_codec(declared))
-        return send(request or fields, timeout=SECONDS_MAX, metadata=metadata, wait_for_ready=True)
+        return send(request or fields, timeout=seconds, metadata=metadata, wait_for_ready=True)
 
     def ask(self, method, request):
         """Returns the answer, or the status code of the refusal."""
@@ -58,6 +61,7 @@ class Api:
         versions = {} if version is None else {"major_version": version[0], "revision": version[1]}
         variables = {name: value(given) for name, given in variables.items()}
         self.call("RunWf", wf_spec_name=wf_spec, id=id, variables=variables, **versions)
+        self.settle()
 
     def send(self, run, event, content, **fields):
         run = {"id": run} if isinstance(run, str) else run
@@ -66,17 +70,20 @@ class Api:
 
     def correlate(self, key, event, content):
         self.call("PutCorrelatedEvent", key=key, external_event_def_id={"name": event}, content=value(content))
+        self.settle()
 
     def poll(self, task_def):
         """Asks for one task now. Returns a function that waits for it and closes the stream."""
         path, declared = METHODS["PollTask"]
-        requests = queue.SimpleQueue()
-        requests.put({"task_def_id": {"name": task_def}, "client_id": "worker"})
+        requests, revision = queue.SimpleQueue(), 2 if task_def == "quote" else 0
+        requests.put({"task_def_id": {"name": task_def}, "client_id": "worker", "task_def_revision": revision})
         stream = self._channel.stream_stream(path, *_codec(declared))(iter(requests.get, None), timeout=SECONDS_MAX)
 
         def receive():
             try:
                 return next(stream)["result"]
+            except grpc.RpcError as error:
+                raise AssertionError(f"no task of {task_def} was delivered") from error
             finally:
                 requests.put(None)
                 stream.cancel()
@@ -94,10 +101,18 @@ class Api:
     def execute(self, task):
         name, attempt = task["task_def_id"]["name"], task.get("attempt_number", 0)
         argument = task["variables"][0]["value"]["str"]
-        report = {"status": "TASK_SUCCESS", "output": value(f"{name}({argument})")}
         if name in ("refuse", "sell-out"):
             exception = {"name": "sold-out", "message": "none left", "content": value(f"instead of {argument}")}
-            report = {"status": "TASK_EXCEPTION", "exception": exception}
+            self._report(task, status="TASK_EXCEPTION", exception=exception | {"classes": _SOLD_OUT})
         elif name == "crash" or (name == "flaky" and attempt == 0):
-            report = {"status": "TASK_FAILED", "error": {"type": "TASK_FAILURE", "message": "connection reset"}}
-        self.call("ReportTask", task_run_id=task["task_run_id"], attempt_number=attempt, **report)
+            self.fail(task)
+        else:
+            self._report(task, status="TASK_SUCCESS", output=value(f"{name}({argument})"))
+
+    def fail(self, task):
+        self._report(task, status="TASK_FAILED", error={"type": "TASK_FAILURE", "message": "connection reset"})
+
+    def _report(self, task, **outcome):
+        self.call(
+            "ReportTask", task_run_id=task["task_run_id"], attempt_number=task.get("attempt_number", 0), **outcome
+        )

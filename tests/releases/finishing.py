@@ -2,6 +2,7 @@
 
 from collections import Counter
 
+from tests.processes.server_processes import eventually
 from tests.releases.api import Api, value
 
 EPOCH = 1_735_689_600
@@ -29,19 +30,31 @@ def runs(api: Api, **search):
 def finish(api: Api):
     """Acts as workers, senders of events and users until no run waits. Returns the outcomes."""
     api.call("PutTaskDef", name="finishing")  # Any command fires the timers that are due.
-    for id in runs(api, status="HALTED"):
-        api.call("ResumeWfRun", wf_run_id=id)
+    api.settle()
+    if "billing" in wf_spec_names(api):
+        wait_for_bulk_jobs(api)
+        for incident in api.results("ListIncidents", wf_spec_name="billing"):
+            api.call("ResolveIncident", wf_spec_name="billing", id=incident["id"], action="RESCUE")
+        wait_for_bulk_jobs(api)
     task_defs = task_def_names(api)
     for _ in range(ROUNDS_MAX):
+        for id in runs(api, status="HALTED"):
+            api.call("ResumeWfRun", wf_run_id=id)
+        api.settle()
         while sum(api.work(name) for name in task_defs):
-            pass
-        if not (waiting := runs(api, status="RUNNING")):
+            api.settle()
+        if not (waiting := runs(api, status="RUNNING") + runs(api, status="HALTED")):
             return outcomes(api)
         for id in waiting:
             for node_run in api.results("ListNodeRuns", wf_run_id=id):
                 if node_run.get("status") == "RUNNING":
                     _unblock(api, id, node_run)
     raise AssertionError(f"these runs do not finish: {waiting}")
+
+
+def wait_for_bulk_jobs(api: Api):
+    eventually(lambda: not api.results("SearchBulkJob", status="BULK_JOB_RUNNING"), "the bulk jobs finish")
+    api.settle()
 
 
 def _unblock(api: Api, run, node_run):

@@ -1,10 +1,11 @@
-"""Records the data of each release into tests/releases/<commit>/: `python -m tests.releases.record_data [COMMIT]`.
+"""Records the data of each release into tests/releases/<commit>/: `python -m tests.releases.record_data [NAME]`.
 
 | file                | content                                                                             |
 |---------------------|-------------------------------------------------------------------------------------|
 | data.tar.xz         | the directory of a single node after `kill -9`: a checkpoint, and a log tail        |
 | backup.xz           | a backup, taken at that checkpoint                                                  |
 | answers.json.xz     | for each of the two: the release's answers, and how it finishes the waiting runs    |
+| partitions/         | from 0.2.0 on: the same for a node that has split, with messages in transit         |
 | random-log.bin.xz   | format 0 only: a simulated log with states along it; see `recording/random_log.py`  |
 
 A recording is a promise. Record again only to cover more, never to make a failing test pass.
@@ -17,84 +18,123 @@ import sys
 import tarfile
 import tempfile
 import time
-from contextlib import closing, contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
+import grpc
+
+from tests.processes.partitioned import PartitionedCluster, children_of
 from tests.processes.server_processes import Cluster
-from tests.releases import finishing
-from tests.releases.api import Api
-from tests.releases.history import RELEASES, Release, release
-from tests.releases.recording import questions, scenario
+from tests.releases import finishing, nodes
+from tests.releases.history import FORMAT_0, RELEASES, SINCE_0_2, release
+from tests.releases.recording import questions, scenario, waiting
 
 HERE = Path(__file__).parent
 PROGRAMS = HERE / "recording"
-FORMAT_0 = RELEASES[0]
+PARTITIONED = tuple(f"{commit}/partitions" for commit in SINCE_0_2)
+"""The names of the recordings with two partitions. Each of the others is named by its commit."""
 
 SETTLE_SECONDS = 0.5
 """Time for a node to log what it does on its own behalf, such as the delivery of a task."""
-
-_SHIFTED = """
-import sys, time
-offset, real = float(sys.argv.pop(1)) - time.time(), time.time
-time.time = lambda: real() + offset
-from konik.sdk.cli.main import main
-main()
-"""
-
-
-def shifted_server(python, wall):
-    """Returns the command of `konik server` with a wall clock that starts at `wall`."""
-    return str(python), "-c", _SHIFTED, str(wall), "server"
 
 
 def random_log(seed, file):
     subprocess.run([release(FORMAT_0).python, PROGRAMS / "random_log.py", str(seed), file], check=True)
 
 
-@contextmanager
-def _serving(cluster, old, wall, *flags):
-    """Runs the node of a single-node cluster, and kills it at the end."""
-    (node,) = cluster.nodes
-    node.start(*flags, command=shifted_server(old.python, wall))
-    cluster.whole()
-    time.sleep(SETTLE_SECONDS)
-    with closing(Api(node.client)) as api:
-        yield api
-        time.sleep(SETTLE_SECONDS)
-        node.kill()
+class Recorder:
+    def __init__(self, name: str, scratch: Path):
+        self._old, self._is_partitioned = release(name.partition("/")[0]), name in PARTITIONED
+        self._target, self._scratch, self._backup = HERE / name, scratch, scratch / "backup"
+        self._expected = {"backup": {}, "directory": {}}
 
+    def record(self):
+        self._target.mkdir(parents=True, exist_ok=True)
+        with self._cluster("first", checkpoint_seconds=100_000) as cluster:
+            self._fill(cluster)
+            self._archive(cluster.nodes[0].data)
+            if self._is_partitioned:
+                self._drop_answers_that_change(cluster)
+            self._finish(cluster, "directory")
+        with self._cluster("second", cluster_id="restored") as cluster:
+            self._konik("restore", self._backup, "--config", cluster.nodes[0].configuration)
+            self._finish(cluster, "backup")
+        self._write("backup.xz", self._backup.read_bytes())
+        self._write("answers.json.xz", json.dumps(self._expected, indent=1).encode())
+        if self._old.commit == FORMAT_0:
+            random_log(1, self._scratch / "log")
+            self._write("random-log.bin.xz", (self._scratch / "log").read_bytes())
 
-def record(old: Release, scratch: Path):
-    target, has_functions = HERE / old.commit, old.commit != FORMAT_0
-    target.mkdir(exist_ok=True)
-    backup, expected = scratch / "backup", {"backup": {}, "directory": {}}
-    with Cluster(scratch / "first", size=1, checkpoint_seconds=100_000) as cluster:
-        (node,) = cluster.nodes
-        with _serving(cluster, old, finishing.EPOCH, "--bootstrap") as api:
+    def _fill(self, cluster):
+        (node,), has_functions = cluster.nodes, self._old.commit != FORMAT_0
+        with self._serving(cluster, finishing.EPOCH, "--bootstrap") as api:
             for program in ("graphs.py", "functions.py")[: 1 + has_functions]:
-                subprocess.run([old.python, PROGRAMS / program, node.client], check=True)
+                subprocess.run([self._old.python, PROGRAMS / program, node.client], check=True)
             scenario.before_restart(api, has_functions)
-        with _serving(cluster, old, finishing.RECORDED) as api:
+            if self._is_partitioned:
+                self._konik("partition", "split", "0", "--yes", "--server", node.client)
+        with self._serving(cluster, finishing.RECORDED) as api:
+            if self._old.commit in SINCE_0_2:
+                subprocess.run([self._old.python, PROGRAMS / "workflows.py", node.client], check=True)
+                waiting.start(api)
             scenario.before_backup(api)
+            self._expected["backup"]["answers"] = questions.answers(api)
             receive = api.poll("awaited")
-            expected["backup"]["answers"] = questions.answers(api)
-            subprocess.run([old.konik, "backup", backup, "--server", node.client], check=True)
+            self._konik("backup", self._backup, "--server", node.client)
             scenario.after_backup(api, has_functions, receive)
-            expected["directory"]["answers"] = questions.answers(api)
-        with tarfile.open(target / "data.tar.xz", "w:xz") as archive:
-            for file in sorted(node.data.glob("*/data.mdb")):
-                archive.add(file, file.relative_to(node.data), filter=_anonymous)
-        with _serving(cluster, old, finishing.LATER) as api:
-            expected["directory"]["outcomes"] = finishing.finish(api)
-    with Cluster(scratch / "second", size=1, cluster_id="restored") as cluster:
-        subprocess.run([old.konik, "restore", backup, "--config", cluster.nodes[0].configuration], check=True)
-        with _serving(cluster, old, finishing.LATER) as api:
-            expected["backup"]["outcomes"] = finishing.finish(api)
-    (target / "backup.xz").write_bytes(lzma.compress(backup.read_bytes()))
-    (target / "answers.json.xz").write_bytes(lzma.compress(json.dumps(expected, indent=1).encode()))
-    if old.commit == FORMAT_0:
-        random_log(1, scratch / "log")
-        (target / "random-log.bin.xz").write_bytes(lzma.compress((scratch / "log").read_bytes()))
+            if self._is_partitioned:
+                waiting.before_freeze(api)
+            self._expected["directory"]["answers"] = questions.answers(api)
+            if self._is_partitioned:
+                self._leave_work_in_transit(cluster, api)
+
+    def _leave_work_in_transit(self, cluster, api):
+        (node,) = cluster.nodes
+        frozen = children_of(node)[waiting.FROZEN]
+        api.settle = lambda: None
+        jobs = waiting.leave_in_transit(api, frozen.suspend)
+        with suppress(grpc.RpcError):  # The definition is stored, and its answer waits for the frozen partition.
+            api.call("PutTaskDef", name="in-transit", seconds=2)
+        assert not any("status" in api.call("GetBulkJob", id=id) for id in jobs), "a job has finished; record again"
+        assert nodes.messages_in_transit(cluster.http[node.name]) > 3
+        node.kill()
+        frozen.kill()
+
+    def _drop_answers_that_change(self, cluster):
+        """The work in transit changes a few answers, each time with other timestamps."""
+        recorded = self._expected["directory"]["answers"]
+        with self._serving(cluster, finishing.RECORDED) as api:
+            finishing.wait_for_bulk_jobs(api)
+            kept = [each for each in recorded if api.ask(*each[:2]) == each[2]]
+        print(f"{len(kept)} of {len(recorded)} answers do not change")
+        self._expected["directory"]["answers"] = kept
+
+    def _finish(self, cluster, source):
+        with self._serving(cluster, finishing.LATER) as api:
+            self._expected[source]["outcomes"] = finishing.finish(api)
+
+    def _cluster(self, name, **settings):
+        if self._is_partitioned:
+            return PartitionedCluster(self._scratch / name, size=1, partitions=1, **settings)
+        return Cluster(self._scratch / name, size=1, **settings)
+
+    @contextmanager
+    def _serving(self, cluster, wall, *flags):
+        with nodes.serving(cluster, wall, *flags, command=(str(self._old.konik), "server")) as api:
+            time.sleep(SETTLE_SECONDS)
+            yield api
+            time.sleep(SETTLE_SECONDS)
+
+    def _konik(self, *arguments):
+        subprocess.run([self._old.konik, *arguments], check=True)
+
+    def _archive(self, data):
+        with tarfile.open(self._target / "data.tar.xz", "w:xz") as archive:
+            for file in sorted(data.glob("**/data.mdb")):
+                archive.add(file, file.relative_to(data), filter=_anonymous)
+
+    def _write(self, name, content):
+        (self._target / name).write_bytes(lzma.compress(content))
 
 
 def _anonymous(member):
@@ -103,7 +143,7 @@ def _anonymous(member):
 
 
 if __name__ == "__main__":
-    for commit in sys.argv[1:] or RELEASES:
-        print(f"recording {commit}", flush=True)
+    for name in sys.argv[1:] or (*RELEASES, *PARTITIONED):
+        print(f"recording {name}", flush=True)
         with tempfile.TemporaryDirectory() as scratch:
-            record(release(commit), Path(scratch))
+            Recorder(name, Path(scratch)).record()

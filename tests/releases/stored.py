@@ -22,10 +22,9 @@ from konik.cluster.operations import replica as operations
 from konik.cluster.partitions.local import LocalPartition
 from tests.processes.server_processes import Cluster
 from tests.releases.api import METHODS, SECONDS_MAX, Api
-from tests.releases.history import LAST_RELEASE, RELEASES
+from tests.releases.history import FORMAT_0, FORMAT_1
 
 HERE = Path(__file__).parent
-FORMAT_0, FORMAT_1 = RELEASES[:2]
 
 
 def recorded(commit, name):
@@ -93,17 +92,18 @@ def _loop_in_thread():
 
 
 @cache
-def _released_fields():
-    """The field names of each message of the last release, by the message's full name."""
-    messages = json.loads((HERE / LAST_RELEASE / "api.json").read_text())["messages"]
+def _released_fields(commit):
+    """The field names of each message of a release, by the message's full name."""
+    commit = FORMAT_1 if commit == FORMAT_0 else commit  # The data is migrated to that format.
+    messages = json.loads((HERE / commit / "api.json").read_text())["messages"]
     return {
         f"konik.v1.{name.partition('.')[2]}": {field.split()[-3] for field in fields}
         for name, fields in messages.items()
     }
 
 
-def _without_new_fields(method, answer):
-    """Returns the answer as a client of the last release reads it, which ignores the fields that were added since."""
+def _without_new_fields(commit, method, answer):
+    """Returns the answer as a client of that release reads it, which ignores the fields that were added since."""
 
     def known(kind, content):
         if isinstance(content, list):
@@ -112,16 +112,16 @@ def _without_new_fields(method, answer):
             return content
         if kind.GetOptions().map_entry:
             return {key: known(kind.fields_by_name["value"].message_type, item) for key, item in content.items()}
-        names = _released_fields().get(kind.full_name, content)
+        names = _released_fields(commit).get(kind.full_name, content)
         return {name: known(kind.fields_by_name[name].message_type, content[name]) for name in content if name in names}
 
     return known(METHODS[method][1].output_type, answer)
 
 
-def assert_same_answers(api, answers):
+def assert_same_answers(api, commit, answers):
     """Asks the recorded questions. The address that workers are sent to depends on the test's ports."""
     for method, request, answer in answers:
-        found = _without_new_fields(method, api.ask(method, request))
+        found = _without_new_fields(commit, method, api.ask(method, request))
         if method == "GetTaskWorkerGroup" and "NOT_FOUND" not in (found, answer):
             for group in (found, answer):
                 for worker in group["task_workers"].values():

@@ -2,30 +2,69 @@
 
 import pytest
 
+from konik.cluster.config import load
 from konik.cluster.recovery.restore import restore_data_directory
-from tests.releases import finishing, stored
-from tests.releases.history import RELEASES
+from tests.processes.partitioned import PartitionedCluster
+from tests.releases import finishing, nodes, stored
+from tests.releases.history import RELEASES, SINCE_0_2
+from tests.releases.record_data import PARTITIONED
+from tests.releases.recording import waiting
+
+SOURCES = ("directory", "backup")
 
 
-def prepared(commit, source, directory):
+def prepare(config, name, source):
     if source == "directory":
-        config = stored.single_node(directory)
-        stored.unpack_directory(commit, config.data_dir)
+        stored.unpack_directory(name, config.data_dir)
     else:
-        config = stored.single_node(directory, cluster_id="restored")
-        restore_data_directory(config, stored.unpack_backup(commit, directory))
-    return config
+        restore_data_directory(config, stored.unpack_backup(name, config.data_dir.parent))
 
 
-@pytest.mark.parametrize("source", ["directory", "backup"])
+def cluster_id(source):
+    return "tests" if source == "directory" else "restored"
+
+
+@pytest.mark.parametrize("source", SOURCES)
 @pytest.mark.parametrize("commit", RELEASES)
 def test_stored_data_gives_the_same_answers_and_its_runs_finish(commit, source, tmp_path):
-    config, expected = prepared(commit, source, tmp_path), stored.expected(commit, source)
+    config, expected = stored.single_node(tmp_path, cluster_id=cluster_id(source)), stored.expected(commit, source)
+    prepare(config, commit, source)
     with stored.serving(config, finishing.RECORDED) as api:
-        stored.assert_same_answers(api, expected["answers"])
-        assert_counts_match_the_objects(api, expected["answers"])
+        stored.assert_same_answers(api, commit, expected["answers"])
+        if commit not in SINCE_0_2:
+            assert_counts_match_the_objects(api, expected["answers"])
     with stored.serving(config, finishing.LATER) as api:
         assert finishing.finish(api) == expected["outcomes"]
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("commit", SINCE_0_2)
+def test_so_does_the_data_of_two_partitions(commit, source, tmp_path):
+    expected = stored.expected(name := f"{commit}/partitions", source)
+    with PartitionedCluster(tmp_path, size=1, partitions=1, cluster_id=cluster_id(source)) as cluster:
+        prepare(load(cluster.nodes[0].configuration), name, source)
+        with nodes.serving(cluster, finishing.RECORDED) as api:
+            assert len(cluster.leaders()) == 2
+            stored.assert_same_answers(api, commit, expected["answers"])
+        with nodes.serving(cluster, finishing.LATER) as api:
+            assert finishing.finish(api) == expected["outcomes"]
+
+
+@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("name", [*SINCE_0_2, *PARTITIONED])
+def test_the_recorded_outcomes_are_what_the_workflows_mean(name, source):
+    outcomes = stored.expected(name, source)["outcomes"]
+    in_transit = name in PARTITIONED and source == "directory"
+    wanted = waiting.RESULTS | (waiting.RESULTS_IN_TRANSIT if in_transit else {})
+
+    def result(run):
+        return run["threads"][0][2]["str"] if run["status"] == "COMPLETED" else run["status"]
+
+    assert {id: result(outcomes[id]) for id in wanted} == wanted
+    assert not [total for total in outcomes["totals"] if total.startswith(("scrapping", "fleeting"))]
+    for id, count in (("a-deadline", 1), ("a-aborting", 2), ("a-terminated", 0), ("a-undo-pending", 0)):
+        assert [task[0] for task in outcomes[id]["tasks"].values()].count("unpack") == count, id
 
 
 def assert_counts_match_the_objects(api, answers):

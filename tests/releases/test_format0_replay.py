@@ -19,6 +19,7 @@ from konik.statemachine.entry import Batch, Command, CommandId
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.timing import timers
 from tests.releases import record_data, stored
+from tests.releases.history import FORMAT_0
 
 CHECKPOINT = Checkpoint(b"c" * 16, "n1", 0, 0, 0, {})
 
@@ -84,7 +85,7 @@ def assert_replay_is_exact(log, directory):
 
 @pytest.fixture(scope="module")
 def log():
-    return msgpack.unpackb(stored.recorded(stored.FORMAT_0, "random-log.bin.xz"))
+    return msgpack.unpackb(stored.recorded(FORMAT_0, "random-log.bin.xz"))
 
 
 def test_the_replay_reaches_the_same_state_from_every_checkpoint(log, tmp_path):

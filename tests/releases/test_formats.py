@@ -23,19 +23,20 @@ from konik.cluster.store import image, value_checksums
 from konik.cluster.store.errors import CorruptState, StoreError, UnknownStateFormat
 from konik.cluster.store.startup import open_store
 from tests.releases import finishing, stored
+from tests.releases.history import FORMAT_0, FORMAT_1
 
 
 @pytest.fixture
 def format_0(tmp_path):
     config = stored.single_node(tmp_path)
-    stored.unpack_directory(stored.FORMAT_0, config.data_dir)
+    stored.unpack_directory(FORMAT_0, config.data_dir)
     return config
 
 
 @pytest.fixture
 def format_1(tmp_path):
     config = stored.single_node(tmp_path)
-    stored.unpack_directory(stored.FORMAT_1, config.data_dir)
+    stored.unpack_directory(FORMAT_1, config.data_dir)
     return config
 
 
@@ -83,7 +84,7 @@ def test_a_migrated_directory_names_its_format(format_0):
     assert named_formats(format_0) == (b"1", b"1")
 
 
-def test_a_directory_of_the_last_release_names_its_format_from_its_next_checkpoint_on(format_1):
+def test_a_directory_of_format_1_names_its_format_from_its_next_checkpoint_on(format_1):
     start(format_1.model_copy(update={"checkpoint_commands": 100}))
     assert named_formats(format_1) == (b"1", b"1")
 
@@ -107,7 +108,7 @@ def test_a_state_of_an_unknown_format_is_refused(format_1):
 def test_a_backup_of_an_unknown_format_is_refused(format_1, tmp_path):
     set_meta(format_1.data_dir / STATE_DIRECTORY, format=b"7")
     copy, backup = (format_1.data_dir / STATE_DIRECTORY / "data.mdb").read_bytes(), tmp_path / "later"
-    with stored.unpack_backup(stored.FORMAT_1, tmp_path).open("rb") as file:
+    with stored.unpack_backup(FORMAT_1, tmp_path).open("rb") as file:
         description = backup_file.read_head(file)
     description.size, description.checksum = len(copy), backup_file._digest(copy)
     backup.write_bytes(backup_file.head(description) + copy)

@@ -6,6 +6,7 @@ Replicas of both releases apply the same log during a rolling upgrade. The logs 
 import pytest
 
 from tests.releases import histories
+from tests.releases.history import FORMAT_1, SINCE_0_2
 from tests.releases.recording import replay
 
 SHOWN_MAX = 20
@@ -53,7 +54,12 @@ def assert_same_bytes(recorded, steps_min):
     assert count > steps_min
 
 
+@pytest.mark.parametrize("commit", SINCE_0_2)
+def test_a_sample_of_entries_changes_the_same_bytes_as_in_the_release(commit):
+    assert_same_bytes(histories.sample(commit), 1_000)
+
+
 @pytest.mark.thorough
-@pytest.mark.parametrize("commit", ["71a44a8", "298013d8"])
+@pytest.mark.parametrize("commit", [FORMAT_1, *SINCE_0_2])
 def test_every_entry_changes_the_same_bytes_as_in_the_release(commit):
     assert_same_bytes(histories.of_release(commit), 10_000)

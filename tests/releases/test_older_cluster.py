@@ -1,4 +1,4 @@
-"""Today's SDK with a node of the last release."""
+"""Today's SDK with a node of release 0.1.0."""
 
 from datetime import timedelta
 
@@ -6,7 +6,7 @@ import pytest
 
 from konik.sdk import Client, Run, Workflow, WorkflowError, workflow
 from tests.processes.server_processes import Cluster
-from tests.releases.history import release
+from tests.releases.history import FORMAT_1, release
 
 
 @workflow
@@ -16,7 +16,7 @@ def nothing() -> None: ...
 @pytest.mark.thorough
 @pytest.mark.asyncio
 async def test_result_falls_back_to_polling_and_a_policy_is_refused(tmp_path):
-    with Cluster(tmp_path, size=1, command=lambda node: (str(release().konik), "server")) as cluster:
+    with Cluster(tmp_path, size=1, command=lambda node: (str(release(FORMAT_1).konik), "server")) as cluster:
         async with Client(cluster.bootstrap().addresses) as client:
             await Workflow("waits", lambda wf: wf.wait_for_event("go", return_type=str)).register(client)
             run = Run(client, (await client.run_wf("waits", id="old")).id, object)

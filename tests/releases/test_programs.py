@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.processes.server_processes import Cluster
-from tests.releases.history import release
+from tests.releases.history import FORMAT_0, FORMAT_1, RELEASES, SINCE_0_2, release
 
 HERE = Path(__file__).parent
 
@@ -65,19 +65,36 @@ def test_importing_the_old_builder_module_keeps_the_workflow_decorator():
     assert python("-c", program).stdout == "True True\n"
 
 
-@pytest.mark.parametrize("commit", ["6bd31b8", pytest.param("71a44a8", marks=pytest.mark.thorough)])
+@pytest.mark.parametrize(
+    "commit", [FORMAT_0, *(pytest.param(each, marks=pytest.mark.thorough) for each in RELEASES[1:])]
+)
 def test_the_builder_example_of_a_release_runs(commit, server):
     assert "COMPLETED" in python(HERE / commit / "programs" / "with_konik_sdk.py", server).stdout
 
 
-def test_the_orders_example_of_71a44a8_runs(server):
-    done = python(HERE / "71a44a8" / "programs" / "run.py", KONIK_SERVERS=server)
+WITH_ORDERS = [FORMAT_1, *(pytest.param(each, marks=pytest.mark.thorough) for each in SINCE_0_2)]
+
+
+@pytest.mark.parametrize("commit", WITH_ORDERS)
+def test_the_orders_example_of_a_release_runs(commit, server):
+    done = python(HERE / commit / "programs" / "run.py", KONIK_SERVERS=server)
     assert done.stdout == "Receipt(order='o-1', text='parcel for Ada, 40.5 paid')\n"
 
 
-def test_the_tests_of_that_example_pass(tmp_path):
-    project = shutil.copytree(HERE / "71a44a8" / "programs", tmp_path / "orders")
+@pytest.mark.parametrize("commit", WITH_ORDERS)
+def test_the_tests_of_that_example_pass(commit, tmp_path):
+    project = shutil.copytree(HERE / commit / "programs", tmp_path / "orders")
     assert "3 passed" in python("-m", "pytest", cwd=project, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1").stdout
+
+
+@pytest.mark.thorough
+def test_the_recorded_workflows_are_deployed_with_todays_sdk_after_that_of_0_2_0(tmp_path):
+    with Cluster(tmp_path, size=1) as cluster:
+        (address,) = cluster.bootstrap().addresses
+        for program in ("graphs.py", "functions.py"):
+            python(HERE / "recording" / program, address, interpreter=release("298013d8").python)
+        for program in ("graphs.py", "functions.py", "workflows.py"):
+            python(HERE / "recording" / program, address)
 
 
 def test_status_json_prints_json_and_warns(server):
@@ -88,7 +105,7 @@ def test_status_json_prints_json_and_warns(server):
 
 @pytest.mark.thorough
 def test_runs_migrate_between_versions_that_one_sdk_compiled(server):
-    """Runs of the last release can still migrate, as long as its SDK also compiles their next version."""
-    for interpreter in (release("71a44a8").python, sys.executable):
+    """Runs of a release can still migrate, as long as its SDK also compiles their next version."""
+    for interpreter in (release(FORMAT_1).python, sys.executable):
         done = python(HERE / "recording" / "migrating.py", server, interpreter=interpreter)
         assert done.stdout == "approved in the second version\n"

@@ -1,4 +1,4 @@
-"""Today's SDK and command line against a node of the last release, which has only LittleHorse's schedules."""
+"""Today's SDK and command line against a node of release 0.1.0, which has only LittleHorse's schedules."""
 
 import pytest
 from typer.testing import CliRunner
@@ -6,7 +6,7 @@ from typer.testing import CliRunner
 from konik.sdk import SyncClient, Workflow, WorkflowError, workflow
 from konik.sdk.cli.main import app
 from tests.processes.server_processes import Cluster
-from tests.releases.history import release
+from tests.releases.history import FORMAT_1, release
 
 
 @workflow(name="nightly")
@@ -16,7 +16,7 @@ def nightly() -> None:
 
 @pytest.mark.thorough
 def test_no_option_is_dropped_silently_and_plain_schedules_still_work(tmp_path):
-    server = (str(release().konik), "server")
+    server = (str(release(FORMAT_1).konik), "server")
     with (
         Cluster(tmp_path, size=1, command=lambda node: server) as cluster,
         SyncClient(cluster.bootstrap().addresses) as client,

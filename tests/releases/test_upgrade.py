@@ -7,19 +7,20 @@ import json
 import subprocess
 import sys
 from contextlib import closing, contextmanager
+from functools import partial
 
 import pytest
 
 from konik.statemachine.version import KNOWN
 from tests.processes.callers import GO, Callers, assert_states_agree, waits_for_go
+from tests.processes.partitioned import PartitionedCluster
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import SERVER, Cluster, eventually
 from tests.releases import finishing, stored
 from tests.releases.api import Api
-from tests.releases.history import release
+from tests.releases.history import FORMAT_0, FORMAT_1, LAST_RELEASE, release
 from tests.releases.record_data import PROGRAMS
 from tests.releases.recording import questions, scenario
-from tests.releases.stored import FORMAT_0, FORMAT_1
 
 WORKFLOW = "waits-for-go"
 KONIK = (sys.executable, "-m", "konik.sdk.cli")
@@ -27,10 +28,9 @@ SECONDS_MAX = 120
 """A deadline that holds on a busy machine too."""
 
 
-def old_cluster(commit, directory, **settings):
-    return Cluster(
-        directory, command=lambda node: (str(release(commit).konik), "server"), log_format="json", **settings
-    )
+def old_cluster(commit, directory, partitions=1, **settings):
+    kind = Cluster if partitions == 1 else partial(PartitionedCluster, partitions=partitions)
+    return kind(directory, command=lambda node: (str(release(commit).konik), "server"), log_format="json", **settings)
 
 
 def start(cluster, *flags):
@@ -62,10 +62,10 @@ def test_konik_server_migrates_a_single_node_of_format_0(tmp_path):
 
 
 @contextmanager
-def sagas(cluster):
-    """Runs a client and a worker of release 71a44a8. Yields a function that waits for more finished runs."""
+def sagas(commit, cluster):
+    """Runs a client and a worker of the release. Yields a function that waits for more finished runs."""
     finished, errors = cluster.directory / "finished", cluster.directory / "errors"
-    command = [release(FORMAT_1).python, PROGRAMS / "load.py", ",".join(cluster.addresses)]
+    command = [release(commit).python, PROGRAMS / "load.py", ",".join(cluster.addresses)]
 
     def wait_for_more():
         goal = finished.read_text().count("\n") + 20
@@ -82,20 +82,26 @@ def sagas(cluster):
 
 
 @pytest.mark.thorough
-def test_three_nodes_of_the_last_release_are_upgraded_one_at_a_time_under_load(tmp_path):
-    with old_cluster(FORMAT_1, tmp_path, checkpoint_commands=200, log_tail_entries=0) as cluster:
+@pytest.mark.parametrize(
+    ("commit", "version", "partitions"), [(FORMAT_1, 1, 1), (LAST_RELEASE, 2, 1), (LAST_RELEASE, 2, 2)]
+)
+def test_three_nodes_of_a_release_are_upgraded_one_at_a_time_under_load(commit, version, partitions, tmp_path):
+    def versions():
+        return [each.machine_version for replicas in cluster.replicas().values() for each in replicas.values()]
+
+    with old_cluster(commit, tmp_path, partitions, checkpoint_commands=200, log_tail_entries=0) as cluster:
         start(cluster, "--bootstrap")
         deploy(cluster)
         batches = []
-        with sagas(cluster) as wait_for_more_sagas:
+        with sagas(commit, cluster) as wait_for_more_sagas:
             for node in cluster.nodes:
                 wait_for_more_sagas()
-                assert [status.machine_version for status in cluster.statuses()] == [1] * 3
+                assert versions() == [version] * 3 * partitions
                 with Callers(
                     [each.client for each in cluster.nodes if each is not node], WORKFLOW, event=GO
                 ) as callers:
                     node.terminate()
-                    for _ in range(10):  # The log is cut meanwhile, so the node needs a snapshot.
+                    for _ in range(10 * partitions):  # The log is cut meanwhile, so the node needs a snapshot.
                         callers.wait_for_more(50)
                     node.start(command=SERVER)
                     cluster.whole(SECONDS_MAX)
@@ -103,7 +109,7 @@ def test_three_nodes_of_the_last_release_are_upgraded_one_at_a_time_under_load(t
                 assert callers.failures == []
                 batches.append(callers)
                 assert_states_agree(cluster, WORKFLOW)
-            eventually(lambda: {each.machine_version for each in cluster.statuses()} == {KNOWN}, "the version rises")
+            eventually(lambda: versions() == [KNOWN] * 3 * partitions, "the version rises")
             wait_for_more_sagas()
             assert_states_agree(cluster, WORKFLOW)
         assert cluster.nodes[0].logged_since_start("state installed")
@@ -139,7 +145,7 @@ def test_three_nodes_of_format_0_are_upgraded_with_a_full_stop(tmp_path):
         start(cluster)
         for node in cluster.nodes:
             with closing(Api(node.client)) as api:
-                stored.assert_same_answers(api, answers)
+                stored.assert_same_answers(api, FORMAT_0, answers)
         with closing(Api(first.client)) as api:
             api.work("reserve")
             api.send("a-queued-0", "paid", "after the upgrade")

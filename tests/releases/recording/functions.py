@@ -1,4 +1,4 @@
-"""Registers `@workflow` functions as 71a44a8 compiles them. It runs under that interpreter: `functions.py ADDRESS`."""
+"""Registers `@workflow` functions as a release compiles them. It runs under its interpreter: `functions.py ADDRESS`."""
 
 import asyncio
 import sys

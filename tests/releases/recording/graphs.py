@@ -1,4 +1,4 @@
-"""Registers the workflows that both releases can run. It runs under a release's interpreter: `graphs.py ADDRESS`."""
+"""Registers the workflows that all releases can run. It runs under a release's interpreter: `graphs.py ADDRESS`."""
 
 import asyncio
 import sys

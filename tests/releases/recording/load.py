@@ -1,4 +1,4 @@
-"""Runs sagas until its standard input closes. It runs under 71a44a8: `load.py ADDRESSES`.
+"""Runs sagas until its standard input closes. It runs under a release: `load.py ADDRESSES`.
 
 Prints a line for each finished run, and exits with an error at the first failed call or wrong result.
 """

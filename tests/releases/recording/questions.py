@@ -87,7 +87,23 @@ def _questions(api: Api):
         yield "SearchExternalEvent", {"external_event_def_id": event_def}
         yield "SearchExternalEvent", {"external_event_def_id": event_def, "is_claimed": False}
         yield "SearchCorrelatedEvent", {"external_event_def_id": event_def}
+    if "billing" in wf_spec_names(api):
+        yield from _questions_since_0_2(api)
     for id in runs(api):
         yield "GetWfRun", id
         for method in ("ListNodeRuns", "ListVariables", "ListTaskRuns", "ListExternalEvents"):
             yield method, {"wf_run_id": id}
+
+
+def _questions_since_0_2(api: Api):
+    yield "ListIncidents", {}
+    for incident in api.results("ListIncidents"):
+        yield "ListIncidentRuns", {"wf_spec_name": incident["wf_spec_name"], "id": incident["id"]}
+    for name in ("holding", "tracking", "billing", "limited"):
+        yield "CountSteps", {"wf_spec_id": {"name": name}}
+    for id in ("a-first", "a-limited", "a-parent", "a-in-handlers"):
+        yield "ListThreadRuns", {"wf_run_id": {"id": id}}
+    yield "ListWorkflowEvents", {"wf_run_id": {"id": "a-pruned"}}
+    yield "GetCheckpoint", {"task_run": api.results("SearchTaskRun", task_def_name="carry")[0]}
+    yield "SearchWfRun", {"wf_spec_name": "holding", "input_filters": [{"path": "key", "value": {"str": "a-paused"}}]}
+    yield "SearchWfRun", {"id_prefix": "a-pa", "roots_only": True}

@@ -4,7 +4,7 @@ from tests.releases.api import Api, value
 
 
 def start_graphs(api: Api, tag: str):
-    """Leaves runs in every state that both releases have."""
+    """Leaves runs in every state that all releases have."""
     api.run("order", f"{tag}-completed", customer="ada", details={"city": "Lodz"})
     api.run("order", f"{tag}-unpaid", customer="bo", details={"city": "Oslo"})
     api.run("order", f"{tag}-{'long' * 40}", customer="c" * 100, details={"city": "Oslo"})
