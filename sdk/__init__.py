@@ -80,8 +80,7 @@ from konik.sdk.model import (
     WfRunId,
 )
 from konik.sdk.values.conversion import from_value, to_value
-from konik.sdk.values.converters import convert
-from konik.sdk.values.structs import struct
+from konik.sdk.values.registry import convert, struct
 from konik.sdk.values.typedefs import Var
 
 if TYPE_CHECKING:

@@ -23,8 +23,8 @@ from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.shape import Dialect, Shape
 from konik.sdk.values.codec.wrappers import unwrapped
 from konik.sdk.values.conversion import to_value
-from konik.sdk.values.defaults import constant_default
 from konik.sdk.values.records import MISSING
+from konik.sdk.values.schema import constant_default
 
 DEFAULT_FIELDS_MAX: Final = 8
 DECLARED_FIELDS_MAX: Final = 16

@@ -1,8 +1,10 @@
-"""What an expression stands for while it is compiled."""
+"""What an expression or a name of the source stands for while it is compiled, and Python's scopes of names."""
 
-from dataclasses import dataclass
+from collections import Counter
+from dataclasses import dataclass, field
 
-from konik.sdk.compiler.ir import Code
+from konik.sdk.compiler.ir import Code, Thread, Variable
+from konik.sdk.compiler.source import Definition, Source
 from konik.sdk.compiler.types import Annotation
 
 
@@ -32,3 +34,41 @@ def is_none(operand: Operand) -> bool:
 
 def type_of(operand: Operand) -> Annotation:
     return type(operand.value) if isinstance(operand, Known) else operand.type
+
+
+@dataclass(eq=False)
+class Scope:
+    """The names of a function, a comprehension or the body of a parallel loop."""
+
+    source: Source
+    bindings: Counter[str]
+    """Its own names, each with the number of places that bind it."""
+    parent: "Scope | None" = None
+    """The enclosing scope. Names that no scope binds are the module's."""
+    thread: Thread | None = None
+    """The thread that stores its variables. None if they are locals of one program."""
+    prefix: str = ""
+    """Starts the names of its variables. Users see only the variables that have no prefix."""
+    names: dict[str, Variable | Known] = field(default_factory=dict)
+    expired: dict[str, str] = field(default_factory=dict)
+    """Names that cannot be read until they are assigned again, each with the reason."""
+
+    def owner_of(self, name: str) -> "Scope | None":
+        return self if name in self.bindings else self.parent and self.parent.owner_of(name)
+
+    def variable(self, name: str) -> Variable:
+        """The variable for one of its own names."""
+        found = self.names.get(name)
+        if not isinstance(found, Variable):
+            found = self.names[name] = Variable(self.prefix + name, self.thread)
+            if self.thread is not None and not self.prefix:
+                self.thread.variables.append(found)
+        return found
+
+
+@dataclass(frozen=True)
+class Closure:
+    """A function or lambda that is defined inside a workflow. It sees the names of `scope`."""
+
+    tree: Definition
+    scope: Scope

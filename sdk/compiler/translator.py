@@ -16,19 +16,39 @@ from functools import singledispatch
 from itertools import count
 from typing import Any, NamedTuple
 
+from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
 from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import InterruptDef, Node
 from konik.sdk.compiler import catalog, ir
-from konik.sdk.compiler.definitions import Definitions
 from konik.sdk.compiler.ir import Block, Code, Thread, Variable
 from konik.sdk.compiler.masking import Masking
 from konik.sdk.compiler.module import Module, NotData
-from konik.sdk.compiler.operands import Computed, Known, Operand, type_of
-from konik.sdk.compiler.scopes import Scope
+from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import Definition, Source, heading_of
 from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, conflicts, is_immutable, named
 from konik.sdk.errors import TaskSignatureError, WorkflowSyntaxError
+from konik.sdk.language.primitives import Callee
+from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema
+
+
+@dataclass
+class Definitions:
+    """Each kind is keyed by its name on the cluster, in the order of first use."""
+
+    tasks: dict[str, Task[Any]] = field(default_factory=dict)
+    events: dict[str, PutExternalEventDefRequest] = field(default_factory=dict)
+    thrown: dict[str, PutWorkflowEventDefRequest] = field(default_factory=dict)
+    declarations: set[str] = field(default_factory=set)
+    """Each external event as one line of Python."""
+    forms: dict[str, PutUserTaskDefRequest] = field(default_factory=dict)
+    children: dict[str, Callee] = field(default_factory=dict)
+    annotations: list[Any] = field(default_factory=list)
+    """The annotations of inputs and event contents, which may need StructDefs."""
+    sources: list[Source] = field(default_factory=list)
+    """The helper functions and methods that were compiled."""
+
 
 STEPS_MAX = 2_000
 """The steps of one workflow. Each call of a helper function counts that function's steps again."""

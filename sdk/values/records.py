@@ -13,8 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Annotated, Any, Literal
 from weakref import WeakKeyDictionary
 
-from konik.sdk.values.annotations import replaced, substituted, type_bindings
-from konik.sdk.values.constraints import unportable_constraints
+from konik.sdk.values.annotations import replaced, substituted, type_bindings, unportable_constraints
 from konik.sdk.values.narrowing import class_of, is_subclass
 
 MISSING = dataclasses.MISSING

@@ -3,10 +3,16 @@
 `statemachine/programs/codec/linker.py` gives the grammar of the descriptions.
 """
 
+import builtins
+import dis
 import enum
+import types
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
 from typing import Any
+from uuid import UUID
 
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.values.codec.choices import Enumeration, has_missing_hook, is_portable
@@ -14,8 +20,7 @@ from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson, type_name, walk
-from konik.sdk.values.defaults import constant_default
-from konik.sdk.values.records import MISSING, STRUCTS, is_record, library_of, record_of
+from konik.sdk.values.records import MISSING, STRUCTS, Field, is_record, library_of, record_of
 
 ClassId = Callable[[type], str]
 """Gives the id of a class in the module's class table, and adds the class to the table."""
@@ -189,3 +194,46 @@ def _reading(annotation: Any) -> Generator[None]:
         ) from None
     except RecursionError:
         raise TaskSignatureError(f"{type_name(annotation)} expands without end; simplify the type") from None
+
+
+_SCALARS = (str, bytes, int, float, bool, Decimal, UUID, date, datetime, time, timedelta, timezone)
+_COLLECTIONS = (list, dict, set, frozenset, tuple)
+
+
+def constant_default(field: Field) -> object:
+    """The default of a field, or MISSING if it has none or its factory may give another value each time."""
+    if field.factory is None:
+        return field.default
+    return field.factory() if _is_constant(field.factory, ()) else MISSING
+
+
+def _is_constant(factory: Any, enclosing: tuple[Any, ...]) -> bool:
+    """Whether equal arguments give equal results. That holds for `lambda: Decimal(0)`, but not for `date.today`."""
+    if not callable(factory) or factory in enclosing:
+        return False
+    if factory in (*_SCALARS, *_COLLECTIONS):
+        return True
+    if isinstance(factory, types.GenericAlias):
+        return _is_constant(factory.__origin__, enclosing)
+    if isinstance(factory, type) and is_record(factory):
+        record = record_of(factory)
+        factories = [field.factory for field in record.fields.values() if field.factory is not None]
+        return record.validator is None and all(_is_constant(each, (*enclosing, factory)) for each in factories)
+    return isinstance(factory, types.FunctionType) and _uses_only_constants(factory, enclosing)
+
+
+def _uses_only_constants(function: types.FunctionType, enclosing: tuple[Any, ...]) -> bool:
+    code = function.__code__
+    if code.co_argcount or code.co_freevars or any(isinstance(each, types.CodeType) for each in code.co_consts):
+        return False
+    members = set[str]()
+    for instruction in dis.get_instructions(code):
+        if instruction.opname == "LOAD_GLOBAL":
+            used = function.__globals__.get(instruction.argval, getattr(builtins, instruction.argval, None))
+            if isinstance(used, enum.EnumType):
+                members.update(used.__members__)
+            elif type(used) not in _SCALARS and not _is_constant(used, (*enclosing, function)):
+                return False
+        elif instruction.opcode in dis.hasname and instruction.argval not in members:
+            return False
+    return True

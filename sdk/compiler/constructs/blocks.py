@@ -12,9 +12,8 @@ from konik.api.pb.wf_spec_pb2 import InterruptDef
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import concurrency, deadlines, exceptions, functions, names, statements, tasks, waits
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind
-from konik.sdk.compiler.constructs.replacements import refusal_of
-from konik.sdk.compiler.operands import Known
-from konik.sdk.compiler.scopes import Closure
+from konik.sdk.compiler.constructs.calls import refusal_of
+from konik.sdk.compiler.operands import Closure, Known
 from konik.sdk.compiler.source import body_of, parameters_of
 from konik.sdk.compiler.translator import Activation, Translator, expression, statement
 from konik.sdk.language import primitives

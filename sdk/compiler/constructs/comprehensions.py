@@ -9,8 +9,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import concurrency
 from konik.sdk.compiler.constructs.names import iterable_code, loop_target
 from konik.sdk.compiler.ir import Block, Code
-from konik.sdk.compiler.operands import Computed, Operand, type_of
-from konik.sdk.compiler.scopes import Scope
+from konik.sdk.compiler.operands import Computed, Operand, Scope, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import generic

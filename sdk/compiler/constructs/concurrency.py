@@ -18,8 +18,7 @@ from konik.sdk.compiler.constructs import compensation, names
 from konik.sdk.compiler.constructs.arguments import bind_syntax, keywords_of
 from konik.sdk.compiler.constructs.deadlines import awaited
 from konik.sdk.compiler.ir import Code, Thread, Variable
-from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, is_none, type_of
-from konik.sdk.compiler.scopes import Scope
+from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import Access, Translator, expression
 from konik.sdk.compiler.types import common, generic

@@ -14,8 +14,7 @@ from konik.sdk.compiler.constructs.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.names import declare, hints_of
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import unique
-from konik.sdk.compiler.operands import Computed, Known, Operand, type_of
-from konik.sdk.compiler.scopes import Closure, Scope
+from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import Definition, Source, bindings_of, body_of, parameters_of, source_of
 from konik.sdk.compiler.translator import Activation, Context, NeedsInlining, Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, Annotation

@@ -13,8 +13,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.classes import class_code
 from konik.sdk.compiler.constructs.names import iterable_code, target
 from konik.sdk.compiler.ir import Code
-from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
-from konik.sdk.compiler.scopes import Closure
+from konik.sdk.compiler.operands import NONE, Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import Annotation, class_of, common, element_of, generic
 

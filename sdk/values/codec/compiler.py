@@ -5,21 +5,18 @@ import enum
 import typing
 from typing import Annotated, Any, Literal, cast
 
-from konik.sdk.values.annotations import Var, is_alias, is_union, resolved
+from konik.sdk.values.annotations import PORTABLE, Var, constraints_of, is_alias, is_union, resolved
 from konik.sdk.values.codec import libraries
 from konik.sdk.values.codec.choices import Choice, Enumeration, has_plain_values
 from konik.sdk.values.codec.classes import NamedTupleShape, RecordShape
 from konik.sdk.values.codec.containers import AbstractArray, Array, Dictionary, FixedTuple, TypedDictionary, Untyped
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.codec.shape import Dialect, Shape
-from konik.sdk.values.codec.subclasses import subclass_shape
 from konik.sdk.values.codec.unions import Alternatives
-from konik.sdk.values.codec.wrappers import Alias, Converted, Remarked, Unsupported
-from konik.sdk.values.constraints import PORTABLE, constraints_of
-from konik.sdk.values.converters import converter_of
+from konik.sdk.values.codec.wrappers import Alias, Converted, Remarked, Unsupported, subclass_shape
 from konik.sdk.values.narrowing import class_of, is_subclass
 from konik.sdk.values.records import STRUCTS, library_of
-from konik.sdk.values.shape_cache import SHAPES
+from konik.sdk.values.registry import SHAPES, converter_of
 
 SHAPES_MAX = 10_000
 """Bounds the cache for programs that make classes all the time."""

@@ -53,7 +53,7 @@ class Shape(ABC):
     """Writes and reads the values of one annotation in one dialect."""
 
     form = "any"
-    """The kind of document that it writes. `ambiguity.py` compares forms."""
+    """The kind of document that it writes. `unions.py` compares forms."""
     values: Sequence[Any] = ()
     """All its values, if the form is `choice`."""
     is_masked = False

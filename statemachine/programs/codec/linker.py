@@ -19,14 +19,13 @@ from functools import partial
 from typing import Any, Final
 
 from konik.statemachine.programs.classes import Classes, EnumClass, RecordClass
-from konik.statemachine.programs.codec import presentation, validation
-from konik.statemachine.programs.codec.checks import RELATIONS, CheckedType, Constraint
+from konik.statemachine.programs.codec import models
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
-from konik.statemachine.programs.codec.opaque import OpaqueType
+from konik.statemachine.programs.codec.models import RELATIONS, CheckedType, Constraint
 from konik.statemachine.programs.codec.records import NO_DEFAULT, RecordFormat, RecordType, WireField
 from konik.statemachine.programs.codec.scalars import ScalarType
-from konik.statemachine.programs.codec.untyped import AnyType
+from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
 from konik.statemachine.programs.codec.wire_type import WireType
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import InvalidProgram
@@ -71,7 +70,7 @@ class Codec:
 
     def build(self, class_id: str, fields: dict[str, Value], meter: Meter) -> Record:
         """Returns a pydantic model whose fields are checked and converted. Raises ValidationError in the program."""
-        return validation.build(self._records[class_id], fields, meter)
+        return models.build(self._records[class_id], fields, meter)
 
     def added_field(self, class_id: str, name: str, extra: str, meter: Meter) -> Value:
         """Returns the value of a field that a stored record lacks, because a migration has added it to the class."""
@@ -79,7 +78,7 @@ class Codec:
 
     def dump_json(self, model: Record, meter: Meter) -> Value:
         """Returns what pydantic's `model_dump(mode="json")` gives."""
-        return presentation.dump(model, self._any, meter)
+        return models.dump(model, self._any, meter)
 
     def _add_fields(self, format: RecordFormat) -> None:
         for name, field in format.cls.fields.items():

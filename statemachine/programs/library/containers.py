@@ -17,12 +17,12 @@ from konik.statemachine.programs.mappings import (
     Set,
 )
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.operations import collection_operations as operations
+from konik.statemachine.programs.operations import containers as operations
 from konik.statemachine.programs.operations.arithmetic import binary
 from konik.statemachine.programs.operations.comparison import as_key, contains, is_subset, same_item
+from konik.statemachine.programs.operations.containers import remove_at
 from konik.statemachine.programs.operations.iteration import each, items_of, iterator, length
 from konik.statemachine.programs.operations.sorting import sort
-from konik.statemachine.programs.operations.subscripts import remove_at
 from konik.statemachine.programs.runtime import Lambda, Runtime
 from konik.statemachine.programs.strings.text import to_repr
 from konik.statemachine.programs.values import List, Sequence, Tuple, mismatch, type_name

@@ -6,8 +6,8 @@ from konik.statemachine.programs.errors import raised, type_error, value_error
 from konik.statemachine.programs.library.tables import ABSENT, attribute, function
 from konik.statemachine.programs.mappings import HashTable
 from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.operations.containers import get_item
 from konik.statemachine.programs.operations.iteration import length, range_length
-from konik.statemachine.programs.operations.subscripts import get_item
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings.text import charged
 from konik.statemachine.programs.values import List, Uuid

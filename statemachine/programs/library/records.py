@@ -8,7 +8,7 @@ from konik.statemachine.programs.library.json_text import model_json
 from konik.statemachine.programs.library.tables import function, method
 from konik.statemachine.programs.mappings import AnySet, Dict, Set
 from konik.statemachine.programs.objects import HeapObject, Value
-from konik.statemachine.programs.operations import collection_operations as operations
+from konik.statemachine.programs.operations import containers as operations
 from konik.statemachine.programs.operations.comparison import contains, truth
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.values import List, Opaque, Record, Sequence, Tuple, mismatch, type_name

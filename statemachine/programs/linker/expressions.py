@@ -16,8 +16,8 @@ from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.arithmetic import OPERATORS, UNARY_OPERATORS, binary, unary
 from konik.statemachine.programs.operations.attributes import get_attribute
 from konik.statemachine.programs.operations.comparison import COMPARISONS, truth
+from konik.statemachine.programs.operations.containers import get_item
 from konik.statemachine.programs.operations.iteration import items_of
-from konik.statemachine.programs.operations.subscripts import get_item
 from konik.statemachine.programs.runtime import Code, Frame
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.strings.formatting import CONVERSIONS, format_value

@@ -12,8 +12,7 @@ from konik.statemachine.programs.errors import Raised, raised, type_error, unsup
 from konik.statemachine.programs.mappings import AnySet, Counter, Dict, DictView, Set
 from konik.statemachine.programs.meter import INT_BITS_MAX
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.operations import collection_operations as collections
-from konik.statemachine.programs.operations import powers
+from konik.statemachine.programs.operations import containers, powers
 from konik.statemachine.programs.operations.comparison import NUMBERS, is_set_like, on_one_clock
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings.formatting import percent
@@ -133,18 +132,18 @@ def decimal_error(error: decimal.DecimalException) -> Raised:
 
 def _in_place(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
     if type(a) is List and symbol == "+":
-        collections.extend(runtime, a, b)
+        containers.extend(runtime, a, b)
     elif type(a) is List and symbol == "*" and isinstance(plain(runtime, b), int):
         repeated = _repeated(runtime, a, plain(runtime, b))
         a.edit(runtime)[:] = repeated.all()
     elif type(a) is Set and isinstance(b, AnySet) and symbol in _SET_OPERATORS:
-        collections.update_set(runtime, symbol, a, b)
+        containers.update_set(runtime, symbol, a, b)
     elif type(a) is Counter and symbol in ("+", "-", "|", "&"):
         if type(b) is not Counter:
             raise unsupported(f"{symbol}= between a Counter and a {type_name(b)}")
         _update_counter(runtime, symbol, a, b)
     elif isinstance(a, Dict) and symbol == "|":
-        collections.update_dict(runtime, a, b)
+        containers.update_dict(runtime, a, b)
     else:
         return NotImplemented
     return a
@@ -155,9 +154,9 @@ def _others(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
         runtime.spend(20)
         return _flag(flags, OPERATORS[symbol](*(each.value if type(each) is EnumMember else each for each in (a, b))))
     if symbol in _SET_OPERATORS and isinstance(a, AnySet) and isinstance(b, AnySet):
-        return collections.combine_sets(runtime, symbol, a, b, type(a))
+        return containers.combine_sets(runtime, symbol, a, b, type(a))
     if symbol in _SET_OPERATORS and any(type(each) is DictView and is_set_like(each) for each in (a, b)):
-        return collections.combine_sets(runtime, symbol, a, b, Set)
+        return containers.combine_sets(runtime, symbol, a, b, Set)
     a = plain(runtime, a)
     if symbol == "%" and isinstance(a, str | bytes):
         if isinstance(a, bytes):
@@ -178,7 +177,7 @@ def _others(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
     if type(a) is Counter and type(b) is Counter and symbol in ("+", "-", "|", "&"):
         return _update_counter(runtime, symbol, Counter(runtime, a.pairs(runtime)), b)
     if symbol == "|" and isinstance(a, Dict) and isinstance(b, Dict):
-        return collections.merge_dicts(runtime, a, b)
+        return containers.merge_dicts(runtime, a, b)
     if isinstance(a, date | timedelta) or isinstance(b, date | timedelta):
         return _times(runtime, symbol, a, b)
     return NotImplemented

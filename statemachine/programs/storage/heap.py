@@ -18,9 +18,9 @@ from konik.statemachine.programs.mappings import GAP, Counter, DefaultDict, Dict
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import HeapObject, Reference, Value, loaded
 from konik.statemachine.programs.operations.iteration import Cursor, Enumerate, TableCursor, Zip
-from konik.statemachine.programs.scalars import scalar, scalar_text
 from konik.statemachine.programs.storage.cells import BUCKET, PAGE, Cells, name_key, object_key, parts
 from konik.statemachine.programs.storage.pages import BUCKET_KEYS, PAGE_ITEMS, PagedIndex, PagedList, bucket_number
+from konik.statemachine.programs.storage.scalars import scalar, scalar_text
 from konik.statemachine.programs.values import Expired, List, Opaque, Record, Sequence, Tuple
 
 UNBOUND: Final = GAP

@@ -10,7 +10,7 @@ from konik.statemachine.programs.classes import EnumMember
 from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
 from konik.statemachine.programs.mappings import Dict
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.operations.subscripts import get_item
+from konik.statemachine.programs.operations.containers import get_item
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings.text import charged, class_of, to_ascii, to_repr, to_str
 from konik.statemachine.programs.strings.time_text import strftime

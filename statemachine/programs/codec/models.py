@@ -1,28 +1,117 @@
-"""The checks and conversions that pydantic applies to the arguments of a model's constructor.
+"""What pydantic does with a model: its constraints, the validation of its constructor's arguments, and its JSON dump.
 
 The common conversions of its lax mode are implemented. Where pydantic may accept a value that this module does not
 convert, the result is Unsupported and never a ValidationError.
 """
 
 import math
+import operator
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from types import NoneType
-from typing import Final
+from typing import Final, NamedTuple
 
 from konik.statemachine.programs.classes import EnumMember
-from konik.statemachine.programs.codec.checks import CheckedType, invalid
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
-from konik.statemachine.programs.codec.opaque import OpaqueType
+from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.records import RecordType, within
 from konik.statemachine.programs.codec.scalars import ScalarType
-from konik.statemachine.programs.codec.wire_type import WireType, attempt
-from konik.statemachine.programs.errors import Raised, unsupported
-from konik.statemachine.programs.mappings import AnySet, Dict
+from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
+from konik.statemachine.programs.codec.wire_type import PYDANTIC, Dialect, WireType, attempt
+from konik.statemachine.programs.errors import Raised, raised, unsupported
+from konik.statemachine.programs.mappings import AnySet, Dict, HashTable
 from konik.statemachine.programs.meter import Meter
-from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.values import Opaque, Record, Sequence, Tuple, Uuid, checked_int, plain, type_name
+from konik.statemachine.programs.objects import Value, loaded
+from konik.statemachine.programs.values import (
+    List,
+    Opaque,
+    Record,
+    Sequence,
+    Tuple,
+    Uuid,
+    checked_int,
+    plain,
+    type_name,
+)
+
+RELATIONS: Final = {
+    "gt": (operator.gt, "be greater than"),
+    "ge": (operator.ge, "be greater than or equal to"),
+    "lt": (operator.lt, "be less than"),
+    "le": (operator.le, "be less than or equal to"),
+    "min_length": (operator.ge, "have a length of at least"),
+    "max_length": (operator.le, "have a length of at most"),
+}
+_ORDERED_NUMBERS: Final = (int, float, Decimal)
+
+
+class Constraint(NamedTuple):
+    relation: str
+    type: WireType
+    bound: Document
+
+
+def invalid(text: str) -> Raised:
+    return raised("ValidationError", text)
+
+
+class CheckedType(WireType):
+    """A type with constraints. They are checked when a value is read and when a model is built."""
+
+    def __init__(self, untyped: WireType, inner: WireType, constraints: list[Constraint], strict: bool | None) -> None:
+        super().__init__(untyped)
+        self.inner, self.name, self.constraints, self.strict = inner, inner.name, constraints, strict
+
+    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+        meter.enter(1)
+        value = self.inner.read(document, meter, dialect, exact)
+        if type(value) is not Opaque:  # The worker that receives it checks it.
+            self.check(value, meter)
+        meter.leave(1)
+        return value
+
+    def check(self, value: Value, meter: Meter) -> None:
+        meter.enter(2)
+        for relation, of, document in self.constraints if value is not None else ():
+            meter.spend(30)
+            bound, measured = of.read(document, meter, PYDANTIC, False), plain(meter, value)
+            if relation.endswith("_length") and isinstance(measured, str | bytes | Sequence | HashTable):
+                measured = len(measured)
+            if not _are_comparable(measured, bound):
+                raise unsupported(f"the constraint {relation} on a {type_name(value)}")
+            holds, words = RELATIONS[relation]
+            if measured != measured or bound != bound or not holds(measured, _like(measured, bound)):
+                raise invalid(f"Input should {words} {bound}")
+        meter.leave(2)
+
+    def owns(self, value: Value) -> bool:
+        return True
+
+    def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
+        meter.spend(2)
+        meter.enter(2)
+        document = self.inner.write(value, meter, dialect)
+        meter.leave(2)
+        return document
+
+
+def _are_comparable(value: Value, bound: Value) -> bool:
+    if type(value) in _ORDERED_NUMBERS:
+        return type(bound) in _ORDERED_NUMBERS
+    if type(value) is not type(bound):
+        return False
+    if type(value) in (datetime, time):
+        return (value.tzinfo is None) == (bound.tzinfo is None)
+    return type(value) in (date, timedelta)
+
+
+def _like(value: Value, bound: Value) -> Value:
+    """Converts a bound to the class of the field, as pydantic does."""
+    if type(value) is Decimal and type(bound) is float:
+        return Decimal(str(bound))
+    return float(bound) if type(value) is float else bound
+
 
 _NUMBERS: Final = (bool, int, float, Decimal)
 _SCALARS: Final = (NoneType, *_NUMBERS, str, bytes, Uuid, date, datetime, time, timedelta)
@@ -249,3 +338,54 @@ def _opaque(of: OpaqueType, value: Value, meter: Meter) -> Value:
     if (of.name, type(value)) in (("SecretStr", str), ("SecretBytes", bytes)):
         return of.wrap(value, meter)
     raise _unknown(of, value)
+
+
+def dump(value: Value, untyped: AnyType, meter: Meter) -> Value:
+    """Returns `model_dump(mode="json")`. Unlike the wire format, it uses no aliases, tags, zone names or escapes."""
+    meter.spend(8)
+    meter.enter()
+    if type(value) is Record:
+        result = _dump_record(value, untyped, meter)
+    elif isinstance(value, Dict):
+        pairs = [(_dump_key(key, untyped, meter), dump(item, untyped, meter)) for key, item in value.pairs(meter)]
+        result = Dict(meter, pairs)
+    elif isinstance(value, Sequence | AnySet):
+        items = value.keys(meter) if isinstance(value, AnySet) else value.all()
+        result = List(meter, [dump(item, untyped, meter) for item in items])
+    else:
+        result = _dump_scalar(value, untyped, meter)
+    meter.leave()
+    return result
+
+
+def _dump_refusal(what: str) -> Exception:
+    return unsupported(f'model_dump(mode="json") of {what}')
+
+
+def _dump_record(record: Record, untyped: AnyType, meter: Meter) -> Value:
+    linked = untyped.classes[record.cls.id]
+    assert isinstance(linked, RecordType)
+    format = linked.format
+    if format.has_dump_hook or (format.keeps_extra and loaded(record.extra)):
+        raise _dump_refusal(f"a {record.cls.name}, which has serializers or computed, excluded or extra fields,")
+    values = {name: dump(record.get(name), untyped, meter) for name in record.cls.fields}
+    if format.is_root:
+        return next(iter(values.values()))
+    return List(meter, list(values.values())) if record.cls.library == "namedtuple" else Dict(meter, values.items())
+
+
+def _dump_key(key: Value, untyped: AnyType, meter: Meter) -> str:
+    text = dump(key, untyped, meter)
+    if type(text) not in (str, int):
+        raise _dump_refusal(f"a key of type {type_name(key)}")
+    meter.spend(20)
+    return str(text)
+
+
+def _dump_scalar(value: Value, untyped: AnyType, meter: Meter) -> Value:
+    if type(value) is int or (type(value) is float and math.isfinite(value)):
+        return value
+    document = None if type(value) is Opaque else untyped.write(value, meter, PYDANTIC)
+    if type(value) is Opaque or type(document) is dict:
+        raise _dump_refusal(f"this {type_name(value)}")
+    return document.partition("[")[0] if type(value) is datetime and document is not None else document

@@ -1,13 +1,48 @@
-"""The `@struct` decorator, which makes a class a StructDef instead of JSON."""
+"""Lets a program say how its classes travel: `convert` as a value of another class, and `@struct` as a StructDef."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, TypeVar, overload
 
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.names import dashed, is_a_name
 from konik.sdk.values.records import RECORDS, STRUCTS, library_of
-from konik.sdk.values.shape_cache import SHAPES
+
+SHAPES: dict[tuple[Any, Any], Any] = {}
+"""The codec's shape for each annotation and dialect."""
+
+
+T = TypeVar("T")
+C = TypeVar("C", str, int, float, bool, dict[str, Any], list[Any])
+
+
+@dataclass(frozen=True)
+class Converter:
+    """The arguments of one call of `convert`."""
+
+    carrier: type
+    write: Callable[[Any], Any]
+    read: Callable[[Any], Any]
+
+
+CONVERTERS: dict[type, Converter] = {}
+
+
+def convert(kind: type[T], carrier: type[C], write: Callable[[T], C], read: Callable[[C], T]) -> None:
+    """Registers how your own class is sent: `convert(Money, str, write=str, read=Money.parse)`.
+
+    The carrier is `str`, `int`, `float`, `bool`, `dict` or `list`. `read` raises ValueError for an invalid value.
+    Call it before the first task or workflow that has the class in its signature, in every program that uses them.
+    """
+    CONVERTERS[kind] = Converter(carrier, write, read)
+    SHAPES.clear()
+
+
+def converter_of(kind: type) -> Converter | None:
+    """The converter of the class or of its nearest ancestor that has one."""
+    return next((CONVERTERS[base] for base in kind.__mro__ if base in CONVERTERS), None)
+
 
 Kind = TypeVar("Kind", bound=type)
 
