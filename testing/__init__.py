@@ -15,15 +15,15 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from konik.sdk.language.rehearsal import Rehearsal, rehearse
     from konik.testing.cluster import Cluster
+    from konik.testing.handles import Run
     from konik.testing.replaying import replay
-    from konik.testing.runs import Run
     from konik.testing.schedules import Schedule
 
 __all__ = ["Cluster", "Rehearsal", "Run", "Schedule", "rehearse", "replay"]
 
 _MODULES = {
     "Cluster": "testing.cluster",
-    "Run": "testing.runs",
+    "Run": "testing.handles",
     "Schedule": "testing.schedules",
     "Rehearsal": "sdk.language.rehearsal",
     "rehearse": "sdk.language.rehearsal",

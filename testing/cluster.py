@@ -31,10 +31,10 @@ from konik.sdk.language.forms import form_name, form_results
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.rejection import Code
-from konik.testing.api import EngineClient, EngineClock
+from konik.testing.client import EngineClient, EngineClock
 from konik.testing.engine import Engine, Refused
+from konik.testing.handles import PAGE, Run
 from konik.testing.registrar import Registrar, without_retries
-from konik.testing.runs import PAGE, Run
 from konik.testing.schedules import Schedule
 from konik.testing.worker import InProcessWorker
 

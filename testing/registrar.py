@@ -12,7 +12,7 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.sdk import Task, Workflow, WorkflowFunction
 from konik.sdk.language.workflows import with_children
 from konik.sdk.values.typedefs import struct_definition, structs_in
-from konik.testing.api import Adapt
+from konik.testing.client import Adapt
 from konik.testing.engine import Engine
 from konik.testing.worker import InProcessWorker
 

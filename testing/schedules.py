@@ -13,7 +13,7 @@ from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import Firing, ScheduleState
 from konik.sdk.client.schedules import ScheduleStatus, backfill_request, status_of
 from konik.testing.engine import Engine
-from konik.testing.runs import PAGE, Run
+from konik.testing.handles import PAGE, Run
 
 R = TypeVar("R")
 

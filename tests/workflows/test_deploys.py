@@ -20,7 +20,7 @@ from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine import limits
 from konik.testing import Cluster
-from konik.testing.api import EngineClient
+from konik.testing.client import EngineClient
 from tests.engine.invariants import check_indexes
 from tests.workflows.shop import NEW, OLD, edited, release
 

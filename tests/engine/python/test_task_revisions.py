@@ -15,7 +15,7 @@ from konik.sdk.client.deployment.tasks import register_task
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
-from konik.testing.api import EngineClient
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 
 
