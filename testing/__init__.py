@@ -6,7 +6,8 @@
         cluster.skip(timedelta(days=3))
         assert run.failure == "nobody-paid"
 
-The clock advances only when the test calls `skip`, so waits take no real time. The kit needs the `testing` extra.
+The clock is simulated, so waits take no real time. `cluster.client()` and `cluster.sync_client()` return the SDK's
+clients, for testing an application's own code. The kit needs the `testing` extra.
 """
 
 from importlib import import_module
@@ -15,16 +16,15 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from konik.sdk.language.rehearsal import Rehearsal, rehearse
     from konik.testing.cluster import Cluster
-    from konik.testing.handles import Run
+    from konik.testing.handles import Run, Schedule
     from konik.testing.replaying import replay
-    from konik.testing.schedules import Schedule
 
 __all__ = ["Cluster", "Rehearsal", "Run", "Schedule", "rehearse", "replay"]
 
 _MODULES = {
     "Cluster": "testing.cluster",
     "Run": "testing.handles",
-    "Schedule": "testing.schedules",
+    "Schedule": "testing.handles",
     "Rehearsal": "sdk.language.rehearsal",
     "rehearse": "sdk.language.rehearsal",
     "replay": "testing.replaying",

@@ -1,40 +1,59 @@
-"""Lets the SDK's client call the in-process state machine as it calls a cluster."""
+"""The SDK's clients, with the in-process state machine in place of the network.
 
-from collections.abc import Callable
+Only the transport is replaced. Requests, results and errors are made by the code that also calls a cluster.
+"""
+
+import asyncio
+import functools
+import math
+from collections.abc import Callable, Coroutine
+from contextlib import closing
 from datetime import timedelta
-from typing import TypeVar, cast
+from typing import Any, Never, TypeVar, cast
 
 import grpc
 from google.protobuf.message import Message
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk import Client
-from konik.sdk.clock import Clock
-from konik.sdk.transport.statuses import from_status
+from konik.sdk import Client, DeadlineExceeded, RequestError, SyncClient, Unimplemented
+from konik.sdk.clock import Clock, seconds
+from konik.sdk.errors import ClientClosed
+from konik.sdk.transport.statuses import BY_STATUS, from_status
+from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.registry import METHODS, Kind
-from konik.testing.engine import Engine, Refused
+from konik.statemachine.rejection import Code
+from konik.testing.engine import Endless, Engine, Refused
+from konik.testing.worker import ENDLESS, InProcessWorker, outside_event_loop
 
 Response = TypeVar("Response", bound=Message)
+T = TypeVar("T")
 
 Adapt = Callable[[PutWfSpecRequest], PutWfSpecRequest]
 """Returns the WfSpec to register in place of the given one, which it leaves unchanged."""
 
+LOOP_TURNS = 100
+"""How many iterations the event loop gets for its other tasks before a waiting call advances the clock."""
+POLL_S = 0.005
+"""The real time between two looks of a call that only another caller can answer."""
+IDLE_POLLS_MAX = 2_000
+TIMERS_MAX = 10_000
+"""A call without a timeout gives up after this many timers. A schedule would otherwise keep it busy for ever."""
+
+_ALSO_REFUSED: dict[type[RequestError], type[RequestError]] = {
+    kind: type(kind.__name__, (kind, Refused), {"__module__": kind.__module__}) for kind in BY_STATUS.values()
+}
+
 
 class EngineClient(Client):
-    """A `Client` that opens no connection. No call suspends, so `run_blocking` can run its coroutines."""
+    """A `Client` that opens no connection and never waits, so `run_blocking` can run its calls."""
 
-    def __init__(
-        self,
-        engine: Engine,
-        *,
-        adapt: Adapt = lambda request: request,
-        clock: Clock | None = None,
-        raises_refused: bool = False,
-    ) -> None:
-        """With `raises_refused`, a failed call raises the test kit's Refused instead of the SDK's error."""
+    _long_poll_s = math.inf  # An engine has no failover, so `call` can be told the caller's whole timeout.
+
+    def __init__(self, engine: Engine, *, adapt: Adapt = lambda request: request, clock: Clock | None = None) -> None:
         super().__init__(clock=clock)
-        self._engine, self._adapt, self._raises_refused = engine, adapt, raises_refused
+        self._engine, self._adapt = engine, adapt
 
     async def call(
         self,
@@ -46,31 +65,164 @@ class EngineClient(Client):
         first: str | None = None,
         last_first: bool = False,
     ) -> Response:
+        return self._answer(name, request, answer, last_first)
+
+    def _answer(self, name: str, request: Message, answer: type[Response], last_first: bool) -> Response:
         engine = self._engine
         try:
-            if METHODS[name].kind is Kind.COMMAND:
+            if _is_command(name):
                 return cast(Response, engine.call(name, request, answer))
             if not engine.machine.time_ms:
                 engine.wait(0)  # A state machine answers no query before its first entry.
             return cast(Response, engine.get(name, request, answer, last_first=last_first))
         except Refused as refusal:
-            if self._raises_refused:
-                raise
             raise from_status(name, grpc.StatusCode[refusal.code.name], refusal.message) from None
 
     async def put_wf_spec(self, request: PutWfSpecRequest) -> WfSpec:
         return await super().put_wf_spec(self._adapt(request))
 
+    def channel(self, address: str) -> Never:
+        raise Unimplemented("channel", grpc.StatusCode.UNIMPLEMENTED, "the test kit has no nodes; use `konik_server`")
+
+
+def _is_command(name: str) -> bool:
+    return name in METHODS and METHODS[name].kind is Kind.COMMAND
+
 
 class EngineClock:
     """The engine's simulated time, as the SDK's `Clock`."""
 
-    def __init__(self, engine: Engine, skip: Callable[[timedelta], None]) -> None:
-        """`skip` advances the time, and does the work that becomes due."""
-        self._engine, self._skip = engine, skip
+    def __init__(self, engine: Engine, worker: InProcessWorker) -> None:
+        self._engine, self._worker = engine, worker
+        self.deadlines_ms: list[float] = []
+        """When each waiting call gives up. One call must not move the clock past the deadline of another."""
 
     def monotonic(self) -> float:
         return self._engine.now_ms / 1000
 
     async def sleep(self, seconds: float) -> None:
-        self._skip(timedelta(seconds=seconds))
+        outside_event_loop(lambda: self.skip(timedelta(seconds=seconds)))
+
+    def skip(self, time: timedelta) -> None:
+        """Advances the time, and does the work that becomes due. Each timer fires at its own time."""
+        until_ms = self._engine.now_ms + int(time.total_seconds() * 1000)
+        while (due_ms := self._engine.next_due_ms()) is not None and due_ms <= until_ms:
+            self._engine.wait_until(due_ms)
+            if not self._worker.work():
+                break
+        self._engine.wait_until(until_ms)
+        self._worker.work()
+
+
+class ApplicationClient(EngineClient):
+    """The client for the code under test. A command also runs the tasks, and a call that waits lets time pass."""
+
+    def __init__(self, engine: Engine, worker: InProcessWorker, clock: EngineClock, adapt: Adapt) -> None:
+        super().__init__(engine, adapt=adapt, clock=clock)
+        self._worker, self._deadlines_ms = worker, clock.deadlines_ms
+
+    async def call(
+        self,
+        name: str,
+        request: Message,
+        answer: type[Response],
+        *,
+        timeout_s: float | timedelta | None = None,
+        first: str | None = None,
+        last_first: bool = False,
+    ) -> Response:
+        ask = functools.partial(self._answer, name, request, answer, last_first)
+        if _is_command(name):
+            response = ask()
+            outside_event_loop(self._worker.work)
+            return response
+        limit_s = self._timeout_s if timeout_s is None else seconds(timeout_s)
+        until_ms = self._engine.now_ms + (limit_s if limit_s == math.inf else round(limit_s * 1000))
+        self._deadlines_ms.append(until_ms)
+        try:
+            return await self._wait_for(ask, until_ms)
+        finally:
+            self._deadlines_ms.remove(until_ms)
+
+    async def _wait_for(self, ask: Callable[[], T], until_ms: float) -> T:
+        """Repeats a query until it has an answer. The clock advances only while no other caller is active."""
+        engine, timers, idle_polls = self._engine, 0, 0
+        while True:
+            index = engine.index
+            try:
+                return ask()
+            except DeadlineExceeded as unanswered:
+                if engine.now_ms >= until_ms:
+                    raise
+                if until_ms == math.inf and (timers >= TIMERS_MAX or idle_polls >= IDLE_POLLS_MAX):
+                    cause = f"after {timers:,} timers" if timers >= TIMERS_MAX else "and no timer or caller is left"
+                    raise Endless(
+                        f"{unanswered.request} still waits {cause}: {unanswered.message}. "
+                        "Send the run what it waits for first, or pass a timeout"
+                    ) from None
+            await self._let_others_run(index)
+            with engine.lock:
+                if engine.index != index:
+                    idle_polls = 0
+                    continue
+                is_busy = self._worker.is_busy_elsewhere
+                next_ms = math.inf if is_busy else self._next_stop_ms()
+                if next_ms != math.inf:
+                    engine.wait_until(int(next_ms))
+            if next_ms == math.inf:
+                idle_polls += not is_busy
+                await asyncio.sleep(POLL_S)
+            elif outside_event_loop(self._worker.work):
+                timers += 1
+            else:
+                raise Endless(ENDLESS)
+
+    async def _let_others_run(self, index: int) -> None:
+        """Gives the event loop to its other tasks, until one of them has added a log entry after `index`."""
+        for _ in range(LOOP_TURNS if len(asyncio.all_tasks()) > 1 else 1):
+            await asyncio.sleep(0)
+            if self._engine.index != index:
+                return
+
+    def _next_stop_ms(self) -> float:
+        """The time of the next timer or deadline, or infinity."""
+        due_ms = self._engine.next_due_ms()
+        deadlines_ms = [each for each in self._deadlines_ms.copy() if each > self._engine.now_ms]
+        return min([math.inf if due_ms is None else due_ms, *deadlines_ms])
+
+    async def register_task_worker(self, request: RegisterTaskWorkerRequest) -> Never:
+        """Never answers, so the application's own `Worker` stays idle while the test kit runs the tasks."""
+        await asyncio.Event().wait()
+        raise AssertionError("nothing sets the event")
+
+
+class ApplicationSyncClient(SyncClient):
+    """A `SyncClient` that runs each call in the caller's thread. A test therefore need not close it."""
+
+    def __init__(self, client: Client) -> None:
+        self._client, self._is_closed = client, False
+
+    def close(self) -> None:
+        self._is_closed = True
+
+    def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
+        if self._is_closed:
+            call.close()
+            raise ClientClosed("SyncClient", grpc.StatusCode.CANCELLED, "the client is closed")
+
+        def run() -> T:
+            with closing(asyncio.new_event_loop()) as loop:  # `asyncio.run` would close the generator of `iterate`.
+                return loop.run_until_complete(call)
+
+        return outside_event_loop(run)
+
+
+def finish(call: Coroutine[Any, Any, T]) -> T:
+    """Runs a call of an `EngineClient`. Its error is also a `Refused`, which released tests catch."""
+    try:
+        return run_blocking(call)
+    except RequestError as error:
+        kind = _ALSO_REFUSED[type(error)]
+        refusal = kind.__new__(kind, *error.args)  # The constructors of its two bases do not fit together.
+        vars(refusal).update(vars(error), code=Code[error.code.name])  # A Refused has the state machine's `Code`.
+        raise refusal from None

@@ -1,48 +1,59 @@
 """An in-process cluster for tests. It runs workflows and their tasks synchronously, on a simulated clock."""
 
-from collections.abc import Callable, Coroutine, Iterable, Mapping
+import copy
+from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Any, ParamSpec, TypeVar, cast, overload
 from uuid import UUID
 
+from konik import sdk
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.queries_pb2 import (
     SearchUserTaskRunRequest,
     UserTaskRunIdList,
-    WfRunIdList,
 )
-from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, RunWfRequest, StopWfRunRequest
-from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
-from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, CompleteUserTaskRunRequest, UserTaskRun
-from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
-from konik.sdk import Event, Request, Task, WithOptions, Workflow, WorkflowFunction, to_value
-from konik.sdk.client import incidents
-from konik.sdk.client.deployment.registration import register_served
+from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, UserTaskRun
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.sdk import (
+    Client,
+    DeadlineExceeded,
+    Event,
+    Request,
+    SyncClient,
+    SyncRun,
+    Task,
+    WithOptions,
+    Workflow,
+    WorkflowFunction,
+)
+from konik.sdk.client.deployment.registration import nodes_of, register_served, register_workflows, task_calls
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.long_polls import put_request, reply_of
 from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
 from konik.sdk.client.schedules import Repeated, ScheduleStatus
-from konik.sdk.client.searches import Status, search_request
+from konik.sdk.client.searches import Status
 from konik.sdk.ids import wf_run_id
-from konik.sdk.language.forms import form_name, form_results
+from konik.sdk.language.forms import complete_form, form_name
+from konik.sdk.language.workflows import with_children
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.worker.executors import run_blocking
-from konik.statemachine.rejection import Code
-from konik.testing.client import EngineClient, EngineClock
-from konik.testing.engine import Engine, Refused
-from konik.testing.handles import PAGE, Run
-from konik.testing.registrar import Registrar, without_retries
-from konik.testing.schedules import Schedule
+from konik.testing.client import ApplicationClient, ApplicationSyncClient, EngineClient, EngineClock, finish
+from konik.testing.engine import Engine
+from konik.testing.handles import PAGE, Run, Schedule, id_of
 from konik.testing.worker import InProcessWorker
 
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
+Named = TypeVar("Named", bound=Task[Any] | WorkflowFunction[..., Any])
 
 OPEN = (ASSIGNED, UNASSIGNED)
+
+AnyRun = Run[Any] | sdk.Run[Any] | SyncRun[Any] | str
+"""A handle of the test kit or of a client, or a run's id."""
 
 
 class Cluster:
@@ -50,6 +61,8 @@ class Cluster:
 
     A task runs as soon as it is scheduled, with its own function or the one that `replace` has set. A failed task is
     not retried unless `retries` is true.
+
+    Its methods call the SDK's client, and raise the client's errors, such as NotFound.
     """
 
     def __init__(
@@ -72,18 +85,40 @@ class Cluster:
         self._retries = retries
         self._worker = InProcessWorker(self.engine, on_call=lambda call: self.calls.append(call))
         self._work = self._worker.work
-        clock = EngineClock(self.engine, self.skip)
-        self._api = EngineClient(self.engine, clock=clock, raises_refused=True)
-        self._client = EngineClient(self.engine, clock=clock, adapt=self._adapt)
-        """For the SDK's functions that catch the SDK's errors. `_api` raises Refused instead."""
-        self._registrar = Registrar(self.engine, self._worker, self._adapt)
-        self._registrar.register_tasks(tasks)
+        self._clock = EngineClock(self.engine, self._worker)
+        self._client = EngineClient(self.engine, clock=self._clock, adapt=self._adapt)
+        finish(self._register(workflows, tasks))
+
+    async def _register(
+        self, workflows: Sequence[WorkflowFunction[..., Any] | Workflow], tasks: Iterable[Task[Any]]
+    ) -> None:
+        """Of two workflow functions or tasks with one name, the first is used. Their compatibility is not checked."""
+        given = [each for each in workflows if not isinstance(each, Workflow)]
+        functions = _by_name(needed for each in given for needed in with_children(each))
+        own = _by_name(tasks)
+        await register_served(self._client, own)
+        await register_workflows(self._client, [each.compiled for each in functions], force=True)
         for each in workflows:
-            self._registrar.register(each)
+            if isinstance(each, Workflow):
+                await each.register(self._client)
+        for task in _by_name([*own, *(task for each in functions for task in each.compiled.tasks)]):
+            self._worker.serve(task)
+
+    def client(self) -> Client:
+        """Returns a `Client` of this cluster, to pass to the code under test.
+
+        A command returns when the tasks that it has made ready have run. A call that waits, such as `result()`, lets
+        simulated time pass until it has its answer or its timeout is over.
+        """
+        return ApplicationClient(self.engine, self._worker, self._clock, self._adapt)
+
+    def sync_client(self) -> SyncClient:
+        """Returns a `SyncClient` of this cluster, like `client`."""
+        return ApplicationSyncClient(self.client())
 
     def _adapt(self, request: PutWfSpecRequest) -> PutWfSpecRequest:
         """Returns the WfSpec to register in place of this one."""
-        return request if self._retries else without_retries(request)
+        return request if self._retries else _without_retries(request)
 
     def deploy(self, *workflows: WorkflowFunction[..., Any], force: bool = False) -> None:
         """Makes new code the current version while runs are in flight, like `Client.deploy`. Raises DeployError.
@@ -140,20 +175,18 @@ class Cluster:
     ) -> "Run[Any] | Schedule[Any]":
         """Starts a run, and advances it until it finishes or waits. With `buy.every(…)`, it creates a schedule."""
         if isinstance(workflow, Repeated):
-            created = self.engine.call("ScheduleWf", workflow.request(*args, **kwargs), ScheduledWfRun)
-            self._work()
+            created = self._do(self._client.call("ScheduleWf", workflow.request(*args, **kwargs), ScheduledWfRun))
             return self._schedule(workflow.workflow, created.wf_spec_id.name, created.id.id)
-        run = self.engine.call("RunWf", workflow.request(*args, **kwargs), WfRun)
-        self._work()
-        return self._handle(workflow.workflow if isinstance(workflow, WithOptions) else workflow, run.id)
+        run = self._do(workflow.start(self._client, *args, **kwargs))
+        return self._handle(workflow.workflow if isinstance(workflow, WithOptions) else workflow, id_of(run))
 
     @overload
     def run(self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...
     @overload
     def run(self, workflow: WorkflowFunction[..., R], id: str | UUID) -> "Run[R]": ...
     def run(self, workflow: WorkflowFunction[..., Any], id: str | UUID) -> "Run[Any]":
-        """Returns the handle of a workflow's run. Raises Refused if none has the id, or WorkflowError."""
-        return self._handle(workflow, require_run_of(workflow, self.engine.get("GetWfRun", wf_run_id(id), WfRun)).id)
+        """Returns the handle of a workflow's run. Raises NotFound if none has the id, or WorkflowError."""
+        return self._handle(workflow, require_run_of(workflow, finish(self._client.get_wf_run(id))).id)
 
     @overload
     def schedule(self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], id: str) -> Schedule[R]: ...
@@ -165,7 +198,7 @@ class Cluster:
 
     def schedules(self, workflow: WorkflowFunction[..., Any] | None = None) -> list[ScheduleStatus]:
         """Returns the status of each schedule of the workflow, or of all workflows, in the order of their ids."""
-        return run_blocking(self._api.schedules(workflow))
+        return finish(self._client.schedules(workflow))
 
     def _schedule(self, workflow: TypedWorkflow | None, name: str, id: str) -> Schedule[Any]:
         return Schedule(self.engine, id, name, lambda run: self._handle(workflow, run), self._work)
@@ -180,11 +213,7 @@ class Cluster:
         self, name: str, variables: Mapping[str, object] | None = None, *, parent: "Run[Any] | None" = None
     ) -> "Run[Any]":
         """Starts a run of a workflow made with the builder, with values for its variables."""
-        request = RunWfRequest(wf_spec_name=name, parent_wf_run_id=None if parent is None else parent.id)
-        for key, value in (variables or {}).items():
-            request.variables[key].CopyFrom(to_value(value))
-        run = self.engine.call("RunWf", request, WfRun)
-        self._work()
+        run = self._do(self._client.run_wf(name, variables, parent=None if parent is None else parent.id))
         return Run(self.engine, run.id)
 
     @overload
@@ -220,33 +249,31 @@ class Cluster:
 
         Runs that started without a `skip` between them have the same start time, and no defined order.
         """
-        request = search_request(workflow.name, status=status, where=where, since=since, until=until)
-        ids = self.engine.get_all("SearchWfRun", request, WfRunIdList, last_first=True)
-        return [self._handle(workflow, id) for id in ids]
+
+        async def search() -> list[Run[Any]]:
+            found = self._client.runs(workflow, status=status, where=where, since=since, until=until)
+            return [self._handle(workflow, id_of(run)) async for run in found]
+
+        return finish(search())
 
     def send(self, event: Event[T], key: object, content: T) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later."""
-        run_blocking(self._api.send(event, key, content))
-        self._work()
+        self._do(self._client.send(event, key, content))
 
-    def interrupt(self, run: "Run[Any]", event: Event[T], content: T) -> None:
+    def interrupt(self, run: AnyRun, event: Event[T], content: T) -> None:
         """Sends an event to one run, and interrupts that run."""
-        run_blocking(self._api.put_external_event(run.id, event.name, to_value(content, event.content)))
-        self._work()
+        self._do(self._client.interrupt(self._remote(run), event, content))
 
     def request(self, run: "Run[Any]", request: Request[T, R], content: T, *, id: str | UUID | None = None) -> R:
         """Sends a request to the run's handler for it, and returns the reply or raises the handler's exception.
 
         Raises TimeoutError if the handler waits, or the run is paused. The same `id` then fetches the reply later.
         """
-        sent = self.engine.call("PutRequest", put_request(run.id, request, content, id), ExternalEvent)
-        self._work()
+        sent = self._do(self._client.call("PutRequest", put_request(run.id, request, content, id), ExternalEvent))
         try:
-            handler = self.engine.get("AwaitReply", sent.id, ThreadRun)
-        except Refused as refusal:
-            if refusal.code is Code.DEADLINE_EXCEEDED:
-                raise TimeoutError(refusal.message) from None
-            raise
+            handler = finish(self._client.call("AwaitReply", sent.id, ThreadRun))
+        except DeadlineExceeded as error:
+            raise TimeoutError(error.message) from None
         return reply_of(handler, request, namespace_of(run.workflow))
 
     def answer(self, form: object, user: str = "somebody") -> None:
@@ -256,46 +283,47 @@ class Cluster:
         open_ones = [id for id in found if self.engine.get("GetUserTaskRun", id, UserTaskRun).status in OPEN]
         if not open_ones:
             raise LookupError(f"no run has an open form {type(form).__name__}")
-        results = form_results(form)
-        self.engine.call(
-            "CompleteUserTaskRun",
-            CompleteUserTaskRunRequest(user_task_run_id=open_ones[0], results=results, user_id=user),
-        )
-        self._work()
+        self._do(complete_form(self._client, open_ones[0], form, user))
 
-    def abort(self, run: "Run[Any] | str", reason: str = "") -> None:
+    def abort(self, run: AnyRun, reason: str = "") -> None:
         """Raises `Aborted` in the run, and runs its `finally` blocks and compensations.
 
         To abort a run during a task, call this from that task: `cluster.abort(task_context().wf_run_id)`.
         """
-        self.engine.call("AbortWfRun", AbortWfRunRequest(wf_run_id=_id_of(run), reason=reason))
-        self._work()
+        self._do(self._remote(run).abort(reason))
 
-    def terminate(self, run: "Run[Any] | str", reason: str = "") -> None:
+    def terminate(self, run: AnyRun, reason: str = "") -> None:
         """Ends the run and its awaited child workflows at once. No `finally` block and no compensation runs."""
-        self.engine.call("TerminateWfRun", TerminateWfRunRequest(wf_run_id=_id_of(run), reason=reason))
-        self._work()
+        self._do(self._remote(run).terminate(reason))
 
-    def pause(self, run: "Run[Any] | str") -> None:
+    def pause(self, run: AnyRun) -> None:
         """Starts no further step in the run or its awaited child workflows until `resume`."""
-        self.engine.call("StopWfRun", StopWfRunRequest(wf_run_id=_id_of(run)))
-        self._work()
+        self._do(self._remote(run).pause())
 
-    def resume(self, run: "Run[Any] | str") -> None:
+    def resume(self, run: AnyRun) -> None:
         """Resumes a paused run, and advances it until it finishes or waits."""
-        self.engine.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=_id_of(run)))
+        self._do(self._remote(run).resume())
+
+    def _remote(self, run: AnyRun) -> sdk.Run[Any]:
+        """Returns the client's handle of the run."""
+        return sdk.Run(self._client, wf_run_id(run if isinstance(run, str) else run.id), object)
+
+    def _do(self, command: Coroutine[Any, Any, T]) -> T:
+        """Runs a command of the client, and then the tasks that it has made ready."""
+        answer = finish(command)
         self._work()
+        return answer
 
     def incidents(self, workflow: WorkflowFunction[..., Any] | str | None = None) -> list[Incident]:
         """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
 
         Raises WorkflowError if the workflow is not registered and has no incidents.
         """
-        return run_blocking(incidents.list_incidents(self._client, workflow))
+        return run_blocking(self._client.incidents(workflow))
 
     def incident_runs(self, incident: Incident, limit: int = 1_000) -> list[str]:
         """Returns the ids of the runs that the incident has now, oldest first."""
-        return run_blocking(incidents.run_ids(self._api, incident, limit))
+        return finish(self._client.incident_runs(incident, limit))
 
     def rescue_incident(
         self, incident: Incident, *, skip: bool = False, on_progress: OnProgress | None = None
@@ -305,7 +333,7 @@ class Cluster:
         Retrying runs make their next attempt now. It returns once every run has resumed or refused, and calls
         `on_progress` meanwhile. The clock advances as it would during the bulk job on a cluster.
         """
-        return run_blocking(incidents.rescue(self._api, incident, skip, on_progress))
+        return finish(self._client.rescue_incident(incident, skip=skip, on_progress=on_progress))
 
     def abort_incident(
         self, incident: Incident, reason: str = "", *, on_progress: OnProgress | None = None
@@ -314,11 +342,11 @@ class Cluster:
 
         Failed runs have already ended. They leave the incident, and keep their status and history.
         """
-        return run_blocking(incidents.abort(self._api, incident, reason, on_progress))
+        return finish(self._client.abort_incident(incident, reason, on_progress=on_progress))
 
     def step_counts(self, workflow: WorkflowFunction[..., Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
-        return run_blocking(incidents.step_counts(self._api, workflow))
+        return finish(self._client.step_counts(workflow))
 
     @property
     def now(self) -> datetime:
@@ -332,14 +360,22 @@ class Cluster:
 
     def skip(self, time: timedelta) -> None:
         """Advances the clock. Timers that become due fire in order, each at its own time."""
-        until_ms = self.engine.now_ms + int(time.total_seconds() * 1000)
-        while (due_ms := self.engine.machine.next_due_ms()) is not None and due_ms <= until_ms:
-            self.engine.wait(max(0, due_ms - self.engine.now_ms) / 1000)
-            if not self._work():
-                break
-        self.engine.wait((until_ms - self.engine.now_ms) / 1000)
-        self._work()
+        self._clock.skip(time)
 
 
-def _id_of(run: "Run[Any] | str") -> WfRunId:
-    return wf_run_id(run) if isinstance(run, str) else run.id
+def _by_name(definitions: Iterable[Named]) -> list[Named]:
+    """Returns the first definition of each name."""
+    first: dict[str, Named] = {}
+    for each in definitions:
+        first.setdefault(each.name, each)
+    return list(first.values())
+
+
+def _without_retries(request: PutWfSpecRequest) -> PutWfSpecRequest:
+    """Returns a copy of the WfSpec in which no task is retried."""
+    changed = copy.deepcopy(request)
+    for call in (call for node in nodes_of(changed) for call in task_calls(node)):
+        call.retries, call.unlimited_retries = 0, False
+        call.ClearField("retries_from")
+        call.ClearField("exponential_backoff")
+    return changed

@@ -1,5 +1,6 @@
 """Drives a state machine directly, with a simulated clock and a simulated worker."""
 
+import threading
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -71,19 +72,23 @@ class MemoryView:
 
 
 class Refused(Exception):
+    """The state machine has rejected a call, with this `code` and `message`."""
+
     def __init__(self, result: Result) -> None:
         super().__init__(result.code.name, result.message)
         self.code, self.message = result.code, result.message
 
 
 class Endless(RuntimeError):
-    """A workflow does not stop computing. The engine remains usable, so a test can abort the run."""
+    """A computation or a wait does not end. The engine remains usable, so a test can abort the run."""
 
 
 class Engine:
     """A state machine in memory. Each call is its own log entry, and the clock advances only in `wait`."""
 
     def __init__(self, release: Release = THIS, active_version: int = KNOWN) -> None:
+        self.lock = threading.RLock()
+        """Held by each call, because an application's threads may share a client. Never held while a task runs."""
         self.view = MemoryView()
         if active_version > version.FIRST:
             self.view.put(version.KEY, keys.number(active_version))
@@ -138,9 +143,10 @@ class Engine:
         return result
 
     def call(self, method: str, request: Message, response: type[Message] | None = None) -> Any:
-        result = self.answer(method, request)
-        if self.unexpected:
-            raise self.unexpected.pop()
+        with self.lock:
+            result = self.answer(method, request)
+            if self.unexpected:
+                raise self.unexpected.pop()
         if result.code is not Code.OK:
             raise Refused(result)
         return response.FromString(result.body) if response else None
@@ -150,7 +156,8 @@ class Engine:
             request = _admitted(method, id).SerializeToString()
         except Rejection as rejection:
             raise Refused(rejected(rejection)) from None
-        result = self.machine.query(method, self.tenant, self.principal, request, last_first=last_first)
+        with self.lock:
+            result = self.machine.query(method, self.tenant, self.principal, request, last_first=last_first)
         if result.code is not Code.OK:
             raise Refused(result)
         return response.FromString(result.body)
@@ -165,10 +172,15 @@ class Engine:
                 return results
             request.bookmark = page.bookmark
 
+    def next_due_ms(self) -> int | None:
+        """Returns the time of the next timer or deferred work, or None."""
+        with self.lock:
+            return self.machine.next_due_ms()
+
     @property
     def is_due(self) -> bool:
         """Whether a timer or deferred work is due now."""
-        due_ms = self.machine.next_due_ms()
+        due_ms = self.next_due_ms()
         return due_ms is not None and due_ms <= self.now_ms
 
     def settle(self) -> bool:
@@ -198,10 +210,17 @@ class Engine:
 
     def wait(self, seconds: float) -> None:
         """Advances the clock, and fires the timers that are due."""
-        self.now_ms += int(seconds * 1000)
-        self.apply()
-        if self.unexpected:
-            raise self.unexpected.pop()
+        with self.lock:
+            self.now_ms += int(seconds * 1000)
+            self.apply()
+            if self.unexpected:
+                raise self.unexpected.pop()
+
+    def wait_until(self, time_ms: int) -> None:
+        """Like `wait`, up to a time. The clock never goes back."""
+        with self.lock:
+            self.now_ms = max(self.now_ms, time_ms)
+            self.wait(0)
 
     def poll(self, task_def: str, worker: str = "worker", stream: int = 1) -> ScheduledTask | None:
         """Polls as a worker. Returns the task that is delivered immediately, or None."""

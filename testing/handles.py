@@ -1,32 +1,34 @@
-"""The handle through which a test inspects a run."""
+"""The handles through which a test inspects runs and schedules. They read properties instead of waiting."""
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Callable, Coroutine, Mapping
+from datetime import datetime
 from types import MappingProxyType
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, Generic, TypeVar
 
 from google.protobuf.message import Message
 
-from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, LHStatus
+from konik import sdk
+from konik.api.pb.enums_pb2 import ERROR, EXCEPTION
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.queries_pb2 import (
     ListNodeRunsRequest,
-    ListVariablesRequest,
     ListWorkflowEventsRequest,
     NodeRunList,
-    VariableList,
+    SearchWfRunRequest,
+    WfRunIdList,
     WorkflowEventList,
 )
-from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList, WorkflowEventBatch
-from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import RunFailed, WorkflowEvent, from_value
-from konik.sdk.client.failures import run_failed
-from konik.sdk.client.inspection import log_lines, values_of
-from konik.sdk.client.long_polls import Published, events_request, published
-from konik.sdk.client.runs import TypedWorkflow, last_error_message, namespace_of
+from konik.sdk import RunFailed, ScheduleStatus, WorkflowEvent, from_value
+from konik.sdk.client.inspection import log_lines
+from konik.sdk.client.long_polls import Published
+from konik.sdk.client.runs import TypedWorkflow
+from konik.sdk.client.searches import every_page
 from konik.sdk.names import step_label
+from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine
 
 R = TypeVar("R")
@@ -48,7 +50,10 @@ class Run(Generic[R]):
         workflow: TypedWorkflow | None = None,
     ) -> None:
         """`returns` is the annotation of the workflow's result, and `places` maps its steps to their source lines."""
-        self._engine, self.id, self._returns, self._places = engine, id, returns, places
+        self._client, self._places = EngineClient(engine), places
+        self._run = sdk.Run[R](self._client, id, returns, workflow)
+        self.id = id
+        """The run's id as a message. `wf_run_id_text(run.id)` is the string that a client's handle has as its id."""
         self.workflow = workflow
         """The run's `@workflow` function. None for a workflow made with the builder."""
 
@@ -59,25 +64,31 @@ class Run(Generic[R]):
         It is RUNNING, COMPLETED, HALTED while paused, ERROR after a technical error, or EXCEPTION after a business
         error or an abort.
         """
-        return LHStatus.Name(self.read().status)
+        return finish(self._run.status())
 
     @property
     def result(self) -> R:
         """The workflow's result. Raises RunFailed with the original cause and the run's `lines`."""
-        run = self.read()
-        if run.status == COMPLETED:
-            return cast(R, from_value(run.thread_runs[0].output, self._returns))
-        if run.HasField("failure"):
-            raise run_failed(run.id.id, run, "\n".join(self.lines), namespace_of(self.workflow))
-        failures = self._node_runs(thread=0)[-1].failures
-        message, content = "\n".join((self._why(), *self.lines)), from_value(failures[-1].content) if failures else None
-        raise RunFailed(run.id.id, self.failure or self.status, message, content=content)
+        try:
+            return finish(self._run.result(timeout=0))
+        except TimeoutError:
+            failed = RunFailed(self._run.id, self.status, "it has not finished, and waits at the last of:")
+        except RunFailed as error:
+            failed = error
+        raise RunFailed(
+            failed.run,
+            failed.failure,
+            "\n".join(filter(None, (failed.message, *self.lines))),
+            cause=failed.cause,
+            failed_compensations=failed.failed_compensations,
+            compensations_failed=failed.compensations_failed,
+            content=failed.content,
+        )
 
     @property
     def variables(self) -> dict[str, Any]:
         """The current inputs and variables of the workflow's body by name, as their Python types."""
-        found = self._all("ListVariables", ListVariablesRequest(wf_run_id=self.id), VariableList)
-        return values_of(found, {} if self.workflow is None else self.workflow.variable_types)
+        return finish(self._run.variables())
 
     @property
     def failure(self) -> str | None:
@@ -96,12 +107,11 @@ class Run(Generic[R]):
 
     def events(self, event: WorkflowEvent[T], *, after: str | None = None) -> list[Published[T]]:
         """Returns the events of this kind that the run has published so far, or those after the cursor `after`."""
-        request, found = events_request(self.id, event.name, after), list[Published[T]]()
-        request.no_wait = True
-        while (batch := self._engine.get("AwaitWorkflowEvents", request, WorkflowEventBatch)).results:
-            found += published(batch, event)
-            request.after = found[-1].cursor
-        return found
+
+        async def read() -> list[Published[T]]:
+            return [each async for each in self._run.events(event, after=after, follow=False)]
+
+        return finish(read())
 
     @property
     def logs(self) -> list[tuple[str, str]]:
@@ -119,19 +129,70 @@ class Run(Generic[R]):
 
     def read(self) -> WfRun:
         """Returns the stored WfRun."""
-        return cast(WfRun, self._engine.get("GetWfRun", self.id, WfRun))
-
-    def _why(self) -> str:
-        last = self._node_runs(thread=0)[-1]
-        if last.task.HasField("task_run_id"):
-            task = self._engine.get("GetTaskRun", last.task.task_run_id, TaskRun)
-            if message := last_error_message(task):
-                return message
-        return last.failures[-1].message if last.failures else "it has not finished, and waits at the last of:"
+        return finish(self._client.get_wf_run(self.id))
 
     def _node_runs(self, thread: int | None = None) -> list[NodeRun]:
         return self._all("ListNodeRuns", ListNodeRunsRequest(wf_run_id=self.id, thread_run_number=thread), NodeRunList)
 
     def _all(self, method: str, request: Any, page_type: type[Message]) -> list[Any]:
         request.limit = PAGE
-        return self._engine.get_all(method, request, page_type)
+        return finish(every_page(self._client, method, request, page_type))
+
+
+class Schedule(Generic[R]):
+    """One schedule. `Cluster.skip` lets its times pass."""
+
+    def __init__(
+        self, engine: Engine, id: str, workflow: str, handle: Callable[[WfRunId], Run[R]], work: Callable[[], object]
+    ) -> None:
+        """`handle` returns the handle of a run, and `work` runs the tasks that a command has made ready."""
+        self._client, self._workflow, self._handle, self._work = EngineClient(engine), workflow, handle, work
+        self._schedule = sdk.Schedule[R](self._client, id)
+        self.id = id
+
+    @property
+    def status(self) -> ScheduleStatus:
+        """The schedule's settings, its next time, its counts and its latest firings."""
+        return finish(self._schedule.status())
+
+    @property
+    def runs(self) -> list[Run[R]]:
+        """The runs that it has started or has failed to start, in the order of their scheduled times."""
+        request = SearchWfRunRequest(wf_spec_name=self._workflow, limit=PAGE)
+        runs = map(self._handle, finish(every_page(self._client, "SearchWfRun", request, WfRunIdList)))
+        own = [run for run in runs if run.read().scheduled_by.schedule_id.id == self.id]
+        return sorted(own, key=lambda run: run.read().scheduled_by.time.ToMilliseconds())
+
+    def pause(self) -> None:
+        """Skips every scheduled time until `resume()`."""
+        self._do(self._schedule.pause())
+
+    def resume(self) -> None:
+        """Continues at the next scheduled time."""
+        self._do(self._schedule.resume())
+
+    def trigger(self) -> Run[R]:
+        """Starts a run now, and advances it until it finishes or waits."""
+        return self._handle(id_of(self._do(self._schedule.trigger())))
+
+    def backfill(self, start: datetime, end: datetime | None = None) -> int:
+        """Starts a run for each scheduled time from `start` to `end` (default: now), and returns their number."""
+        return self._do(self._schedule.backfill(start, end))
+
+    def cancel_backfill(self) -> None:
+        """Drops the times of a backfill whose runs have not started."""
+        self._do(self._schedule.cancel_backfill())
+
+    def end(self) -> None:
+        """Deletes the schedule. Runs that have already started continue."""
+        self._do(self._schedule.end())
+
+    def _do(self, command: Coroutine[Any, Any, T]) -> T:
+        answer = finish(command)
+        self._work()
+        return answer
+
+
+def id_of(run: sdk.Run[Any]) -> WfRunId:
+    """Returns the id as the cluster has sent it. Parsing its string could split it in another way."""
+    return run._id  # pyright: ignore[reportPrivateUsage]

@@ -7,6 +7,7 @@ import warnings
 from collections.abc import Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from contextvars import copy_context
 from typing import Any, TypeVar, cast
 
 from konik.api.pb.ids_pb2 import CheckpointId
@@ -17,7 +18,7 @@ from konik.api.pb.task_requests_pb2 import (
     ScheduledTask,
 )
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
-from konik.sdk import Task, from_value
+from konik.sdk import Task, from_value, task_context
 from konik.sdk.worker import attempts
 from konik.sdk.worker.attempts import Cancellation
 from konik.sdk.worker.executors import run_blocking
@@ -46,7 +47,9 @@ class InProcessWorker:
         """The function of each task before any `replace`."""
         self._polled: set[str] = set()
         self._done = 0
-        self._running: list[tuple[ScheduledTask, Cancellation]] = []
+        self._working = 0
+        """The number of unfinished calls of `work`."""
+        self._running: dict[Cancellation, ScheduledTask] = {}
         """The tasks whose functions are being called. There are several if one of them calls the cluster."""
 
     def serve(self, task: Task[Any]) -> None:
@@ -60,27 +63,47 @@ class InProcessWorker:
         replaced.function, replaced.is_async = by, inspect.iscoroutinefunction(by)
         self.tasks[name] = replaced
 
+    @property
+    def is_busy_elsewhere(self) -> bool:
+        """Whether another thread is running tasks. For a caller that is itself a task, it is always False."""
+        return self._working > 0 and not task_context().wf_run_id
+
     def work(self) -> bool:
         """Runs deferred work and scheduled tasks until none is left. Returns False if the work never ends."""
-        self._engine.offer(*sorted(self.tasks.keys() - self._polled), revision=TASK_DEF_REVISIONS_MAX)
-        self._polled |= self.tasks.keys()
-        is_settled = self._settle()
-        self._pass_on_cancellations()
-        while self._done < len(self._engine.deliveries):
-            scheduled = self._engine.delivered(self._done)
-            self._done += 1
-            if scheduled is not None:
-                self.on_delivery(scheduled)
-                self._engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
+        with self._engine.lock:
+            self._working += 1
+        try:
+            return self._work()
+        finally:
+            with self._engine.lock:
+                self._working -= 1
+
+    def _work(self) -> bool:
+        engine = self._engine
+        with engine.lock:
+            engine.offer(*sorted(self.tasks.keys() - self._polled), revision=TASK_DEF_REVISIONS_MAX)
+            self._polled |= self.tasks.keys()
+            is_settled = self._settle()
+            self._pass_on_cancellations()
+        while (scheduled := self._next_delivery()) is not None:
+            self.on_delivery(scheduled)
+            with engine.lock:
+                engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
                 is_settled = is_settled and self._settle()
         return is_settled
+
+    def _next_delivery(self) -> ScheduledTask | None:
+        with self._engine.lock:
+            scheduled = self._engine.delivered(self._done)
+            self._done += scheduled is not None
+            return scheduled
 
     def _settle(self) -> bool:
         """Continues the computations that the engine has deferred, without advancing the clock."""
         rested_ms = self._engine.end_rests()
         while self._engine.is_due:
             if rested_ms > RESTED_MS_MAX:
-                warnings.warn(ENDLESS, RuntimeWarning, stacklevel=4)
+                warnings.warn(ENDLESS, RuntimeWarning, stacklevel=5)
                 return False
             self._engine.wait(0)
             rested_ms += max(1, self._engine.end_rests())
@@ -89,16 +112,16 @@ class InProcessWorker:
     def _take(self, scheduled: ScheduledTask) -> None:
         """Runs a delivered attempt immediately, and reports it."""
         cancellation = Cancellation()
-        self._running.append((scheduled, cancellation))
+        self._running[cancellation] = scheduled
         try:
             self._pass_on_cancellations()
             report = self._run_attempt(scheduled, cancellation)
         finally:
-            self._running.pop()
+            del self._running[cancellation]
         self._engine.call("ReportTask", report)
 
     def _pass_on_cancellations(self) -> None:
-        for scheduled, cancellation in self._running:
+        for cancellation, scheduled in self._running.copy().items():
             with suppress(Refused):  # its run was deleted
                 if self._engine.get("GetTaskRun", scheduled.task_run_id, TaskRun).cancelled:
                     cancellation.request()
@@ -138,3 +161,15 @@ def _await_report(attempt: Coroutine[Any, Any, ReportTaskRun], is_async: bool) -
         with ThreadPoolExecutor(1) as thread:
             return thread.submit(asyncio.run, attempt).result()
     return run_blocking(attempt)
+
+
+def outside_event_loop(function: Callable[[], T]) -> T:
+    """Calls a function where no event loop runs, as a worker calls a plain task, and blocks until it returns."""
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        pass
+    else:
+        with ThreadPoolExecutor(1) as thread:
+            return thread.submit(copy_context().run, function).result()
+    return function()

@@ -33,7 +33,7 @@ def cause_of(failure: RecordedFailure) -> Cause:
     return Cause((failure.failure_name,), failure.text or failure.message, failure.place, cause)
 
 
-def run_failed(id: str, run: WfRun, trace: str = "", namespace: Namespace | None = None) -> RunFailed:
+def run_failed(id: str, run: WfRun, namespace: Namespace | None = None) -> RunFailed:
     """The error for a run that has `WfRun.failure`."""
     failed = [
         FailedCompensation(each.task_name, cause_of(each.failure)) for each in run.compensations if not each.succeeded
@@ -41,7 +41,7 @@ def run_failed(id: str, run: WfRun, trace: str = "", namespace: Namespace | None
     return RunFailed(
         id,
         run.failure.failure_name,
-        "\n".join(filter(None, (run.failure.message, trace))),
+        run.failure.message,
         cause=cause_of(run.failure),
         failed_compensations=failed,
         compensations_failed=run.compensations_failed,

@@ -7,7 +7,7 @@ import math
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from uuid import UUID
 
 from google.protobuf.message import Message
@@ -29,9 +29,6 @@ if TYPE_CHECKING:
 
 Response = TypeVar("Response", bound=Message)
 
-WAIT_S: Final = 60.0
-"""How long one call waits."""
-
 T = TypeVar("T")
 R = TypeVar("R")
 
@@ -50,6 +47,10 @@ def deadline_of(client: "ApiClient", timeout: timedelta | None) -> float:
     return math.inf if timeout is None else client.clock.monotonic() + timeout.total_seconds()
 
 
+def _wait_s(client: "ApiClient") -> float:
+    return client._long_poll_s  # pyright: ignore[reportPrivateUsage]  # A public attribute would stay for ever.
+
+
 async def long_poll(
     client: "ApiClient", name: str, request: Message, answer: type[Response], run: WfRunId, deadline: float
 ) -> Response | None:
@@ -57,16 +58,17 @@ async def long_poll(
 
     Raises Unavailable if the cluster stays unreachable for a whole call and the client's timeout after it.
     """
+    wait_s = _wait_s(client)
     while (left_s := deadline - client.clock.monotonic()) > 0:
         try:
-            return await client.call(name, request, answer, timeout_s=min(left_s, WAIT_S))
+            return await client.call(name, request, answer, timeout_s=min(left_s, wait_s))
         except ClientClosed:
             raise
         except DeadlineExceeded:
-            if left_s <= WAIT_S:
+            if left_s <= wait_s:
                 break
         except Unavailable:
-            if left_s <= WAIT_S:
+            if left_s <= wait_s:
                 break
             await client.get_wf_run(run)  # The call may have ended in the middle of a failover.
     return None
@@ -91,7 +93,7 @@ async def send_request(client: "ApiClient", message: PutRequestRequest, timeout:
     """Sends a request, and returns its handler's thread once that has finished. Raises TimeoutError."""
     deadline, run = deadline_of(client, timeout), message.wf_run_id
     await require_version(client, "a request to a run")
-    limit = timeout if timeout is not None and timedelta() < timeout < timedelta(seconds=WAIT_S) else None
+    limit = timeout if timeout is not None and 0 < timeout.total_seconds() < _wait_s(client) else None
     sent = await client.call("PutRequest", message, ExternalEvent, timeout_s=limit)
     handler = await long_poll(client, "AwaitReply", sent.id, ThreadRun, run, deadline)
     if handler is None:

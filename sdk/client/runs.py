@@ -268,11 +268,6 @@ class Run(Generic[R]):
         message = step.failures[-1].message if step.failures else thread.error_message
         if step.task.HasField("task_run_id"):
             task = await self._client.call("GetTaskRun", step.task.task_run_id, TaskRun)
-            message = last_error_message(task) or message
+            message = (task.attempts[-1].error.message if task.attempts else "") or message
         content = from_value(step.failures[-1].content) if step.failures else None
         return RunFailed(self.id, name, message, content=content)
-
-
-def last_error_message(task: TaskRun) -> str:
-    """Returns the error message of the task's last attempt, or an empty string if it has none."""
-    return task.attempts[-1].error.message if task.attempts else ""

@@ -63,6 +63,9 @@ Metadata = tuple[tuple[str, str], ...]
 class Connection:
     """The channels to a cluster's nodes, and `call`. Its subclass `Client` describes the arguments."""
 
+    _long_poll_s = 60.0
+    """How long one call waits for an answer that the node holds back."""
+
     def __init__(
         self,
         servers: str | Iterable[str] = "localhost:2023",

@@ -25,6 +25,8 @@ Response = TypeVar("Response", bound=Message)
 class ApiClient(Protocol):
     """Calls the cluster's API. `Client` implements it."""
 
+    _long_poll_s: float
+
     @property
     def clock(self) -> Clock: ...
 

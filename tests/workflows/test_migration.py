@@ -9,6 +9,7 @@ import pytest
 from konik.api.pb.ids_pb2 import VariableId, WfSpecId
 from konik.api.pb.metadata_requests_pb2 import (
     ApplyWorkflowMigrationPlanRequest,
+    GetLatestWfSpecRequest,
     MigrateWfSpecRequest,
     PutWorkflowMigrationPlanRequest,
 )
@@ -52,9 +53,8 @@ class Upgrade:
         self.old, self.new = workflow(name="order")(old), workflow(name="order")(new)
         self.cluster = Cluster(self.old)
         self.run = self.cluster.start(self.old, *arguments)
-        self.cluster._registrar._registered.clear()
-        self.cluster._registrar._register_function(self.new)
-        self.version = self.cluster.engine.call("PutWfSpec", self.new.compiled.request, WfSpec).id
+        self.cluster.deploy(self.new, force=True)
+        self.version = self.cluster.engine.get("GetLatestWfSpec", GetLatestWfSpecRequest(name="order"), WfSpec).id
 
     def nodes(self, source, target):
         """Finds the first node of each version whose name contains the text."""

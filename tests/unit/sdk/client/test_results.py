@@ -22,7 +22,6 @@ from konik.sdk import (
     WorkflowEvent,
     workflow,
 )
-from konik.sdk.client.long_polls import WAIT_S
 
 pytestmark = pytest.mark.asyncio
 
@@ -81,7 +80,7 @@ async def test_an_outage_ends_the_wait_only_if_it_outlasts_a_whole_call(nodes, c
     started = client.clock.monotonic()
     with pytest.raises(Unavailable):
         await started_run(client).result()
-    assert client.clock.monotonic() - started > WAIT_S
+    assert client.clock.monotonic() - started > client._long_poll_s
 
 
 async def test_a_cluster_of_an_earlier_release_gets_no_policy_and_no_request(nodes, client):
