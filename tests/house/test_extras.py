@@ -1,0 +1,157 @@
+"""The plain installation and each extra work alone, without the packages that other extras bring."""
+
+import re
+import subprocess
+import sys
+import tomllib
+from importlib import metadata
+
+import grimp
+import pytest
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
+
+from tests.house.test_wheel import ROOT, required
+from tests.house.test_wheel import wheel as wheel
+
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+PACKAGES = [f"konik.{name}" for name in ("api", "statemachine", "cluster", "sdk", "bench", "testing")]
+
+SERVES = {"": ["konik.sdk"], "metrics": ["konik.sdk.worker"], "testing": ["konik.testing"], "server": PACKAGES[:-1]}
+"""The packages that each extra makes usable. The empty name is the plain installation."""
+
+OPTIONAL = {
+    "attr": ("", "testing", "metrics", "server"),  # Imported only for a user's class that was made with it.
+    "msgspec": ("", "testing", "metrics", "server"),  # Likewise.
+    "obstore": ("",),  # Backups in a bucket. The command says what to install.
+    "prometheus_client": ("", "testing"),  # A worker without it has no metrics.
+    "pytest": ("testing",),  # Only pytest loads the plugin.
+    "littlehorse": ("server",),  # `konik bench` uses LittleHorse's client on request.
+}
+"""The modules that Konik imports only when they are needed, with the extras that may lack them."""
+
+
+def declared(extra):
+    """The distributions that pyproject.toml installs for the extra, with those that they need."""
+    needed = [Requirement(line) for line in PROJECT["dependencies"] + PROJECT["optional-dependencies"].get(extra, [])]
+    names = {name for each in needed for name in (each.name, *required(each.name, frozenset(each.extras)))}
+    return set(map(canonicalize_name, names))
+
+
+def test_each_extra_declares_what_its_modules_import():
+    graph = grimp.build_graph(
+        *PACKAGES, include_external_packages=True, exclude_type_checking_imports=True, cache_dir=None
+    )
+    providers, missing = metadata.packages_distributions(), []
+    for extra, packages in SERVES.items():
+        own = {module for package in packages for module in (package, *graph.find_descendants(package))}
+        reached, available = set(), declared(extra)
+        while own - reached:
+            reached |= (new := own - reached)
+            own |= {imported for module in new for imported in graph.find_modules_directly_imported_by(module)}
+        for name in sorted(own - sys.stdlib_module_names):
+            is_provided = available & set(map(canonicalize_name, providers.get(name, ())))
+            if not (name.startswith("konik") or is_provided or extra in OPTIONAL.get(name, ())):
+                missing.append(f"[{extra}] lacks {name}")
+    assert missing == []
+
+
+GREETING = """
+import asyncio
+from konik.sdk import Client, Worker, task, workflow
+
+@task
+def greet(name: str) -> str:
+    return f"Hello, {name}"
+
+@workflow
+def greeting(name: str) -> str:
+    return greet(name)
+"""
+
+CLIENT = f"""{GREETING}
+import importlib, pkgutil, subprocess, sys, konik.sdk
+
+if __name__ == "__main__":
+    for module in pkgutil.walk_packages(konik.sdk.__path__, "konik.sdk."):
+        if not module.name.endswith("__main__"):
+            importlib.import_module(module.name)
+    assert greeting("Ada") == "Hello, Ada"
+    Worker(Client(), greeting.tasks)
+    assert b"greet" in subprocess.check_output([sys.executable, "-m", "konik.sdk.cli", "graph", "program.py"])
+"""
+
+METRICS = f"""{GREETING}
+import socket
+from http.client import HTTPConnection
+from konik.sdk.worker.monitoring import StatusServer
+
+Worker(Client(), greeting.tasks)
+with socket.create_server(("127.0.0.1", 0)) as probe:
+    port = probe.getsockname()[1]
+StatusServer(port, lambda: True)
+connection = HTTPConnection("127.0.0.1", port)
+connection.request("GET", "/metrics")
+assert b'konik_worker_attempts_running{{task="greet"}} 0.0' in connection.getresponse().read()
+"""
+
+TESTING = "\n\n".join(
+    [
+        *re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs/guides/testing.md").read_text(), re.MULTILINE | re.DOTALL),
+        "test_only_a_paid_order_is_shipped()",
+        "test_the_state_of_an_order()",
+        "assert Cluster(buy).start(buy.every('0 8 * * *', timezone='Europe/Berlin'), '1').status.next_time",
+    ]
+)
+
+SERVER = f"""{GREETING}
+import socket, subprocess, sys
+from importlib.metadata import entry_points
+
+for command in entry_points(group="konik.commands"):
+    command.load()
+
+async def main(address):
+    async with Client(address) as client:
+        await greeting.register(client)
+        async with Worker(client, greeting.tasks):
+            assert await (await client.start(greeting, "Ada")).result(60) == "Hello, Ada"
+
+with socket.create_server(("127.0.0.1", 0)) as probe:
+    port = probe.getsockname()[1] % 20_000 + 10_000  # below the ports of outgoing connections
+command = [sys.executable, "-m", "konik.sdk.cli", "dev", "--port", str(port)]
+with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as dev:
+    try:
+        assert any(line.startswith("ready") for line in dev.stdout)
+        asyncio.run(main(f"127.0.0.1:{{port}}"))
+    finally:
+        dev.terminate()
+"""
+
+DOCS = f"""
+from pathlib import Path
+from sphinx.cmd.build import main
+
+Path("source/docs").mkdir(parents=True)
+Path("source/docs/index.md").write_text("# A page")
+assert main(["-q", "-W", "-c", {str(ROOT / "docs")!r}, "source", "site"]) == 0
+assert "A page" in Path("site/docs/index.html").read_text()
+"""
+
+PROGRAMS = {"": CLIENT, "metrics": METRICS, "testing": TESTING, "server": SERVER, "docs": DOCS}
+"""What each extra is for."""
+
+
+def test_every_extra_has_a_program():
+    assert PROGRAMS.keys() == {"", *PROJECT["optional-dependencies"]} - {"dev"}  # `dev` is running these tests.
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("extra", PROGRAMS, ids=lambda extra: extra or "plain")
+def test_an_extra_works_alone_in_an_empty_environment(extra, wheel, tmp_path):
+    uv, python = [sys.executable, "-m", "uv", "--quiet", "--native-tls"], tmp_path / "environment" / "bin" / "python"
+    subprocess.run([*uv, "venv", "--python", sys.executable, tmp_path / "environment"], check=True)
+    subprocess.run([*uv, "pip", "install", "--python", python, f"{wheel}[{extra}]" if extra else wheel], check=True)
+    (tmp_path / "program.py").write_text(PROGRAMS[extra])
+    done = subprocess.run([python, "-I", "program.py"], cwd=tmp_path, capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stderr
