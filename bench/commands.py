@@ -22,7 +22,6 @@ from konik.bench.scenarios import items as items_bench
 from konik.bench.scenarios import latency as latency_bench
 from konik.bench.scenarios import neighbours as neighbours_bench
 from konik.bench.scenarios import overhead as overhead_bench
-from konik.bench.scenarios import rounds as rounds_bench
 from konik.bench.scenarios import search as search_bench
 from konik.bench.scenarios import throughput as throughput_bench
 from konik.bench.workers import Protocol
@@ -176,8 +175,8 @@ def case(
     threads: 64 child threads with a task each. approval: from completing a user task until the next task is done.
     event: an event for which 1,000 workflows wait. loop: 1,000 tasks in a row. retries: 100 tasks that fail nine times.
     """
-    settings = rounds_bench.Settings(name, protocol, rounds)
-    _run(lambda cluster, bars: rounds_bench.measure(cluster, settings, bars), servers, nodes, data_dir, json)
+    settings = cases.Settings(name, protocol, rounds)
+    _run(lambda cluster, bars: cases.measure(cluster, settings, bars), servers, nodes, data_dir, json)
 
 
 @app.command()

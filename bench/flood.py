@@ -1,7 +1,10 @@
-"""A process that floods a cluster as one tenant until it is killed.
+"""A process that plays thousands of clients until it is killed, so that they end by losing their connections.
 
-It runs thousands of callers, each of which calls again as soon as it has an answer. A refused caller waits for the
-retry delay in the refusal, as LittleHorse's clients do.
+    python -m konik.bench.flood KIND CALLERS TENANT WORKFLOW HOST:PORT…
+    python -m konik.bench.flood idle WORKERS HOST:PORT…
+
+In a flood, each caller calls again as soon as it has an answer. A refused caller waits for the retry delay in the
+refusal, as LittleHorse's clients do. Idle workers only hold their PollTask streams open.
 """
 
 import asyncio
@@ -9,6 +12,7 @@ import itertools
 import sys
 from collections.abc import Awaitable, Callable, Sequence
 from enum import StrEnum
+from typing import Any
 
 import grpc.aio
 import uvloop
@@ -30,6 +34,8 @@ STAY_S = 1.0
 """How long a worker's stream is open."""
 COMPUTING_CALLERS_MAX = 8
 """The callers that start programs. More would only lengthen the tenant's backlog, which outlasts the flood."""
+
+OPENED_AT_ONCE = 100
 
 
 class Kind(StrEnum):
@@ -109,5 +115,21 @@ async def flood(kind: Kind, callers: int, tenant: str, workflow: str, nodes: Seq
     await asyncio.gather(*(caller(wire, node) for _, wire, node in callers_at))
 
 
+async def hold(streams: int, addresses: Sequence[str]) -> None:
+    """Opens the streams round-robin and polls once on each. Then prints "ready" and waits forever."""
+    wire, request, opened = RawClient(), WORKER.SerializeToString(), list[Any]()
+    nodes = itertools.cycle(addresses)
+    while len(opened) < streams:
+        at_once = min(OPENED_AT_ONCE, streams - len(opened))
+        calls = [wire.stream(next(nodes), SERVICE + "PollTask") for _ in range(at_once)]
+        await asyncio.gather(*(call.write(request) for call in calls))
+        opened += calls
+    print("ready", flush=True)
+    await asyncio.Event().wait()
+
+
 if __name__ == "__main__":
-    uvloop.run(flood(Kind(sys.argv[1]), int(sys.argv[2]), sys.argv[3], sys.argv[4], sys.argv[5:]))
+    if sys.argv[1] == "idle":
+        uvloop.run(hold(int(sys.argv[2]), sys.argv[3:]))
+    else:
+        uvloop.run(flood(Kind(sys.argv[1]), int(sys.argv[2]), sys.argv[3], sys.argv[4], sys.argv[5:]))

@@ -1,9 +1,10 @@
-"""The servers that are compared: a new Konik cluster for each sample, or a running LittleHorse."""
+"""The servers that are compared: a new Konik cluster for each sample, with its identity provider, or a LittleHorse."""
 
 import asyncio
 import json
 import re
 import tempfile
+import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
@@ -11,12 +12,15 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
+import jwt
 import psutil
+from aiohttp import web
+from cryptography.hazmat.primitives.asymmetric import rsa
+from jwt.algorithms import RSAAlgorithm
 
 from konik.api.pb.security_pb2 import Principal
 from konik.bench import machine
 from konik.bench.cluster import ADMIN, START_MAX_S, ClusterNotWhole, free_ports, own_packages_only, whole
-from konik.bench.comparison.issuer import AUDIENCE, issuer
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.environment import CERTIFICATES, from_environment
 from konik.sdk.errors import KonikError, SettingError
@@ -27,6 +31,10 @@ CHECKPOINT_COMMANDS = 5_000
 """A quarter of the default, so that a sample of a few seconds includes the cost of checkpoints."""
 
 ANONYMOUS: Mapping[str, Any] = {"credentials": None, "token": None}
+
+AUDIENCE = "konik"
+ALGORITHM, KEY_ID = "RS256", "bench"
+TOKEN_LIFETIME_S = 3600
 
 
 class Security(StrEnum):
@@ -154,3 +162,36 @@ async def _kill(process: asyncio.subprocess.Process) -> None:
     with suppress(ProcessLookupError):
         process.kill()
     await process.wait()
+
+
+@dataclass(frozen=True)
+class Issuer:
+    url: str
+    token: str
+
+
+@asynccontextmanager
+async def issuer(client_id: str) -> AsyncIterator[Issuer]:
+    """Serves a discovery document and a new public key, and signs one access token for `client_id`."""
+    key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
+    public = RSAAlgorithm.to_jwk(key.public_key(), as_dict=True) | {"kid": KEY_ID, "alg": ALGORITHM}
+
+    async def on_discovery(_: web.Request) -> web.Response:
+        return web.json_response({"issuer": url, "jwks_uri": f"{url}/keys"})
+
+    async def on_keys(_: web.Request) -> web.Response:
+        return web.json_response({"keys": [public]})
+
+    app = web.Application()
+    app.add_routes([web.get("/.well-known/openid-configuration", on_discovery), web.get("/keys", on_keys)])
+    runner = web.AppRunner(app)
+    await runner.setup()
+    try:
+        await web.TCPSite(runner, "127.0.0.1", 0).start()
+        url = f"http://127.0.0.1:{runner.addresses[0][1]}"
+        now = int(time.time())
+        claims = {"iss": url, "aud": AUDIENCE, "sub": client_id, "client_id": client_id}
+        claims_with_times = {**claims, "iat": now, "exp": now + TOKEN_LIFETIME_S}
+        yield Issuer(url, jwt.encode(claims_with_times, key, ALGORITHM, {"kid": KEY_ID, "typ": "at+jwt"}))
+    finally:
+        await runner.cleanup()

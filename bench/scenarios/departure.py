@@ -89,7 +89,7 @@ class Callers:
 async def crowd(workers: int, nodes: list[str]) -> AsyncIterator[asyncio.subprocess.Process]:
     """Starts the workers' process. The workers may not have connected yet when it yields."""
     process = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-m", "konik.bench.crowd", str(workers), *nodes), stdout=asyncio.subprocess.PIPE
+        *(sys.executable, "-m", "konik.bench.flood", "idle", str(workers), *nodes), stdout=asyncio.subprocess.PIPE
     )
     try:
         yield process

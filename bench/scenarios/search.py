@@ -36,8 +36,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.bench.cluster import Cluster
 from konik.bench.load import RawClient, define
-from konik.bench.machine import memory_bytes
-from konik.bench.memory import Samples
+from konik.bench.machine import MemorySamples, memory_bytes
 from konik.bench.report import Report, node_figures, percentiles_ms
 from konik.bench.scenarios import departure
 from konik.bench.scenarios.throughput import moment
@@ -212,7 +211,7 @@ async def _search(wire: RawClient, nodes: list[str], searches: Searches, setting
     raise AssertionError("unreachable: the searches cycle forever")
 
 
-async def _sample_memory(cluster: Cluster, samples: Samples) -> None:
+async def _sample_memory(cluster: Cluster, samples: MemorySamples) -> None:
     """Periodically samples each node's memory and the number of WfRuns."""
     nodes = await cluster.figures()
     while True:
@@ -238,7 +237,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         Workflow(departure.WORKFLOW, departure.ends_at_once),
     )
     nodes = [member.address for member in (await cluster.status()).members]
-    wire, memory = RawClient(), Samples(settings.wf_runs)
+    wire, memory = RawClient(), MemorySamples(settings.wf_runs)
     sampling = asyncio.create_task(_sample_memory(cluster, memory))
     unsearchable = min(settings.wf_runs // 2 + 1, UNSEARCHABLE_MAX)
     bar = progress.add_task("search", total=unsearchable + settings.wf_runs, now="WfRuns start")

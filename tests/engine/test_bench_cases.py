@@ -6,8 +6,7 @@ from konik.api.pb.queries_pb2 import SearchVariableRequest, VariableIdList, WfRu
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.bench.load import TASK
 from konik.bench.scenarios import search
-from konik.bench.scenarios.cases import CASES, Name, run_id
-from konik.bench.scenarios.rounds import outcome
+from konik.bench.scenarios.cases import CASES, Name, outcome, run_id
 from konik.sdk.builder import Workflow
 from tests.engine.reading import status_of
 from tests.engine.workshop import Cluster, value

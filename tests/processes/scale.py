@@ -24,8 +24,7 @@ from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.bench.load import TASK, Background, RawClient, define, run_request, success
-from konik.bench.machine import memory_bytes
-from konik.bench.memory import Samples
+from konik.bench.machine import MemorySamples, memory_bytes
 from konik.bench.workers import PollingWorker
 from konik.sdk.builder import ThreadBuilder, Workflow
 from konik.sdk.client.async_client import Client
@@ -160,7 +159,7 @@ def id_of(number: int) -> str:
     return f"run-{number}"
 
 
-async def keep_sampling(load: Load, cluster: Cluster, samples: Samples) -> None:
+async def keep_sampling(load: Load, cluster: Cluster, samples: MemorySamples) -> None:
     while True:
         samples.add(load.started, {node.name: memory_bytes(node.pid) for node in cluster.running})
         await asyncio.sleep(SAMPLE_SECONDS)
@@ -168,7 +167,7 @@ async def keep_sampling(load: Load, cluster: Cluster, samples: Samples) -> None:
 
 async def measure(cluster: Cluster, wf_runs: int) -> Report:
     """Runs everything on a cluster that serves and has done nothing yet."""
-    report, load, samples = Report(wf_runs), Load(cluster), Samples(wf_runs)
+    report, load, samples = Report(wf_runs), Load(cluster), MemorySamples(wf_runs)
 
     async def story() -> None:
         began, away = time.monotonic(), cluster.followers()[0]

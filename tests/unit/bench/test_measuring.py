@@ -11,7 +11,7 @@ from rich.console import Console
 
 from konik.bench.load import STEPS, WORKFLOW, ten_steps
 from konik.bench.report import Report, progress
-from konik.bench.scenarios import cases, failover, instructions, latency, rounds, search, throughput
+from konik.bench.scenarios import cases, failover, instructions, latency, search, throughput
 from konik.bench.workers import Protocol, ReportRefused
 from konik.sdk.builder import Workflow
 
@@ -103,13 +103,13 @@ async def test_a_case_is_measured_from_its_beginning_to_its_last_report_one_roun
     cluster: Any, miniature: Any, bars: Any, protocol: Protocol, monkeypatch: Any
 ) -> None:
     three_at_once = cases.Case(Workflow(WORKFLOW, ten_steps).compile(), attempts=3 * STEPS, runs=3)
-    monkeypatch.setattr(rounds, "CASES", {cases.Name.LOOP: three_at_once})
+    monkeypatch.setattr(cases, "CASES", {cases.Name.LOOP: three_at_once})
     began = time.monotonic()
-    report = await rounds.measure(cluster, rounds.Settings(cases.Name.LOOP, protocol, rounds=4, polls=2), bars)
+    report = await cases.measure(cluster, cases.Settings(cases.Name.LOOP, protocol, rounds=4, polls=2), bars)
     passed_ms = (time.monotonic() - began) * 1000
     assert report.round_ms and 0 < report.round_ms["p50"] <= report.round_ms["p99"] < passed_ms
     assert report.acknowledged == 4 * 3 * STEPS
-    assert [run.status for run in miniature.engine.runs.values()] == [2] * 3 * (4 + rounds.WARM_UP_ROUNDS)
+    assert [run.status for run in miniature.engine.runs.values()] == [2] * 3 * (4 + cases.WARM_UP_ROUNDS)
 
 
 async def test_searches_are_timed_at_the_node_and_for_the_caller_while_others_go_on(

@@ -1,8 +1,8 @@
-from konik.bench.memory import Samples
+from konik.bench.machine import MemorySamples
 
 
 def test_growth_is_that_of_the_last_quarter_over_the_second_and_the_most_counts_whenever_it_was() -> None:
-    samples = Samples(wf_runs=100)
+    samples = MemorySamples(wf_runs=100)
     for started, held in {24: 1, 25: 90, 49: 110, 50: 7, 74: 7, 75: 140, 99: 160, 100: 900}.items():
         samples.add(started, {"a": held, "b": 5})
     assert samples.growth() == {"a": 0.5, "b": 0}
@@ -10,6 +10,6 @@ def test_growth_is_that_of_the_last_quarter_over_the_second_and_the_most_counts_
 
 
 def test_no_growth_is_told_of_a_node_that_was_not_looked_at_early_enough() -> None:
-    samples = Samples(wf_runs=100)
+    samples = MemorySamples(wf_runs=100)
     samples.add(80, {"a": 1})
     assert samples.growth() == {}
