@@ -26,10 +26,14 @@ ROOT = Path(__file__).parents[1]
 DIRECTORY = ROOT / "docs" / "reference"
 PROTO = ROOT / "api" / "proto" / "konik" / "v1"
 SERVICES = {
-    "littlehorse.LittleHorse": ("service.proto", "LittleHorse's. `konik call METHOD FIELD=VALUE …` makes any."),
+    "littlehorse.LittleHorse": (
+        "service.proto",
+        "LittleHorse's API. `konik call METHOD FIELD=VALUE …` calls a method.",
+    ),
     "konik.v1.Overview": ("overview.proto", "Konik's own, for [the console](../console.md) and other user interfaces."),
     "konik.v1.Runs": ("runs.proto", "Konik's own, to wait for runs, send them requests, end them, and inspect them."),
     "konik.v1.Schedules": ("schedule_control.proto", "Konik's own, to control [schedules](../guides/schedule.md)."),
+    "konik.v1.Worker": ("worker.proto", "Konik's own, for the workers of its SDK. It is served over gRPC only."),
     "konik.v1.Cluster": ("cluster.proto", "Konik's own, for operators. All but `Status` need an administrator."),
     "konik.v1.Splits": ("splits.proto", "Konik's own, for administrators, to split [partitions](../partitions.md)."),
 }
@@ -135,8 +139,8 @@ def _markdown(found: Any) -> str:
 
 def command_line() -> str:
     """Every command, with its arguments and options."""
-    text = f"{HEAD}# The command line\n\n`konik --install-completion` teaches your shell these words.\n"
-    text += "\nWhatever asks a cluster takes these options:\n\n"
+    text = f"{HEAD}# The command line\n\n`konik --install-completion` installs completion for your shell.\n"
+    text += "\nEvery command that calls a cluster takes these options:\n\n"
     status = dict(_commands(get_command(app), ()))["status",]
     text += "".join(f"* `--{each.name}` {each.help}\n" for each in status.params if each.name in COMMON)
     for path, command in _commands(get_command(app), ("konik",)):
@@ -194,7 +198,7 @@ def _models(annotation: Any) -> list[type[BaseModel]]:
 
 def calls() -> str:
     """The API that every client speaks, with what is said of each method."""
-    text = f"{HEAD}# Calls\n\nBy gRPC, or [by HTTP](../http.md)."
+    text = f"{HEAD}# Calls\n\nEvery node serves these methods over gRPC and [over HTTP](../http.md)."
     pattern = r"((?:^  //[^\n]*\n)*)^  rpc (\w+)\((?:stream )?([\w.]+)\) returns \((?:stream )?([\w.]+)\)"
     for service, (file, about) in SERVICES.items():
         text += f"\n\n## {service}\n\n{about}\n"

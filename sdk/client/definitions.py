@@ -1,6 +1,6 @@
 """Compares a local definition with the one that is registered under its name.
 
-The cluster never changes a TaskDef, and refuses one that differs in any field. But a worker with a new docstring can
+Without a new revision, the cluster refuses a TaskDef that differs in any field. But a worker with a new docstring can
 still serve the registered TaskDef, so only differences that affect workers or workflows count here. Each function
 returns a short description of every such difference.
 """
