@@ -124,27 +124,27 @@ scale: setup ## Run and retain 200,000 WfRuns
 crash: setup ## Kill all nodes at once, repeatedly
 	$(V)/pytest -q -m "" tests/processes/test_crash.py --rounds 10
 
-chaos: setup ## Inject faults into three real nodes: MINUTES=5; SEED=1; PARTITIONS=4; SPLITS=1; WRITE=--write puts the table into docs/reliability.md
+chaos: setup ## Inject faults into three real nodes: MINUTES=5; SEED=1; PARTITIONS=4; SPLITS=1; WRITE=--write updates docs/reliability.md
 	$(V)/python -m tests.chaos.chaos --minutes $(or $(MINUTES),5) $(if $(SEED),--seed $(SEED)) \
 		--partitions $(or $(PARTITIONS),1) --splits $(or $(SPLITS),0) $(WRITE)
 
 split-pause: setup ## Measure how long a split makes callers wait: RUNS="20000 200000"
 	$(V)/python -m tests.chaos.split_pause $(RUNS)
 
-failovers: setup ## Measure five ways to lose the leader: TIMES=50; WRITE=--write puts the table there, too
+failovers: setup ## Measure five ways to lose the leader: TIMES=50; WRITE=--write updates it too
 	$(V)/python -m tests.chaos.failover --times $(or $(TIMES),50) $(WRITE)
 
-steady: setup ## Count elections under full load: MINUTES=30; WRITE=--write puts the table there, too
-	$(V)/python -m tests.chaos.steady --minutes $(or $(MINUTES),30) $(WRITE)
+steady: setup ## Count elections under full load: MINUTES=30
+	$(V)/python -m tests.chaos.steady --minutes $(or $(MINUTES),30)
 
 kubernetes: setup ## Test the chart on the cluster of KUBECONFIG, with IMAGE=REPOSITORY:TAG, BEFORE=…, EVENTS=…; WRITE=--write as above
 	$(V)/python -m tests.kubernetes.journey --image "$(IMAGE)" $(if $(BEFORE),--before "$(BEFORE)") $(if $(EVENTS),--events $(EVENTS)) $(WRITE)
 
-machines: setup ## Run the events of `kubernetes`, without the split, on separate systemd machines; WRITE=--write as above
-	$(V)/python -m tests.operations.journey $(WRITE)
+machines: setup ## Run the events of `kubernetes`, without the split, on separate systemd machines
+	$(V)/python -m tests.operations.journey
 
-starvation: setup ## Give nodes on Kubernetes a fifth of a core each: IMAGE as above; MINUTES=10; WRITE=--write as above
-	$(V)/python -m tests.kubernetes.starvation --image "$(IMAGE)" --minutes $(or $(MINUTES),10) $(WRITE)
+starvation: setup ## Give nodes on Kubernetes a fifth of a core each: IMAGE as above; MINUTES=10
+	$(V)/python -m tests.kubernetes.starvation --image "$(IMAGE)" --minutes $(or $(MINUTES),10)
 
 benchmark: setup ## Compare speed with the last release: WRITE=--write updates docs/performance.md; OPTIONS=--help
 	$(V)/python -m scripts.benchmark $(if $(LITTLEHORSE),--littlehorse "$(LITTLEHORSE)") $(if $(PIDS),--pids "$(PIDS)") \

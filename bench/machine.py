@@ -6,6 +6,7 @@ import platform
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
+from datetime import UTC, datetime
 from importlib.metadata import version
 from pathlib import Path
 from statistics import mean
@@ -35,6 +36,13 @@ def machine() -> dict[str, object]:
 def versions() -> dict[str, str]:
     """The versions of Python and of the libraries that matter for speed."""
     return {"python": platform.python_version(), **{name: version(name) for name in LIBRARIES}}
+
+
+def conditions(*details: str) -> str:
+    """The sentence that introduces figures in the manual: version, date and hardware."""
+    found = machine()
+    hardware = ", ".join((str(found["cpu"]), f"{found['cores']} cores", f"{found['memory_gib']} GiB", *details))
+    return f"Konik {version('konik')} on {datetime.now(UTC).date()}. Hardware: {hardware}."
 
 
 def _cpu_model() -> str:

@@ -17,18 +17,36 @@ from konik.bench.cluster import own_packages_only
 from konik.bench.comparison import servers, tables
 from konik.bench.comparison.schedule import Settings, Subject, compare
 from konik.bench.report import progress
+from konik.bench.scaling import benchmark as scaling
+from konik.bench.workers import Protocol
 from konik.sdk.errors import KonikError, SettingError
 from tests.releases import history
 
 ROOT = Path(__file__).parents[1]
-PAGE = ROOT / "docs" / "performance.md"
+PAGE, README = ROOT / "docs" / "performance.md", ROOT / "README.md"
 OUTPUT = ROOT / "build" / "benchmark"
 KEY_WRITES = ROOT / "tests" / "engine" / "key_writes.py"
+SCALING = scaling.Settings([1, 2, 4], Protocol.KONIK, in_flight=256, seconds=15.0, share=0.08, runs=60, kills=0)
 
 
 def key_writes(python: str) -> float:
     """Returns the key writes per task of the state machine that `python` has installed."""
     return float(subprocess.check_output([python, KEY_WRITES], env=own_packages_only()))
+
+
+def write_manual(sections: dict[str, str]) -> None:
+    for name, text in sections.items():
+        page = README if name == "headline" else PAGE
+        page.write_text(tables.rewritten(page.read_text(), name, text))
+
+
+def compare_partitions(console: Console, write: bool) -> None:
+    OUTPUT.mkdir(parents=True, exist_ok=True)
+    with progress(console) as shown:
+        results = uvloop.run(scaling.measure(OUTPUT, False, SCALING, shown))
+    results.show(console)
+    if write:
+        write_manual(tables.partitions_for_manual(results))
 
 
 def main(
@@ -39,25 +57,29 @@ def main(
     pids: Annotated[str, typer.Option(metavar="PID,…", help="The processes of LittleHorse and Kafka.")] = "",
     warm_up_minutes: Annotated[float, typer.Option(min=0.1, help="The longest warm-up of LittleHorse.")] = 20,
     only_littlehorse: Annotated[bool, typer.Option("--only-littlehorse", help="Skip the release.")] = False,
-    write: Annotated[bool, typer.Option("--write", help="Update the tables in docs/performance.md.")] = False,
+    partitions: Annotated[bool, typer.Option("--partitions", help="Compare 1, 2 and 4 partitions instead.")] = False,
+    write: Annotated[bool, typer.Option("--write", help="Update docs/performance.md and README.md.")] = False,
 ) -> None:
     """Measure this checkout and a release in alternating rounds. The exit code is 1 if a target is missed."""
     console = Console()
     try:
+        if partitions:
+            return compare_partitions(console, write)
         reference = servers.running(littlehorse, pids)
         if only_littlehorse and reference is None:
             raise SettingError("--only-littlehorse needs --littlehorse and --pids")
-        python = str(history.release(release).python)
-        settings = Settings(release, python, OUTPUT, reference, warm_up_minutes * 60, rounds, seconds, only_littlehorse)
+        if only_littlehorse and write:
+            raise SettingError("the manual has no comparison with LittleHorse: leave out --write")
+        name, python = history.NAMES.get(release, release), str(history.release(release).python)
+        settings = Settings(name, python, OUTPUT, reference, warm_up_minutes * 60, rounds, seconds, only_littlehorse)
         writes = {Subject.RELEASE: key_writes(python), Subject.CHECKOUT: key_writes(sys.executable)}
         with progress(console) as shown:
             results = replace(uvloop.run(compare(settings, shown)), key_writes=writes)
         (OUTPUT / "results.json").write_text(json.dumps(asdict(results), indent=2) + "\n")
-        sections = tables.sections(results, settings)
-        console.print(Markdown("\n\n".join(sections.values())))
+        console.print(Markdown(tables.for_terminal(results, settings)))
         console.print(f"Results of each round: {OUTPUT / 'results.json'}")
         if write:
-            PAGE.write_text(tables.rewritten(PAGE.read_text(), sections))
+            write_manual(tables.for_manual(results, settings))
     except (KonikError, history.NotInHistoryError, grpc.aio.AioRpcError, OSError, subprocess.SubprocessError) as error:
         typer.echo(f"benchmark: {error}", err=True)
         raise typer.Exit(2) from None

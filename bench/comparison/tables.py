@@ -1,11 +1,9 @@
-"""The targets, and the results as Markdown tables for the terminal and for docs/performance.md."""
+"""The results as Markdown: against the targets for the terminal, and as plain figures for the manual."""
 
-import platform
 import re
 import textwrap
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from operator import attrgetter
 from statistics import median
 
@@ -14,11 +12,14 @@ from konik.bench.comparison import sampling
 from konik.bench.comparison.sampling import Sample
 from konik.bench.comparison.schedule import Results, Settings, Subject
 from konik.bench.report import Report
+from konik.bench.scaling import results as scaling
 from konik.sdk.errors import KonikError
 
-INSTRUCTIONS_RATIO_MAX = 1.05
+# A checkout must be no slower than the release. The margins are the noise between rounds; key writes have none.
+INSTRUCTIONS_RATIO_MAX = 1.02
 KEY_WRITES_RATIO_MAX = 1.0
-TIME_RATIO_MAX = 1.15
+TIME_RATIO_MAX = 1.1
+
 SECURITY_RATIO_MAX = 1.15
 RESULT_RATIO_MAX = 2.0
 
@@ -74,30 +75,70 @@ def missed(results: Results) -> list[str]:
     return [row.name for row in rows if row.is_missed] + [f"{kind} calls" for kind, count in errors.items() if count]
 
 
-def sections(results: Results, settings: Settings) -> dict[str, str]:
-    """The Markdown of each section that was measured, by the name of its marker in the page."""
-    found = {}
+def for_terminal(results: Results, settings: Settings) -> str:
+    """All comparisons that were measured, with their targets."""
+    found = [_conditions(settings)]
     if results.failover is not None:
-        found["release"] = [
-            _table(("This checkout", f"Release `{settings.release}`"), _release_rows(results)),
+        found += [
+            _table(("This checkout", f"Release {settings.release}"), _release_rows(results)),
             _table(("With TLS", "Plain"), _security_rows(results)),
             _table(("To `result()`", "To the next task"), [_result_row(results)]),
             _failover(results.failover),
         ]
     if Subject.LITTLEHORSE in results.samples:
         rows = [_row(results, each, Subject.LITTLEHORSE, Subject.POLLING) for each in (CPU, THROUGHPUT, P50, P99)]
-        found["littlehorse"] = [_table(("LittleHorse", "Konik"), rows), _warm_up(results, settings)]
-    return {name: "\n\n".join((_conditions(settings), *paragraphs)) for name, paragraphs in found.items()}
+        found += [_table(("LittleHorse", "Konik"), rows), _warm_up(results, settings)]
+    return "\n\n".join(found)
 
 
-def rewritten(page: str, new_sections: Mapping[str, str]) -> str:
-    """Replaces the text between each section's markers. Sections that were not measured keep their text."""
-    for name, text in new_sections.items():
-        marked = re.search(rf"<!-- benchmark: {name} -->\n(.*?)<!-- end -->", page, re.DOTALL)
-        if marked is None:
-            raise KonikError(f"the page has no section between <!-- benchmark: {name} --> and <!-- end -->")
-        page = f"{page[: marked.start(1)]}\n{text}\n\n{page[marked.end(1) :]}"
-    return page
+def for_manual(results: Results, settings: Settings) -> dict[str, str]:
+    """This checkout's own figures, by the name of their marker in docs/performance.md or README.md."""
+
+    def figure(metric: Metric, subject: Subject = Subject.CHECKOUT) -> str:
+        return metric.format.format(median(map(metric.read, results.samples[subject])))
+
+    headline = [
+        ["Measure", "Result"],
+        ["Throughput", f"{figure(THROUGHPUT)} tasks per second"],
+        ["Server CPU per task, over all three nodes", figure(CPU)],
+        ["From a task's report to the next task, median", figure(P50)],
+    ]
+    details = [
+        ["The same, 99th percentile", figure(P99)],
+        ["From the last task's report to `result()`, median", f"{median(_result_row(results).values):.1f} ms"],
+    ]
+    secured = [
+        ["With TLS and", "Server CPU per task", "From a report to the next task, median"],
+        *([each, figure(CPU, each), figure(P50, each)] for each in (Subject.CERTIFICATES, Subject.TOKENS)),
+    ]
+    return {
+        "one partition": "\n\n".join((_conditions(settings), _markdown(headline + details), _markdown(secured))),
+        "headline": _markdown(headline),
+    }
+
+
+def partitions_for_manual(results: scaling.Results) -> dict[str, str]:
+    """Only ratios to one partition. The load differs from that of `for_manual`, whose figures stand alone."""
+
+    def ratios(name: str, read: Callable[[scaling.Figures], float | None]) -> list[str]:
+        base, *others = map(read, results.partitions.values())
+        return [name, *(f"{each / base:.1f} ×" if each and base else "needs more cores" for each in others)]
+
+    rows = [
+        ["Against one partition", *(f"{count} partitions" for count in list(results.partitions)[1:])],
+        ratios("Throughput, with equal CPU for each process", attrgetter("throttled_tasks_per_s")),
+        ratios("Server CPU per task", attrgetter("cpu_ms_per_task")),
+        ratios("From a report to the next task, median", attrgetter("latency_ms")),
+    ]
+    return {"partitions": f"{_wrapped(machine.conditions(results.file_system))}\n\n{_markdown(rows)}"}
+
+
+def rewritten(page: str, name: str, text: str) -> str:
+    """Replaces the text between a section's markers."""
+    marked = re.search(rf"<!-- benchmark: {name} -->\n(.*?)<!-- end -->", page, re.DOTALL)
+    if marked is None:
+        raise KonikError(f"the page has no section between <!-- benchmark: {name} --> and <!-- end -->")
+    return f"{page[: marked.start(1)]}\n{text}\n\n{page[marked.end(1) :]}"
 
 
 def _release_rows(results: Results) -> list[Row]:
@@ -158,17 +199,16 @@ def _table(columns: tuple[str, str], rows: Sequence[Row]) -> str:
     if any(row.ratio_max for row in rows):
         for line, target in zip(lines, ("Target", *(row.target() for row in rows)), strict=True):
             line.append(target)
-    lines.insert(1, ["---"] * len(lines[0]))
-    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+    return _markdown(lines)
+
+
+def _markdown(lines: Sequence[Sequence[str]]) -> str:
+    head, *body = lines
+    return "\n".join(f"| {' | '.join(line)} |" for line in (head, ["---"] * len(head), *body))
 
 
 def _conditions(settings: Settings) -> str:
-    hardware = machine.machine()
-    return _wrapped(
-        f"Measured on {datetime.now(UTC).date()} in {settings.rounds} rounds. Hardware: {hardware['cpu']}, "
-        f"{hardware['cores']} cores, {hardware['memory_gib']} GiB, {machine.file_system(settings.directory)}. "
-        f"Python {platform.python_version()}."
-    )
+    return _wrapped(machine.conditions(machine.file_system(settings.directory)))
 
 
 def _warm_up(results: Results, settings: Settings) -> str:

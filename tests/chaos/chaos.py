@@ -55,7 +55,7 @@ def main() -> int:
     table = [f"{summary} were acknowledged.", "", *report.fault_table(rounds, [k.name for k in FAULTS])]
     print("\n".join(table))
     if given.write:
-        report.write("make chaos", table)
+        report.write("make chaos", [report.fault_summary(rounds)])
     return 1 if any(round.violations for round in rounds) else 0
 
 

@@ -23,7 +23,7 @@ def arguments(about: str) -> argparse.ArgumentParser:
     """Returns a parser with the arguments that every command has."""
     parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--logs", type=Path, help="the directory for the logs of nodes and clients")
-    parser.add_argument("--write", action="store_true", help="write the table into docs/reliability.md")
+    parser.add_argument("--write", action="store_true", help="write the results into docs/reliability.md")
     return parser
 
 

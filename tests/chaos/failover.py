@@ -67,15 +67,16 @@ async def _measure(machines: Machines, times: int) -> tuple[list[str], bool]:
     rows = [
         f"{CALLERS.rate:g} commands per second from {CALLERS.callers} callers.",
         "",
-        "| fault | times | unavailable, median | target | worst | target | lost | duplicated |",
-        "|---|---|---|---|---|---|---|---|",
+        "| fault | times | unavailable, median | worst | lost | duplicated |",
+        "|---|---|---|---|---|---|",
     ]
     is_clean = True
     for kind, target in FAULTS:
         gaps, verdict, refused = await _lose_leaders(machines, kind, times)
-        worst = "" if target.worst is None else f"{target.worst} s"
+        worst = "" if target.worst is None else f", and {target.worst} s at worst"
+        print(f"{kind.name}: the target is a median of {target.median} s{worst}", flush=True)
         rows.append(
-            f"| {kind.name} | {times} | {median(gaps):.3f} s | {target.median} s | {max(gaps):.3f} s | {worst} "
+            f"| {kind.name} | {times} | {median(gaps):.2f} s | {max(gaps):.2f} s "
             f"| {len(verdict.lost)} | {len(verdict.duplicated)} |"
         )
         for violation in (*verdict.lost, *verdict.duplicated, *refused):

@@ -1,11 +1,10 @@
 """Formats the results of fault injection as tables, and writes them between their markers in docs/reliability.md."""
 
 from collections.abc import Iterable, Sequence
-from datetime import UTC, datetime
 from pathlib import Path
 from statistics import median
 
-from konik.bench.machine import machine
+from konik.bench.machine import conditions
 from tests.chaos.rounds import Round
 
 DOCUMENT = Path(__file__).parents[2] / "docs" / "reliability.md"
@@ -33,15 +32,20 @@ def fault_table(rounds: Sequence[Round], kinds: Sequence[str]) -> list[str]:
     return rows
 
 
-def date_and_machine() -> str:
-    """Describes the date and the machine."""
-    about = ", ".join(f"{name} {value}" for name, value in machine().items())
-    return f"On {datetime.now(UTC).date()}, everything on one machine: {about}."
+def fault_summary(rounds: Sequence[Round]) -> str:
+    """Returns the totals for the manual, which takes its times from `make failovers` alone."""
+    faults = [injection.fault for round in rounds for injection in round.injections]
+    acknowledged, violations = sum(it.acknowledged for it in rounds), sum(len(it.violations) for it in rounds)
+    return (
+        f"During {len(faults)} faults of {len(set(faults))} kinds, {acknowledged:,} commands were acknowledged: "
+        f"{sum(it.lost for it in rounds)} lost, {sum(it.duplicated for it in rounds)} duplicated, "
+        f"and {violations} violations in all."
+    )
 
 
 def write(command: str, lines: Iterable[str]) -> None:
-    """Replaces the command's earlier table, and states the date and the machine."""
+    """Replaces the command's earlier table, and states the version, the date and the machine."""
     begin = f"<!-- written by {command} -->"
     before, found, rest = DOCUMENT.read_text().partition(begin)
     assert found, f"{DOCUMENT} has no marker for {command}"
-    DOCUMENT.write_text("\n".join([before + begin, date_and_machine(), "", *lines, END]) + rest.partition(END)[2])
+    DOCUMENT.write_text("\n".join([before + begin, conditions(), "", *lines, END]) + rest.partition(END)[2])

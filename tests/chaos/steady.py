@@ -1,6 +1,6 @@
 """Counts needless elections under full load, for several election timeouts.
 
-usage: python -m tests.chaos.steady --minutes 30 [--shorter MINUTES] [--write]
+usage: python -m tests.chaos.steady --minutes 30 [--shorter MINUTES]
 
 Three nodes share the machine with a load that saturates it. The default timeouts run for `--minutes`, and each shorter
 setting for `--shorter`. The exit code is 1 if the defaults caused an election.
@@ -24,7 +24,6 @@ from konik.bench.report import Report, progress
 from konik.bench.scenarios import throughput
 from konik.bench.workers import Protocol
 from konik.cluster.config import Config
-from tests.chaos import report
 
 ROOT = Path(__file__).parents[2]
 LOAD = throughput.Settings(Protocol.KONIK, in_flight=256, polls=128, seconds=0.0, seconds_max=0.0)
@@ -75,14 +74,11 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=30.0)
     parser.add_argument("--shorter", type=float, default=5.0, metavar="MINUTES")
-    parser.add_argument("--write", action="store_true", help="write the table into docs/reliability.md")
     given = parser.parse_args()
     plan = [(DEFAULT, 60.0 * given.minutes), *((timing, 60.0 * given.shorter) for timing in SHORTER)]
     results = asyncio.run(_measure_all(plan))
     rows = [*HEAD, *map(str, results)]
     print("\n".join(rows))
-    if given.write:
-        report.write("make steady", rows)
     return 1 if results[0].report.elections else 0
 
 

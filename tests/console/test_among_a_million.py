@@ -4,18 +4,16 @@ The runs are copies of one: what a node holds after a million commands is writte
 """
 
 import os
-import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Response, expect
+from playwright.sync_api import Browser, expect
 
 from konik import testing
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.sdk import SyncClient, workflow
-from tests.console import documents
 from tests.processes.many_runs import Pair, copies, of_run, portions, write
 from tests.processes.server_processes import Cluster
 
@@ -47,29 +45,9 @@ def test_the_newest_runs_take_a_few_calls(tmp_path: Path, browser: Browser) -> N
         write(node.data / STATE_DIRECTORY, tmp_path, of_them())
         node.start()
         cluster.whole()
-        address = f"http://{cluster.http[node.name]}"
-        for _ in range(2):  # the first time is that of a node that has just started
-            seconds, server_ms, calls = opened(browser, address)
-        assert calls <= CALLS_MAX
-        said = f"The newest of {RUNS:,} runs are on the page after {seconds:.1f} s."
-        documents.write("runs", f"{said} The node took {server_ms:.0f} ms of it, for {calls} calls.")
-
-
-def opened(browser: Browser, address: str) -> tuple[float, float, int]:
-    """Opens the console, and returns the seconds until the newest run is there, the milliseconds from the first call
-    until all are answered, and how many there are."""
-    page, begun_ms, answered_ms = browser.new_page(base_url=address), list[float](), list[float]()
-
-    def note(response: Response) -> None:
-        timing = response.request.timing
-        if response.request.method == "POST":
-            begun_ms.append(timing["startTime"] + timing["requestStart"])
-            answered_ms.append(timing["startTime"] + timing["responseStart"])
-
-    page.on("response", note)
-    begun = time.monotonic()
-    page.goto("/")
-    expect(page.get_by_role("row").nth(1)).to_contain_text(f"run-{RUNS - 1:07d}")
-    seconds = time.monotonic() - begun
-    page.close()
-    return seconds, max(answered_ms) - min(begun_ms), len(begun_ms)
+        page, requests = browser.new_page(base_url=f"http://{cluster.http[node.name]}"), list[str]()
+        page.on("response", lambda response: requests.append(response.request.method))
+        page.goto("/")
+        expect(page.get_by_role("row").nth(1)).to_contain_text(f"run-{RUNS - 1:07d}")
+        page.close()
+        assert 0 < requests.count("POST") <= CALLS_MAX

@@ -1,15 +1,8 @@
-"""How long it takes to get the answers that people come for, in actions and in seconds.
-
-The table in docs/console.md is written anew by `make console`.
-"""
-
-import time
-from collections.abc import Callable
+"""The questions that people bring to the console are answered in at most three actions."""
 
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from tests.console import documents
 from tests.console.browsing import begin
 
 
@@ -65,16 +58,7 @@ def is_the_cluster_healthy(hand: Hand) -> Locator:
     return hand.page.get_by_text("3 nodes belong to the cluster")
 
 
-QUESTIONS: dict[str, tuple[Callable[[Hand], Locator], str]] = {
-    "Why did this customer's order fail?": (
-        why_did_it_fail,
-        "filters by status and time only; you open each run, then its failed step",
-    ),
-    "What waits for me?": (what_waits_for_me, "one read-only list for each kind of form"),
-    "Which step is slow?": (which_step_is_slow, "a chart on the page of each task"),
-    "What has changed between two versions?": (what_has_changed, "shows one version at a time"),
-    "Is the cluster healthy?": (is_the_cluster_healthy, "not shown"),
-}
+QUESTIONS = (why_did_it_fail, what_waits_for_me, which_step_is_slow, what_has_changed, is_the_cluster_healthy)
 
 
 @pytest.mark.thorough
@@ -82,13 +66,8 @@ def test_each_question_is_answered_in_a_few_actions(page: Page) -> None:
     begin(page, "refund", customer={"str": "Ada"}, account={"str": "1"})
     page.goto("/#/people")
     page.get_by_label("I am").fill("grace")
-    lines = ["| question | actions | seconds | LittleHorse's dashboard |", "|---|---|---|---|"]
-    for question, (ask, elsewhere) in QUESTIONS.items():
+    for ask in QUESTIONS:
         page.goto("/#/runs")
         expect(page.get_by_role("table")).to_be_visible()
-        hand, begun = Hand(page), time.monotonic()
-        expect(ask(hand)).to_be_visible()
-        seconds = time.monotonic() - begun
-        assert hand.actions <= 3, question
-        lines.append(f"| {question} | {hand.actions} | {seconds:.1f} | {elsewhere} |")
-    documents.write("questions", "\n".join(lines))
+        expect(ask(hand := Hand(page))).to_be_visible()
+        assert hand.actions <= 3, ask.__name__

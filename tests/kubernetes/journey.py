@@ -121,7 +121,7 @@ class Release:
         all_ready(self._nodes, but=before)
 
     def upgrade_one(self) -> None:
-        """one pod upgraded from the last release"""
+        """one pod upgraded from the previous release"""
         _hold_back(2)
         self._upgrade(replaced=1)
 
@@ -132,7 +132,7 @@ class Release:
         _wait_until_replaced(before, 1)
 
     def upgrade(self) -> None:
-        """upgraded from the last release, pod after pod"""
+        """upgraded from the previous release, pod after pod"""
         _hold_back(0)
         self._upgrade(replaced=3)
 

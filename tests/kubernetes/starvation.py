@@ -9,7 +9,6 @@ import argparse
 import sys
 import time
 
-from tests.chaos import report
 from tests.kubernetes.clients import in_a_pod
 from tests.kubernetes.journey import Release
 from tests.kubernetes.pods import PYTHON, all_ready, kubectl, name, namespace, nodes, restarts
@@ -51,13 +50,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--image", required=True, help="REPOSITORY:TAG")
     parser.add_argument("--minutes", type=float, default=10)
-    parser.add_argument("--write", action="store_true", help="the table goes into docs/reliability.md")
     arguments = parser.parse_args()
     with namespace():
         rows, is_well = starve(arguments.image, arguments.minutes)
     print(*rows, sep="\n")
-    if arguments.write:
-        report.write("make starvation", rows)
     sys.exit(0 if is_well else 1)
 
 

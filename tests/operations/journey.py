@@ -16,7 +16,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.chaos import report
 from tests.chaos.network import Network
 from tests.operations.clients import PROGRAM, Clients
 from tests.operations.event_table import Table
@@ -120,8 +119,7 @@ def travel(machines: Machines) -> tuple[list[str], bool]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--write", action="store_true", help="the table goes into docs/reliability.md")
-    arguments = parser.parse_args()
+    parser.parse_args()
     try:
         with (
             tempfile.TemporaryDirectory(prefix="konik-machines-") as directory,
@@ -133,8 +131,6 @@ def main() -> int:
         print(refusal, file=sys.stderr)
         return 2
     print(*rows, sep="\n")
-    if arguments.write:
-        report.write("make machines", rows)
     return 0 if is_well else 1
 
 

@@ -10,10 +10,12 @@ from konik.bench.comparison.sampling import ResultLatency, Sample, Window
 from konik.bench.comparison.schedule import Results, Settings, Subject, in_turn
 from konik.bench.load import STEPS
 from konik.bench.report import Report
+from konik.bench.scaling import results as scaling
 from konik.bench.workers import Protocol
 from konik.sdk.errors import KonikError, SettingError
 
 PAGE = Path(__file__).parents[3] / "docs" / "performance.md"
+README = PAGE.parents[1] / "README.md"
 SETTINGS = Settings("abc1234", "python", Path("unused"), rounds=3)
 KONIK = (Subject.RELEASE, Subject.CHECKOUT, Subject.CERTIFICATES, Subject.TOKENS)
 
@@ -38,16 +40,16 @@ def results(samples=(), instructions=2.0, lost=0, warm_up=(), key_writes=24):
 
 
 def test_ratios_are_taken_within_a_round_and_shown_with_their_range():
-    found = results({Subject.RELEASE: cpu(1, 3, 2), Subject.CHECKOUT: cpu(1.1, 2.7, 4)})
-    row = "| Server CPU per task | 2.70 ms | 2.00 ms | 1.10 (0.90–2.00) | ≤ 1.15, met |"
-    assert row in tables.sections(found, SETTINGS)["release"]
+    found = results({Subject.RELEASE: cpu(1, 3, 2), Subject.CHECKOUT: cpu(1.05, 2.7, 4)})
+    row = "| Server CPU per task | 2.70 ms | 2.00 ms | 1.05 (0.90–2.00) | ≤ 1.1, met |"
+    assert row in tables.for_terminal(found, SETTINGS)
     assert tables.missed(found) == []
 
 
 @pytest.mark.parametrize(
     ("changes", "target"),
     [
-        ({"instructions": 2.12}, "Instructions per task"),
+        ({"instructions": 2.06}, "Instructions per task"),
         ({"key_writes": 25}, "Key writes per task"),
         ({"samples": {Subject.RELEASE: cpu(0.85, 0.85, 1)}}, "Server CPU per task"),
         ({"samples": {Subject.RELEASE: [Sample(1, 1000, 2.5, 8)] * 3}}, "Latency, p50"),
@@ -74,24 +76,39 @@ def test_every_second_round_is_reversed():
 )
 def test_the_table_says_whether_littlehorse_was_warm(warm_up, verdict):
     found = results({Subject.LITTLEHORSE: cpu(3, 3, 3), Subject.POLLING: cpu(2, 2, 2)}, warm_up=warm_up)
-    section = tables.sections(found, SETTINGS)["littlehorse"]
+    section = tables.for_terminal(found, SETTINGS)
     assert "| Server CPU per task | 3.00 ms | 2.00 ms | 1.50 (1.50–1.50) |" in section
     assert verdict in " ".join(section.split())
 
 
-def test_a_comparison_with_littlehorse_alone_has_one_section_and_no_targets():
+def test_a_comparison_with_littlehorse_alone_has_no_targets():
     found = Results({Subject.LITTLEHORSE: cpu(3), Subject.POLLING: cpu(2)}, {}, None, [Window(3, 500)])
-    assert (list(tables.sections(found, SETTINGS)), tables.missed(found)) == (["littlehorse"], [])
+    assert "Target" not in tables.for_terminal(found, SETTINGS) and tables.missed(found) == []
 
 
-def test_a_run_without_littlehorse_rewrites_only_its_own_section_of_the_page():
-    page, sections = PAGE.read_text(), tables.sections(results(), SETTINGS)
-    new = tables.rewritten(page, sections)
-    assert "Release `abc1234`" in new and new.count("| Instructions per task") == 1
+def test_the_manual_gets_the_checkouts_figures_without_targets():
+    page, sections = PAGE.read_text(), tables.for_manual(results({Subject.TOKENS: cpu(7, 8, 9)}), SETTINGS)
+    new = tables.rewritten(page, "one partition", sections["one partition"])
+    assert "| tokens | 8.00 ms | 3.0 ms |" in new and new.count("| Throughput |") == 1
+    assert "missed" not in new and "abc1234" not in new
     assert new.partition("<!-- end -->")[2] == page.partition("<!-- end -->")[2]
-    assert tables.rewritten(new, sections) == new
-    with pytest.raises(KonikError, match="benchmark: release"):
-        tables.rewritten("# Performance\n", sections)
+    assert "| 1,000 tasks per second |" in tables.rewritten(README.read_text(), "headline", sections["headline"])
+    with pytest.raises(KonikError, match="benchmark: headline"):
+        tables.rewritten("# Performance", "headline", "")
+
+
+def test_the_readme_repeats_figures_of_the_manual():
+    headline = README.read_text().partition("<!-- benchmark: headline -->")[2].partition("<!-- end -->")[0].strip()
+    assert headline and headline in PAGE.read_text()
+
+
+def test_partitions_are_shown_as_ratios_to_one():
+    def figures(cpu_ms, throttled):
+        return scaling.Figures(1000, cpu_ms, {}, {}, 100, throttled, next_task_ms={"p50": 4})
+
+    found = scaling.Results({}, {1: figures(2, 100), 2: figures(3, 190), 4: figures(4, None)}, "ext4")
+    new = tables.rewritten(PAGE.read_text(), "partitions", tables.partitions_for_manual(found)["partitions"])
+    assert "each process | 1.9 × | needs more cores |" in new and "| Server CPU per task | 1.5 × | 2.0 × |" in new
 
 
 def test_littlehorse_is_given_by_lists_with_commas_or_spaces():
