@@ -21,6 +21,7 @@ import konik.sdk
 import konik.testing
 from konik.cluster.config import Config
 from konik.sdk.cli.main import app
+from konik.sdk.options import spelled_out
 
 ROOT = Path(__file__).parents[1]
 DIRECTORY = ROOT / "docs" / "reference"
@@ -104,7 +105,7 @@ def _signature(name: str, found: Any) -> str:
 def _arguments(of: Any) -> str:
     """As one would write them, without the types of what is not for users."""
     overloads = typing.get_overloads(of) if inspect.isfunction(of) else []
-    signature = inspect.signature(overloads[-1] if overloads else of)
+    signature = spelled_out(inspect.signature(overloads[-1] if overloads else of))
     kept = [_named(each) for name, each in signature.parameters.items() if name != "self"]
     text = str(signature.replace(parameters=kept))
     text = re.sub(r"\b(?:konik\.[\w.]+|collections\.abc|typing|datetime|types)\.|~", "", text).replace("'", "")

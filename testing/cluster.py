@@ -3,7 +3,7 @@
 import copy
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
-from typing import Any, ParamSpec, TypeVar, cast, overload
+from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
 from uuid import UUID
 
 from konik import sdk
@@ -34,10 +34,11 @@ from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCou
 from konik.sdk.client.long_polls import put_request, reply_of
 from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
 from konik.sdk.client.schedules import Repeated, ScheduleStatus
-from konik.sdk.client.searches import Status
+from konik.sdk.client.searches import RunFilters
 from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import complete_form, form_name
 from konik.sdk.language.workflows import with_children
+from konik.sdk.options import takes_options
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.worker.executors import run_blocking
 from konik.testing.client import ApplicationClient, ApplicationSyncClient, EngineClient, EngineClock, finish
@@ -218,40 +219,19 @@ class Cluster:
 
     @overload
     def runs(
-        self,
-        workflow: WorkflowFunction[..., Coroutine[Any, Any, R]],
-        *,
-        status: Status | None = None,
-        where: Mapping[str, object] | None = None,
-        since: datetime | None = None,
-        until: datetime | None = None,
+        self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]
     ) -> "list[Run[R]]": ...
     @overload
-    def runs(
-        self,
-        workflow: WorkflowFunction[..., R],
-        *,
-        status: Status | None = None,
-        where: Mapping[str, object] | None = None,
-        since: datetime | None = None,
-        until: datetime | None = None,
-    ) -> "list[Run[R]]": ...
-    def runs(
-        self,
-        workflow: WorkflowFunction[..., Any],
-        *,
-        status: Status | None = None,
-        where: Mapping[str, object] | None = None,
-        since: datetime | None = None,
-        until: datetime | None = None,
-    ) -> "list[Run[Any]]":
+    def runs(self, workflow: WorkflowFunction[..., R], **filters: Unpack[RunFilters]) -> "list[Run[R]]": ...
+    @takes_options
+    def runs(self, workflow: WorkflowFunction[..., Any], **filters: Unpack[RunFilters]) -> "list[Run[Any]]":
         """Returns the runs of a workflow, the latest first. See `Client.runs` for the filters.
 
         Runs that started without a `skip` between them have the same start time, and no defined order.
         """
 
         async def search() -> list[Run[Any]]:
-            found = self._client.runs(workflow, status=status, where=where, since=since, until=until)
+            found = self._client.runs(workflow, **filters)
             return [self._handle(workflow, id_of(run)) async for run in found]
 
         return finish(search())

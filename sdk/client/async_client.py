@@ -2,8 +2,7 @@
 
 import logging
 from collections.abc import AsyncIterator, Coroutine, Mapping
-from datetime import datetime
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, overload
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, Unpack, overload
 from uuid import UUID
 
 import grpc
@@ -32,12 +31,13 @@ from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCou
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, status_of
-from konik.sdk.client.searches import Status, matching_ids, search_request
+from konik.sdk.client.searches import RunFilters, matching_ids, search_request
 from konik.sdk.client.starts import WithOptions, set_id, start_run
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, NotFound, ValueConversionError
 from konik.sdk.ids import id_text, wf_run_id
 from konik.sdk.language.forms import complete_form, form_name, open_forms
+from konik.sdk.options import takes_options
 from konik.sdk.transport.connection import Connection
 from konik.sdk.values.conversion import to_value
 
@@ -206,40 +206,19 @@ class Client(Connection):
 
     @overload
     def runs(
-        self,
-        workflow: "WorkflowFunction[..., Coroutine[Any, Any, R]]",
-        *,
-        status: Status | None = None,
-        where: Mapping[str, object] | None = None,
-        since: datetime | None = None,
-        until: datetime | None = None,
+        self, workflow: "WorkflowFunction[..., Coroutine[Any, Any, R]]", **filters: Unpack[RunFilters]
     ) -> AsyncIterator[Run[R]]: ...
     @overload
-    def runs(
-        self,
-        workflow: "WorkflowFunction[..., R]",
-        *,
-        status: Status | None = None,
-        where: Mapping[str, object] | None = None,
-        since: datetime | None = None,
-        until: datetime | None = None,
-    ) -> AsyncIterator[Run[R]]: ...
-    def runs(
-        self,
-        workflow: "WorkflowFunction[..., Any]",
-        *,
-        status: Status | None = None,
-        where: Mapping[str, object] | None = None,
-        since: datetime | None = None,
-        until: datetime | None = None,
-    ) -> AsyncIterator[Run[Any]]:
+    def runs(self, workflow: "WorkflowFunction[..., R]", **filters: Unpack[RunFilters]) -> AsyncIterator[Run[R]]: ...
+    @takes_options
+    def runs(self, workflow: "WorkflowFunction[..., Any]", **filters: Unpack[RunFilters]) -> AsyncIterator[Run[Any]]:
         """Yields the runs of a workflow, the latest first: `client.runs(buy, where={"order.customer": "Ada"})`.
 
         `status` "failed" means ERROR or EXCEPTION. `where` has the values of searchable inputs, as the run was started
         with them. `since` and `until` bound the start time. A filter that cannot be applied raises InvalidArgument, or
         FailedPrecondition if an earlier version did not index the input.
         """
-        request = search_request(workflow.name, status=status, where=where, since=since, until=until)
+        request = search_request(workflow.name, **filters)
         returns = workflow.returns
         return (Run(self, id, returns, workflow) async for id in matching_ids(self, request))
 

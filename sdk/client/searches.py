@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Mapping
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypedDict, TypeVar
 
 from google.protobuf.message import Message
 
@@ -33,6 +33,15 @@ STATUSES: Final[Mapping[str, tuple[LHStatus, ...]]] = {
     "starting": (STARTING,),
     "halting": (HALTING,),
 }
+
+
+class RunFilters(TypedDict, total=False):
+    """The filters of `Client.runs`, which describes them."""
+
+    status: Status | None
+    where: Mapping[str, object] | None
+    since: datetime | None
+    until: datetime | None
 
 
 async def pages(client: "ApiClient", method: str, request: Any, page_type: type[Page]) -> AsyncIterator[Page]:

@@ -2,12 +2,12 @@
 
 import asyncio
 import threading
-from collections.abc import AsyncIterator, Coroutine, Iterator, Mapping
+from collections.abc import AsyncIterator, Coroutine, Iterator
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
 from datetime import datetime, timedelta
 from types import TracebackType
-from typing import Any, Generic, ParamSpec, Self, TypeVar, overload
+from typing import Any, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 from uuid import UUID
 
 import grpc
@@ -19,12 +19,13 @@ from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCou
 from konik.sdk.client.long_polls import Published
 from konik.sdk.client.runs import INSTEAD_OF_CANCEL, Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus
-from konik.sdk.client.searches import Status
+from konik.sdk.client.searches import RunFilters
 from konik.sdk.client.starts import WithOptions
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import ClientClosed
 from konik.sdk.language.primitives import Event, Request, WorkflowEvent
 from konik.sdk.language.workflows import WorkflowFunction
+from konik.sdk.options import takes_options
 from konik.sdk.transport.statuses import client_closed
 
 P = ParamSpec("P")
@@ -157,35 +158,14 @@ class SyncClient:
 
     @overload
     def runs(
-        self,
-        workflow: WorkflowFunction[..., Coroutine[Any, Any, R]],
-        *,
-        status: Status | None = None,
-        where: Mapping[str, object] | None = None,
-        since: datetime | None = None,
-        until: datetime | None = None,
+        self, workflow: WorkflowFunction[..., Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]
     ) -> "Iterator[SyncRun[R]]": ...
     @overload
-    def runs(
-        self,
-        workflow: WorkflowFunction[..., R],
-        *,
-        status: Status | None = None,
-        where: Mapping[str, object] | None = None,
-        since: datetime | None = None,
-        until: datetime | None = None,
-    ) -> "Iterator[SyncRun[R]]": ...
-    def runs(
-        self,
-        workflow: WorkflowFunction[..., Any],
-        *,
-        status: Status | None = None,
-        where: Mapping[str, object] | None = None,
-        since: datetime | None = None,
-        until: datetime | None = None,
-    ) -> "Iterator[SyncRun[Any]]":
+    def runs(self, workflow: WorkflowFunction[..., R], **filters: Unpack[RunFilters]) -> "Iterator[SyncRun[R]]": ...
+    @takes_options
+    def runs(self, workflow: WorkflowFunction[..., Any], **filters: Unpack[RunFilters]) -> "Iterator[SyncRun[Any]]":
         """Yields the runs of a workflow, the latest first. See `Client.runs` for the filters."""
-        found = self._client.runs(workflow, status=status, where=where, since=since, until=until)
+        found = self._client.runs(workflow, **filters)
         return (SyncRun(self, run) for run in self.iterate(found))
 
     @overload

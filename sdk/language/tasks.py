@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import Any, Generic, Self, TypeVar, overload
+from typing import Any, Generic, Self, TypedDict, TypeVar, Unpack, overload
 
 from konik.api.pb.expressions_pb2 import VariableDef
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
@@ -21,6 +21,7 @@ from konik.sdk.language import rehearsal
 from konik.sdk.language.retries import ExceptionClasses, Retries, RetryPolicy
 from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name
+from konik.sdk.options import takes_options
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.schema import UnresolvedAnnotation, is_masked
 from konik.sdk.values.typedefs import remarks, type_definition
@@ -31,6 +32,18 @@ if typing.TYPE_CHECKING:
 # Covariant and unbounded, so that a list of different tasks is a list of tasks to type checkers.
 Function = TypeVar("Function", covariant=True)
 Decorated = TypeVar("Decorated", bound=Callable[..., Any])
+
+
+class StepOptions(TypedDict, total=False):
+    """The options that apply where a workflow calls a task. `task` describes them."""
+
+    retries: Retries | None
+    timeout: timedelta | None
+    backoff: timedelta | None
+    backoff_factor: float | None
+    max_delay: timedelta | None
+    jitter: float | None
+    non_retryable: ExceptionClasses | None
 
 
 @dataclass(frozen=True)
@@ -113,31 +126,15 @@ class Task(Generic[Function]):
     def retries(self, retries: Retries | None) -> None:
         self.retry_policy = replace(self.retry_policy, retries=retries)
 
-    def options(
-        self,
-        *,
-        retries: Retries | None = None,
-        timeout: timedelta | None = None,
-        backoff: timedelta | None = None,
-        backoff_factor: float | None = None,
-        max_delay: timedelta | None = None,
-        jitter: float | None = None,
-        non_retryable: ExceptionClasses | None = None,
-    ) -> Self:
+    @takes_options
+    def options(self, **options: Unpack[StepOptions]) -> Self:
         """Returns a copy with other options, for one step of a workflow: `charge.options(retries=5)(order)`.
 
         The options are those of `@task`. In a workflow, only a number of `retries` and the `timeout` may be computed.
         """
-        other = copy.copy(self)
+        other, timeout = copy.copy(self), options.pop("timeout", None)
         with _naming(self.name):
-            other.retry_policy = self.retry_policy.changed(
-                retries=retries,
-                backoff=backoff,
-                backoff_factor=backoff_factor,
-                max_delay=max_delay,
-                jitter=jitter,
-                non_retryable=non_retryable,
-            )
+            other.retry_policy = self.retry_policy.changed(**options)
         other.timeout = self.timeout if timeout is None else timeout
         return other
 
@@ -272,29 +269,18 @@ def task(
     *,
     name: str | None = None,
     description: str | None = None,
-    retries: Retries | None = None,
-    timeout: timedelta | None = None,
     concurrency: int | None = None,
-    backoff: timedelta | None = None,
-    backoff_factor: float | None = None,
-    max_delay: timedelta | None = None,
-    jitter: float | None = None,
-    non_retryable: ExceptionClasses | None = None,
+    **options: Unpack[StepOptions],
 ) -> Callable[[Decorated], Task[Decorated]]: ...
+@takes_options
 def task(
     function: Any = None,
     /,
     *,
     name: str | None = None,
     description: str | None = None,
-    retries: Retries | None = None,
-    timeout: timedelta | None = None,
     concurrency: int | None = None,
-    backoff: timedelta | None = None,
-    backoff_factor: float | None = None,
-    max_delay: timedelta | None = None,
-    jitter: float | None = None,
-    non_retryable: ExceptionClasses | None = None,
+    **options: Unpack[StepOptions],
 ) -> Any:
     """Defines a task from a plain or async function: `@task`, or `@task(name="…")`.
 
@@ -313,13 +299,6 @@ def task(
         return Task(function)
 
     def decorate(decorated: Callable[..., Any]) -> Task[Callable[..., Any]]:
-        return Task(decorated, name, description, timeout=timeout, concurrency=concurrency).options(
-            retries=retries,
-            backoff=backoff,
-            backoff_factor=backoff_factor,
-            max_delay=max_delay,
-            jitter=jitter,
-            non_retryable=non_retryable,
-        )
+        return Task(decorated, name, description, concurrency=concurrency).options(**options)
 
     return decorate

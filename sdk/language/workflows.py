@@ -7,7 +7,7 @@ import math
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypedDict, TypeVar, Unpack, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -23,6 +23,7 @@ from konik.sdk.language import rehearsal
 from konik.sdk.language.primitives import Callee, timeout
 from konik.sdk.language.tasks import Task
 from konik.sdk.names import dashed, is_a_name
+from konik.sdk.options import takes_options
 from konik.sdk.values.conversion import to_value
 
 if TYPE_CHECKING:
@@ -35,6 +36,16 @@ R = TypeVar("R", covariant=True)
 
 STEPS_KEPT_MIN = 10
 STEPS_KEPT_MAX = 2**31 - 1
+
+
+class WorkflowOptions(TypedDict, total=False):
+    """The options of `@workflow`, which describes them."""
+
+    name: str | None
+    deadline: timedelta | None
+    searchable: Sequence[str] | None
+    retention: timedelta | None
+    keep_steps: int | None
 
 
 class WorkflowFunction(Callee, Generic[P, R]):
@@ -179,24 +190,9 @@ def with_children(
 @typing.overload
 def workflow(function: Callable[P, R], /) -> WorkflowFunction[P, R]: ...
 @typing.overload
-def workflow(
-    *,
-    name: str | None = None,
-    deadline: timedelta | None = None,
-    searchable: Sequence[str] | None = None,
-    retention: timedelta | None = None,
-    keep_steps: int | None = None,
-) -> Callable[[Callable[P, R]], WorkflowFunction[P, R]]: ...
-def workflow(
-    function: Any = None,
-    /,
-    *,
-    name: str | None = None,
-    deadline: timedelta | None = None,
-    searchable: Sequence[str] | None = None,
-    retention: timedelta | None = None,
-    keep_steps: int | None = None,
-) -> Any:
+def workflow(**options: Unpack[WorkflowOptions]) -> Callable[[Callable[P, R]], WorkflowFunction[P, R]]: ...
+@takes_options
+def workflow(function: Any = None, /, **options: Unpack[WorkflowOptions]) -> Any:
     """Makes a function a workflow: `@workflow`, or `@workflow(name="…")`.
 
     The name defaults to the function's, with dashes for underscores. A run that has not finished within the `deadline`
@@ -212,9 +208,7 @@ def workflow(
     """
 
     def decorate(decorated: Callable[..., Any]) -> WorkflowFunction[..., Any]:
-        return WorkflowFunction(
-            decorated, name, deadline, searchable=searchable, retention=retention, keep_steps=keep_steps
-        )
+        return WorkflowFunction(decorated, **options)
 
     return decorate if function is None else decorate(function)
 

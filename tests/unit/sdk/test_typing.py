@@ -8,7 +8,7 @@ from pathlib import Path
 ROOT = Path(__file__).parents[3]
 
 PROGRAM = """
-from konik.sdk import Client, TaskContext, Worker, task
+from konik.sdk import Client, SyncClient, TaskContext, Worker, task, workflow
 
 @task
 async def greet(name: str) -> str:
@@ -34,6 +34,19 @@ async def wrong(client: Client) -> None:
     await greet(5)  # refused
     add(1)  # refused
     Worker(client, [greet_plainly])  # refused
+
+@workflow(name="flow", keep_steps=None)
+def flow() -> None: ...
+
+def options(client: SyncClient) -> None:
+    task(name="a", retries="unlimited", jitter=0.5)(greet_plainly).options(retries=None, non_retryable=[KeyError])
+    client.runs(flow, status="failed", where={"a": 1})
+    task(jiter=0.5)  # refused
+    task(jitter="much")  # refused
+    add.options(concurrency=2)  # refused
+    workflow(deadline=5)  # refused
+    client.runs(flow, status="lost")  # refused
+    client.client.runs(flow, state="failed")  # refused
 """
 
 
