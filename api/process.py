@@ -18,15 +18,15 @@ from konik.api.http import endpoints
 from konik.api.http.server import Http
 from konik.api.supervisor.replica import HostedReplica
 from konik.api.supervisor.supervisor import Supervisor, needs_gateway
-from konik.cluster.bootstrap import ClusterDiscovery
 from konik.cluster.config import Config, ConfigurationError
+from konik.cluster.config.resources import Memory
 from konik.cluster.data_directory import BootstrapMode, has_data_directory
 from konik.cluster.format0.directory import migrate_directory
 from konik.cluster.gateway.router import Router
 from konik.cluster.links.partitions import ClusterPartitions
-from konik.cluster.memory import Memory
 from konik.cluster.operations.monitoring import Monitoring
 from konik.cluster.partitions.placement import founding
+from konik.cluster.peers.bootstrap import ClusterDiscovery
 from konik.statemachine.partitions.routing import DEFINITIONS
 
 GRACE_SECONDS = 0.2

@@ -18,7 +18,7 @@ from heapq import heappop, heappush
 
 from konik.cluster import entries
 from konik.cluster.clock import Clock, Scheduler
-from konik.cluster.metrics.histogram import SECONDS, Histogram
+from konik.cluster.histogram import SECONDS, Histogram
 from konik.cluster.raft.membership import is_membership
 from konik.cluster.raft.messages import Entry
 from konik.statemachine.entry import TransactionOutput

@@ -1,6 +1,6 @@
 """Assembles one node from its files, sockets and event loop, and starts and stops it.
 
-The parts that do no I/O, which the simulation runs too, are assembled in `services.py`.
+The parts that do no I/O, which the simulation runs too, are assembled in `replica/services.py`.
 """
 
 import asyncio
@@ -21,12 +21,11 @@ from konik.cluster.callers.contention import TenantShares
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.config import Config
 from konik.cluster.config.address import Address
+from konik.cluster.config.resources import Memory
+from konik.cluster.consensus.driver import Driver, core_from_disk
+from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, Peer
 from konik.cluster.data_directory import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY
-from konik.cluster.driver import Driver, core_from_disk
 from konik.cluster.journal.journal import LmdbJournal
-from konik.cluster.memory import Memory
-from konik.cluster.metrics.node_metrics import NodeMetrics
-from konik.cluster.network import PROTOCOL_VERSION, Hello, Peer
 from konik.cluster.peers import frames
 from konik.cluster.peers.address_book import AddressBook
 from konik.cluster.peers.tls import TlsFiles
@@ -35,8 +34,9 @@ from konik.cluster.peers.wire import Wire
 from konik.cluster.raft.membership import FOUNDER, Member, Membership, unpack
 from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
-from konik.cluster.replica import Replica
-from konik.cluster.services import Services
+from konik.cluster.replica.metrics import ReplicaMetrics
+from konik.cluster.replica.services import Services
+from konik.cluster.replica.syncobj_adapter import SyncObjAdapter
 from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
 from konik.cluster.store.fresh_checkpoints import FreshCheckpoints
 from konik.cluster.store.image import MEMBERS, Checkpoint
@@ -66,7 +66,7 @@ ROLES = {
 log = structlog.get_logger()
 
 
-class Node:
+class Replica:
     """One running node."""
 
     def __init__(self, config: Config, fatal: Callable[[BaseException], None]) -> None:
@@ -120,7 +120,9 @@ class Node:
             tail_entries=config.log_tail_entries,
             log_bytes=self._memory.log,
         )
-        self.metrics = NodeMetrics(config, self.services, self.store, self.journal, self.checkpointer, self.compactor)
+        self.metrics = ReplicaMetrics(
+            config, self.services, self.store, self.journal, self.checkpointer, self.compactor
+        )
 
     # -- construction -----------------------------------------------------------------------------------------------
 
@@ -171,7 +173,7 @@ class Node:
             random.random(),
         )
         self.copies = StoreSnapshots(self.store, self.thread, services.applier, _log_snapshot_failure, self._fatal)
-        self.replica = Replica(
+        self.syncobj = SyncObjAdapter(
             core,
             self.journal,
             self.transport,
@@ -189,7 +191,7 @@ class Node:
             fatal=self._fatal,
             settings=settings,
         )
-        return self.replica.driver
+        return self.syncobj.driver
 
     def _membership_on_disk(self) -> Membership:
         """Returns the membership at the last checkpoint, or the initial one if there is no checkpoint yet."""

@@ -31,7 +31,7 @@ PRIVATE: Mapping[str, str] = MappingProxyType(
         "onNodeDisconnected": "notes that a connection is lost, for the same",
     }
 )
-"""Private attributes of SyncObj that `Replica` reads or sets, without their prefix, and why."""
+"""Private attributes of SyncObj that `SyncObjAdapter` reads or sets, without their prefix, and why."""
 
 
 DISABLED: Mapping[str, str] = MappingProxyType(
@@ -115,7 +115,7 @@ def disable_pickle() -> None:
 
 
 def check_library(replica: pysyncobj.SyncObj) -> None:
-    """Raise RuntimeError unless the release of pysyncobj that `Replica` was written for is installed."""
+    """Raise RuntimeError unless the release of pysyncobj that `SyncObjAdapter` was written for is installed."""
     if pysyncobj.version.VERSION != PYSYNCOBJ_VERSION:
         raise RuntimeError(f"pysyncobj {pysyncobj.version.VERSION} is installed, Konik needs {PYSYNCOBJ_VERSION}")
     missing = [name for name in PRIVATE if not hasattr(replica, private(name))]

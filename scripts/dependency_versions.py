@@ -27,7 +27,7 @@ SUITES = {
         "examples/orders",
     ),
     ("server", "testing"): (
-        "tests/unit/cluster/test_config.py",
+        "tests/unit/cluster/config/test_config.py",
         "tests/unit/api/telemetry/test_logs.py",
         "tests/unit/sdk/cli/test_errors.py",
         "tests/processes/test_typed_values.py",

@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 from konik.api.auth.listener import Listener
-from konik.api.grpc.responses import RpcContext
+from konik.api.responses import RpcContext
 from konik.statemachine.entry import ClientId
 from konik.statemachine.rejection import invalid
 from konik.statemachine.security.access import DEFAULT_TENANT

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from cryptography import x509
 
-from konik.api.grpc.responses import RpcContext
+from konik.api.responses import RpcContext
 from konik.cluster.config.address import Address
 from konik.statemachine.limits import PRINCIPAL_ID_CHARACTERS_MAX
 from konik.statemachine.rejection import Code, Rejection

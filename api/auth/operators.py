@@ -8,11 +8,11 @@ from typing import Final
 from urllib.parse import unquote
 
 from konik.api.auth.listener import Listener
-from konik.api.grpc.responses import RpcContext
 from konik.api.pb.security_pb2 import Principal
-from konik.cluster.callers.frontend import Call
+from konik.api.responses import RpcContext
 from konik.cluster.config.address import Address
 from konik.cluster.gateway.router import Router
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.security.access import ANONYMOUS, DEFAULT_TENANT, is_admin
 

@@ -14,7 +14,7 @@ import grpc
 from grpc_health.v1.health_pb2 import HealthCheckRequest
 
 from konik.api.auth.listener import Identify
-from konik.api.grpc.responses import RpcContext, abort, caught
+from konik.api.responses import RpcContext, abort, caught
 from konik.api.telemetry.metrics import CALLS
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.rejection import Code

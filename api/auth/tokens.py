@@ -12,7 +12,7 @@ import jwt
 
 from konik.api.auth.claims import invalid_token, principal_name
 from konik.api.auth.provider import Provider, ProviderFailed
-from konik.api.grpc.responses import RpcContext
+from konik.api.responses import RpcContext
 from konik.cluster.config import OAuth
 from konik.statemachine.rejection import Code, Rejection
 

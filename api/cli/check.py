@@ -20,8 +20,7 @@ from packaging.requirements import Requirement
 from konik.api.auth.provider import Provider, ProviderFailed
 from konik.api.cli.certificate_checks import certificate_findings
 from konik.api.cli.check_result import Finding
-from konik.cluster import memory
-from konik.cluster.config import Config, ConfigurationError
+from konik.cluster.config import Config, ConfigurationError, resources
 from konik.cluster.config.address import Address
 from konik.cluster.data_directory import LOG_DIRECTORY
 from konik.cluster.journal.identity import DirectoryInUse, DirectoryRefused, NotBootstrapped
@@ -191,9 +190,9 @@ def _further_partitions(config: Config) -> Sequence[int]:
 def _memory(config: Config) -> Iterator[Finding]:
     replicas = 1 + len(_further_partitions(config))
     if replicas > 1 or config.separate_gateway:
-        share = memory.process_share(config.memory_bytes, replicas + 1)
+        share = resources.process_share(config.memory_bytes, replicas + 1)
         found = f"{share >> 20} MiB for each of {replicas + 1} processes"
-        yield Finding("memory", found, memory.shortfall(config.memory_bytes, replicas + 1))
+        yield Finding("memory", found, resources.shortfall(config.memory_bytes, replicas + 1))
 
 
 def _ports(config: Config) -> Iterator[Finding]:

@@ -12,8 +12,8 @@ from google.protobuf.message import Message
 from konik.api.auth.listener import Listener
 from konik.api.auth.operators import require_operator
 from konik.api.grpc import backup
-from konik.api.grpc.responses import RpcContext, abort, observed, write
 from konik.api.pb import cluster_pb2, splits_pb2
+from konik.api.responses import RpcContext, abort, observed, write
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
 from konik.statemachine import admission

@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 
-from konik.api.grpc.responses import RpcContext, write
 from konik.api.pb.cluster_pb2 import BackupPart
+from konik.api.responses import RpcContext, write
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.rejection import Code
 

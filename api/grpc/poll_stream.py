@@ -8,10 +8,10 @@ import grpc
 
 from konik.api.auth.callers import caller
 from konik.api.auth.listener import Listener
-from konik.api.grpc.responses import RpcContext, abort, observed
 from konik.api.grpc.streams import WorkerStream
 from konik.api.grpc.unary import admit
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
+from konik.api.responses import RpcContext, abort, observed
 from konik.cluster.gateway.router import Router
 from konik.statemachine import admission
 from konik.statemachine.commands.workers import check_poll

@@ -2,9 +2,9 @@
 
 from typing import Final
 
-from konik.api.grpc.responses import RpcContext
 from konik.api.grpc.unary import Unary
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerResponse
+from konik.api.responses import RpcContext
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
 

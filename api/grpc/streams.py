@@ -12,10 +12,10 @@ from typing import Final
 import grpc
 
 from konik.api.auth.callers import Caller
-from konik.api.grpc.responses import RpcContext
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
-from konik.cluster.callers.frontend import Call
+from konik.api.responses import RpcContext
 from konik.cluster.gateway.router import Router
+from konik.cluster.replica.frontend import Call
 from konik.cluster.tickets.interface import AssignedTask
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.rejection import Code, Rejection

@@ -12,9 +12,9 @@ from contextlib import aclosing
 from konik.api.auth.callers import LEADER, TIME, TIMING, Caller, caller
 from konik.api.auth.listener import Listener
 from konik.api.grpc.methods import Rpc
-from konik.api.grpc.responses import RpcContext, abort, timed
-from konik.cluster.callers.frontend import Call
+from konik.api.responses import RpcContext, abort, timed
 from konik.cluster.gateway.router import Router
+from konik.cluster.replica.frontend import Call
 from konik.statemachine import admission
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.registry import Kind

@@ -13,16 +13,16 @@ from typing import Final
 
 from konik.api.auth.callers import Caller, caller
 from konik.api.auth.listener import Listener
-from konik.api.grpc.responses import RpcContext, abort, observed
 from konik.api.grpc.streams import REQUESTS_PER_STREAM_MAX, WorkerStream
 from konik.api.grpc.unary import admit
 from konik.api.pb.enums_pb2 import TASK_PENDING
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, ReportTaskRun
 from konik.api.pb.worker_pb2 import DESCRIPTOR, HeldAttempt, HeldAttempts, WorkRequest, WorkResponse
+from konik.api.responses import RpcContext, abort, observed
 from konik.api.telemetry.metrics import CALLS
-from konik.cluster.callers.frontend import Call
 from konik.cluster.gateway.router import Router
+from konik.cluster.replica.frontend import Call
 from konik.cluster.tickets.interface import AssignedTask
 from konik.statemachine import admission
 from konik.statemachine.commands.workers import check_poll

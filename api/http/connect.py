@@ -30,12 +30,12 @@ from konik.api.auth.listener import Identify, as_anonymous
 from konik.api.auth.token_gate import authentication_error
 from konik.api.grpc.methods import SERVICES
 from konik.api.grpc.reflection import wire_path
-from konik.api.grpc.responses import DETAILS, STATUS_CODES, RpcContext
+from konik.api.http.json_messages import InvalidJson, from_json, to_json
+from konik.api.http.origins import is_address, is_cross_origin
 from konik.api.http.server import CERTIFICATE
-from konik.api.json_messages import InvalidJson, from_json, to_json
-from konik.api.origins import is_address, is_cross_origin
 from konik.api.pb import cluster_pb2
-from konik.cluster.callers.frontend import STOPPING
+from konik.api.responses import DETAILS, STATUS_CODES, RpcContext
+from konik.cluster.replica.frontend import STOPPING
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
 

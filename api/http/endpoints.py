@@ -15,9 +15,8 @@ from starlette.routing import Route
 
 from konik.api.pki.expiry import Expiry
 from konik.api.telemetry.metrics import NodeCollector, Scrape, registry
-from konik.cluster.metrics.measurements import Measurements
-from konik.cluster.metrics.node_metrics import Labelled
 from konik.cluster.operations.monitoring import Monitoring
+from konik.cluster.replica.metrics import Labelled, Measurements
 
 WHAT = "metrics and health"
 

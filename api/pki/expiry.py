@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from konik.cluster.config import Config
-from konik.cluster.metrics.node_metrics import Labelled
 from konik.cluster.peers.pem import parse_certificates
+from konik.cluster.replica.metrics import Labelled
 
 
 class Expiry:
@@ -17,7 +17,7 @@ class Expiry:
         """For each file, its inode and modification time, and the earliest expiry of its certificates."""
 
     def figures(self) -> dict[str, Labelled]:
-        """As `NodeMetrics.labelled`. An unreadable file is left out, and the log says why."""
+        """As `ReplicaMetrics.labelled`. An unreadable file is left out, and the log says why."""
         expiries: dict[tuple[str, ...], float] = {}
         for file in self._files:
             try:

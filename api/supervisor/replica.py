@@ -1,4 +1,4 @@
-"""Assembles the replica that a process hosts: its `Node`, its links, and its background work.
+"""Assembles the replica that a process hosts: its `Replica`, its links, and its background work.
 
 A child process hosts one, and so does a node that runs as a single process.
 """
@@ -13,7 +13,7 @@ from konik.cluster.clock import SystemClock
 from konik.cluster.config import Config
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
 from konik.cluster.operations import replica as operations
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
@@ -28,9 +28,9 @@ class HostedReplica:
     """The replica of one partition in this process."""
 
     def __init__(self, config: Config, number: int) -> None:
-        """Opens the partition's data directory. `config` has the settings of the node. Raises what `Node` raises."""
+        """Opens the partition's data directory. `config` has the settings of the node. Raises what `Replica` raises."""
         self._config = config
-        self.node = Node(layout.partition_config(config, number), fatal=runtime.fatal)
+        self.node = Replica(layout.partition_config(config, number), fatal=runtime.fatal)
         if number != DEFINITIONS:
             self.node.transport.connection_errors.expects_new_nodes = True  # Its leader admits replicas by itself.
         self.local = LocalPartition(self.node, number)
@@ -63,7 +63,7 @@ class HostedReplica:
         await self._links.listen(layout.link_socket(self._config, self.local.number))
 
     async def stop(self) -> None:
-        """See `Node.stop`."""
+        """See `Replica.stop`."""
         await self.node.stop()
 
     async def close(self) -> None:

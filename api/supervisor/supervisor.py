@@ -18,10 +18,10 @@ from konik.api.supervisor import directories
 from konik.api.supervisor.child import Child
 from konik.api.supervisor.replica import HostedReplica
 from konik.cluster.config import Config, ConfigurationError
+from konik.cluster.config.resources import process_share, shortfall
 from konik.cluster.data_directory import LOG_DIRECTORY
 from konik.cluster.journal.identity import DirectoryLock, DirectoryRefused
 from konik.cluster.links.partitions import ClusterPartitions
-from konik.cluster.memory import process_share, shortfall
 from konik.cluster.operations.requests import CURRENT_TABLE
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement import founding

@@ -11,8 +11,8 @@ from prometheus_client import ProcessCollector
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.registry import Collector, CollectorRegistry
 
-from konik.cluster.metrics.histogram import SECONDS, Histogram
-from konik.cluster.metrics.measurements import Measurements
+from konik.cluster.histogram import SECONDS, Histogram
+from konik.cluster.replica.metrics import Measurements
 
 FIGURES: Final[dict[str, str]] = {
     "role": "0 follower, 1 candidate, 2 leader.",

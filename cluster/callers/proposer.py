@@ -20,8 +20,8 @@ from konik.cluster.callers.capacity import Capacity
 from konik.cluster.callers.contention import Contention
 from konik.cluster.callers.fair_queue import FairQueue
 from konik.cluster.clock import Clock, LeaderClock, Scheduler, Timer
-from konik.cluster.memory import DEFAULT_MEMORY, Memory
-from konik.cluster.metrics.histogram import COUNTS, SECONDS, Histogram
+from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
+from konik.cluster.histogram import COUNTS, SECONDS, Histogram
 from konik.cluster.peers import frames
 from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Process, Result, TransactionOutput, refused
 from konik.statemachine.rejection import Code

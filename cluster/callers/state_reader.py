@@ -2,12 +2,12 @@
 
 from collections.abc import Callable
 
+from konik.cluster.callers.barrier import Barrier
 from konik.cluster.callers.budget import Budget
 from konik.cluster.callers.contention import Contention
 from konik.cluster.callers.quotas import Quotas
 from konik.cluster.callers.watches import ReadTracker, Watches
 from konik.cluster.clock import Clock
-from konik.cluster.partitions.barrier import Barrier
 from konik.cluster.store.errors import StoreError
 from konik.statemachine.entry import Result, rejected
 from konik.statemachine.machine import Machine

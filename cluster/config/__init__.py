@@ -33,8 +33,8 @@ from konik.api.inputs.documents import read_text
 from konik.cluster.callers.contention import DEFAULT_SHARES
 from konik.cluster.config.address import Address
 from konik.cluster.config.errors import explained, misspelt_variables
+from konik.cluster.config.resources import DEFAULT_BYTES, MINIMUM_BYTES
 from konik.cluster.config.types import ANY_CASE, Bytes, Count, Directory, ExistingFile, Flag, HostPort, Number, Seconds
-from konik.cluster.memory import DEFAULT_BYTES, MINIMUM_BYTES
 from konik.statemachine.partitions.routing import PARTITIONS_MAX
 
 

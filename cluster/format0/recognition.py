@@ -2,8 +2,8 @@
 
 from typing import Final
 
+from konik.cluster.consensus.network import Frame, Hello
 from konik.cluster.journal.layout import Reading
-from konik.cluster.network import Frame, Hello
 from konik.cluster.peers import frames
 from konik.cluster.store.image import Image
 

@@ -10,9 +10,9 @@ from contextlib import aclosing
 from typing import Any, Final
 
 from konik.api.pb.shares_pb2 import Share
-from konik.cluster.callers.frontend import FOLLOW_SECONDS_MIN, Call
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX
 from konik.cluster.partitions.interface import Partition, Partitions
+from konik.cluster.replica.frontend import FOLLOW_SECONDS_MIN, Call
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.partitions.routing import Routing
 from konik.statemachine.queries.merging import merges

@@ -14,17 +14,17 @@ from time import monotonic
 from typing import Final
 
 from konik.cluster.callers.capacity import Capacity
-from konik.cluster.callers.frontend import HELD_CALL_BYTES, Call
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_ANSWER, QUEUE_FULL, Done
+from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
 from konik.cluster.gateway import merging, surveys
 from konik.cluster.links.cluster_time import LAG_MS_MAX
 from konik.cluster.links.failover import INVITE_RETRY, UNKNOWN_OUTCOME
 from konik.cluster.links.partitions import ClusterPartitions
-from konik.cluster.memory import DEFAULT_MEMORY, Memory
 from konik.cluster.node import DRAIN_SECONDS_MAX, POLL_SECONDS
 from konik.cluster.partitions.interface import Partition
 from konik.cluster.partitions.local import DRAINING, START_POLL_SECONDS, LocalPartition
 from konik.cluster.partitions.quota_charges import QuotaCharges
+from konik.cluster.replica.frontend import HELD_CALL_BYTES, Call
 from konik.cluster.tickets.sources import TaskSources
 from konik.statemachine.entry import ClientId, Result, refused
 from konik.statemachine.partitions import routes

@@ -2,8 +2,8 @@
 
 import asyncio
 
-from konik.cluster.callers.frontend import Call
 from konik.cluster.partitions.interface import Partitions
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.partitions import surveys
 from konik.statemachine.rejection import Code

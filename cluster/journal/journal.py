@@ -13,7 +13,7 @@ import lmdb
 import pysyncobj.journal
 
 from konik.cluster import data_formats
-from konik.cluster.disk import Stored
+from konik.cluster.consensus.disk import Stored
 from konik.cluster.files import sync_directory
 from konik.cluster.format0.recognition import is_format_0_log
 from konik.cluster.journal import identity as identities

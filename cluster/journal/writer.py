@@ -20,10 +20,10 @@ from typing import NamedTuple
 import lmdb
 
 from konik.cluster.files import is_out_of_space
+from konik.cluster.histogram import SECONDS, Histogram
 from konik.cluster.journal import layout
 from konik.cluster.journal.layout import Extent, Write
 from konik.cluster.journal.records import CUT, entry_key, seal
-from konik.cluster.metrics.histogram import SECONDS, Histogram
 
 FREE_BYTES_MIN = 4 << 20
 """If less than this is free on the disk, an I/O error counts as a full disk."""

@@ -11,18 +11,19 @@ from typing import Any, Final, Protocol
 
 import structlog
 
-from konik.cluster.callers.frontend import Call
 from konik.cluster.callers.proposer import QUEUE_FULL, Done
+from konik.cluster.consensus.network import Hello
 from konik.cluster.futures import resolve
-from konik.cluster.links import messages, streams
+from konik.cluster.links import messages
 from konik.cluster.links.connection import Connection, TooLarge
 from konik.cluster.links.messages import Message
 from konik.cluster.links.roster import Roster
-from konik.cluster.links.streams import Stream
-from konik.cluster.network import Hello
+from konik.cluster.partitions import streams
 from konik.cluster.partitions.interface import ReplicaStatus
+from konik.cluster.partitions.streams import Stream
 from konik.cluster.peers import wire
 from konik.cluster.peers.connection_errors import ConnectionErrors
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE, Result, refused
 from konik.statemachine.partitions import routing
 from konik.statemachine.partitions.routing import Routing

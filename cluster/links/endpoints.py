@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar
 
+from konik.cluster.consensus.network import Hello, LinkHello
 from konik.cluster.links import messages
 from konik.cluster.links.client import NotInRoster, Unreachable
 from konik.cluster.links.connection import Connection
 from konik.cluster.links.roster import Roster
-from konik.cluster.network import Hello, LinkHello
 from konik.cluster.partitions import layout
-from konik.cluster.peers.link import SOCKET_OPTIONS
+from konik.cluster.peers.connection import SOCKET_OPTIONS
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, certified_names, refuse_plain
 from konik.cluster.peers.transport import DIAL_SECONDS_MAX
 from konik.cluster.peers.wire import Wire

@@ -15,11 +15,11 @@ from functools import partial
 from time import monotonic
 from typing import Any, Final
 
-from konik.cluster.callers.frontend import Call
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_ANSWER, Done
 from konik.cluster.links.client import LinkedPartition
-from konik.cluster.links.streams import Stream
 from konik.cluster.partitions.local import DRAINING, LocalPartition
+from konik.cluster.partitions.streams import Stream
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE, Result, refused
 from konik.statemachine.partitions.ownership import refused_slot
 from konik.statemachine.registry import traits_of
@@ -33,13 +33,15 @@ INVITE_RETRY: Final = frozenset((Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED))
 
 UNKNOWN_OUTCOME: Final = refused(Code.DEADLINE_EXCEEDED, NO_ANSWER)
 
-Replica = LocalPartition | LinkedPartition
+ReplicaHandle = LocalPartition | LinkedPartition
 
 
 class Failover:
     """A `Partition` that chooses a replica for each request."""
 
-    def __init__(self, number: int, own: Callable[[], Replica | None], others: Callable[[], Sequence[Replica]]) -> None:
+    def __init__(
+        self, number: int, own: Callable[[], ReplicaHandle | None], others: Callable[[], Sequence[ReplicaHandle]]
+    ) -> None:
         """`own` returns the replica on this node. `others` returns the rest, and dials them if necessary."""
         self.number = number
         self._own, self._others = own, others
@@ -64,11 +66,11 @@ class Failover:
         return replica is not None and replica.status is not None and replica.status.is_serving
 
     @property
-    def preferred(self) -> Replica | None:
+    def preferred(self) -> ReplicaHandle | None:
         """The replica that a request would go to now."""
         return self._choose()
 
-    def _choose(self, method: str = "") -> Replica | None:
+    def _choose(self, method: str = "") -> ReplicaHandle | None:
         own = self._own()
         if own is not None and (status := own.status) is not None and status.is_serving:
             return own
@@ -82,7 +84,7 @@ class Failover:
                 chosen, best = replica, rank
         return chosen
 
-    async def _wait_for_replica(self, until: float, method: str = "") -> Replica | None:
+    async def _wait_for_replica(self, until: float, method: str = "") -> ReplicaHandle | None:
         """Returns a replica, or None if there is none at the monotonic time `until`."""
         while (replica := self._choose(method)) is None and (seconds := until - monotonic()) > 0:
             self._changed.clear()
@@ -93,7 +95,7 @@ class Failover:
 
     async def _send(
         self,
-        ask: Callable[[Replica, float | None], Awaitable[Result]],
+        ask: Callable[[ReplicaHandle, float | None], Awaitable[Result]],
         deadline_s: float | None,
         *,
         repeatable: bool,
@@ -147,7 +149,7 @@ class Failover:
         else:
             replica.submit(call, request, partial(self._on_submitted, replica, call, request, done))
 
-    def _on_submitted(self, replica: Replica, call: Call, request: bytes, done: Done, result: Result) -> None:
+    def _on_submitted(self, replica: ReplicaHandle, call: Call, request: bytes, done: Done, result: Result) -> None:
         if result.code is Code.UNAVAILABLE and _failed(replica, result):
             self._in_background(self._command(call, request, None, was_lost=_was_lost(replica, result)), done)
         else:
@@ -160,7 +162,7 @@ class Failover:
         return result
 
     async def admit(self, call: Call, request: bytes | None = None) -> Result | None:
-        async def ask(replica: Replica, _: float | None) -> Result:
+        async def ask(replica: ReplicaHandle, _: float | None) -> Result:
             return await replica.admit(call, request) or DONE
 
         result, _ = await self._send(ask, None, repeatable=True)
@@ -213,10 +215,10 @@ def _hold_until(left_s: float | None) -> float:
     return monotonic() + (HOLD_SECONDS_MAX if left_s is None else min(left_s, HOLD_SECONDS_MAX))
 
 
-def _was_lost(replica: Replica, result: Result) -> bool:
+def _was_lost(replica: ReplicaHandle, result: Result) -> bool:
     return isinstance(replica, LinkedPartition) and result is replica.lost
 
 
-def _failed(replica: Replica, result: Result) -> bool:
+def _failed(replica: ReplicaHandle, result: Result) -> bool:
     """Whether the result is about that replica, so that another one may do better."""
     return result == DRAINING or isinstance(replica, LinkedPartition) and result in (replica.lost, replica.not_sent)

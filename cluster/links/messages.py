@@ -6,8 +6,8 @@ protocol and must not change.
 
 from typing import Any, Final
 
-from konik.cluster.callers.frontend import Call
 from konik.cluster.peers import wire
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import ClientId, Result
 from konik.statemachine.rejection import Code
 

@@ -11,7 +11,7 @@ from konik.cluster.config import Config
 from konik.cluster.links.client import Endpoint, LinkedPartition
 from konik.cluster.links.cluster_time import ClusterTime
 from konik.cluster.links.endpoints import TcpEndpoint, UnixEndpoint
-from konik.cluster.links.failover import Failover, Replica
+from konik.cluster.links.failover import Failover, ReplicaHandle
 from konik.cluster.links.roster import Roster
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.interface import Partition
@@ -145,7 +145,7 @@ class ClusterPartitions:
         candidates = map(self.__getitem__, self.routing.partitions)
         return next((each for each in candidates if each.is_serving), self[DEFINITIONS])
 
-    def replica(self, number: int, node: str) -> Replica:
+    def replica(self, number: int, node: str) -> ReplicaHandle:
         if self.local is not None and number == self.local.number and node == self._node:
             return self.local
         if (link := self._links.get((number, node))) is None:
@@ -161,10 +161,10 @@ class ClusterPartitions:
             return (self._node,) if roster is None else sorted({self._node, *roster.membership.names})
         return self._routing.table.placements[number].nodes if number in self._routing.partitions else ()
 
-    def _own(self, number: int) -> Replica | None:
+    def _own(self, number: int) -> ReplicaHandle | None:
         return self.replica(number, self._node) if number == DEFINITIONS or self._node in self.nodes(number) else None
 
-    def _others(self, number: int) -> list[Replica]:
+    def _others(self, number: int) -> list[ReplicaHandle]:
         return [self.replica(number, node) for node in self.nodes(number) if node != self._node]
 
     def _endpoint(self, number: int, node: str) -> Endpoint:

@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from konik.cluster.config.address import Address
-from konik.cluster.network import Hello
-from konik.cluster.node import Node
+from konik.cluster.consensus.network import Hello
+from konik.cluster.node import Replica
 from konik.cluster.peers import wire
 from konik.cluster.peers.admission import NotAMember, admit
 from konik.cluster.raft.membership import Membership, unpack
@@ -26,7 +26,7 @@ class Roster(NamedTuple):
     """The peer address of partition 0 on each other node."""
 
     @classmethod
-    def of(cls, node: Node) -> "Roster":
+    def of(cls, node: Replica) -> "Roster":
         """Reads the roster from a replica of partition 0."""
         transport = node.transport
         peers = {name: peer.address for name, peer in transport.nodes.items() if hasattr(peer, "address")}

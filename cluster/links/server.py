@@ -16,14 +16,15 @@ from typing import Any, Final, Protocol
 
 import structlog
 
-from konik.cluster.links import messages, streams
+from konik.cluster.consensus.network import LinkHello
+from konik.cluster.links import messages
 from konik.cluster.links.connection import Connection, TooLarge, encode
 from konik.cluster.links.messages import Message, data, text
 from konik.cluster.links.roster import Roster
-from konik.cluster.links.streams import Stream
-from konik.cluster.network import LinkHello
+from konik.cluster.partitions import streams
 from konik.cluster.partitions.interface import ReplicaStatus
 from konik.cluster.partitions.local import LocalPartition
+from konik.cluster.partitions.streams import Stream
 from konik.cluster.peers.wire import WireError
 from konik.statemachine.entry import DONE, Result, refused
 from konik.statemachine.partitions.routing import SINGLE

@@ -14,8 +14,8 @@ from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, LoseNode, Ra
 from konik.cluster.applier import Applier
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.clock import Clock, Scheduler, Timer
+from konik.cluster.consensus.network import Peer
 from konik.cluster.maintenance.members import Members
-from konik.cluster.network import Peer
 from konik.statemachine import dedup, version
 from konik.statemachine.entry import Process, Result
 from konik.statemachine.meta import cluster_config, randomness

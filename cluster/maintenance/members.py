@@ -9,8 +9,8 @@ from collections.abc import Callable, Collection, Iterable
 import structlog
 
 from konik.cluster.clock import Clock
-from konik.cluster.driver import Driver
-from konik.cluster.network import Hello, Peer
+from konik.cluster.consensus.driver import Driver
+from konik.cluster.consensus.network import Hello, Peer
 from konik.cluster.raft import quorum
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.raft.progress import Mode

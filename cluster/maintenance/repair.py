@@ -10,7 +10,7 @@ import structlog
 
 from konik.cluster.applier import Applier
 from konik.cluster.clock import Clock, Scheduler
-from konik.cluster.driver import Driver
+from konik.cluster.consensus.driver import Driver
 from konik.cluster.peers import frames
 from konik.cluster.raft.roles import Role
 

@@ -4,11 +4,11 @@ import asyncio
 from typing import Final, NamedTuple
 
 from konik.cluster.config import Config
-from konik.cluster.metrics.measurements import Measurements
 from konik.cluster.operations import requests
 from konik.cluster.operations.holdings import ask_held, held_replicas
 from konik.cluster.operations.replica import READY_SECONDS_MAX
 from konik.cluster.partitions.interface import Partitions
+from konik.cluster.replica.metrics import Measurements
 from konik.statemachine.rejection import Rejection
 
 ANSWER_SECONDS_MAX: Final = 0.5

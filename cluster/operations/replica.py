@@ -7,12 +7,12 @@ from typing import Final
 from konik.api.pb import cluster_pb2
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
-from konik.cluster.links.streams import Stream
-from konik.cluster.metrics.measurements import Measurements
 from konik.cluster.operations import requests
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import operations as placements
+from konik.cluster.partitions.streams import Stream
 from konik.cluster.recovery.backup import Backup, Backups
+from konik.cluster.replica.metrics import Measurements
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.partitions import backups, definitions
 from konik.statemachine.partitions.split import plans

@@ -3,9 +3,9 @@
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import NamedTuple, Protocol
 
-from konik.cluster.callers.frontend import Call
 from konik.cluster.callers.proposer import Done
-from konik.cluster.links.streams import Stream
+from konik.cluster.partitions.streams import Stream
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result
 from konik.statemachine.partitions.routing import Routing
 

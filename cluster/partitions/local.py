@@ -6,13 +6,12 @@ from contextlib import aclosing
 from functools import partial
 from typing import Final
 
-from konik.cluster.callers.frontend import STOPPING, Call, Frontend
 from konik.cluster.callers.proposer import NO_LEADER, Done
-from konik.cluster.links import streams
-from konik.cluster.links.streams import Handler, Stream
-from konik.cluster.node import Node
-from konik.cluster.partitions import quota_charges
+from konik.cluster.node import Replica
+from konik.cluster.partitions import quota_charges, streams
 from konik.cluster.partitions.interface import Operation, ReplicaStatus
+from konik.cluster.partitions.streams import Handler, Stream
+from konik.cluster.replica.frontend import STOPPING, Call, Frontend
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.partitions import definitions, routing
 from konik.statemachine.partitions.ownership import refused_slot
@@ -32,13 +31,13 @@ DRAINING: Final = refused(Code.UNAVAILABLE, STOPPING)
 
 
 class LocalPartition:
-    """A `Partition` in front of a `Node`. It authorises each call, and passes it to the node's `Frontend`."""
+    """A `Partition` in front of a `Replica`. It authorises each call, and passes it to the node's `Frontend`."""
 
-    def __init__(self, node: Node, number: int = routing.DEFINITIONS) -> None:
+    def __init__(self, node: Replica, number: int = routing.DEFINITIONS) -> None:
         self.number = number
         self.node = node.config.node
         self.replica = node
-        self.frontend = Frontend(node)
+        self.frontend = Frontend(node.services)
         self.operations: dict[str, Operation] = {
             quota_charges.OPERATION: partial(quota_charges.on_charge, node.services)
         }

@@ -11,10 +11,10 @@ from typing import Final
 
 import msgpack
 
-from konik.cluster.callers.frontend import Call, quota_wait_seconds
 from konik.cluster.callers.quotas import WINDOW_SECONDS
 from konik.cluster.partitions.interface import Partitions
-from konik.cluster.services import Services
+from konik.cluster.replica.frontend import Call, quota_wait_seconds
+from konik.cluster.replica.services import Services
 from konik.statemachine.entry import DONE, Result, ok
 from konik.statemachine.partitions import routing
 from konik.statemachine.registry import traits_of

@@ -1,1 +1,1 @@
-"""Communication between nodes: connections, peer admission, the encoding of frames, and snapshot transfer."""
+"""Communication between nodes: connections, peer admission, the encoding of frames, and bootstrap."""

@@ -10,7 +10,7 @@ from nodes that have all lost their data, and the last node that still has the d
 
 from enum import Enum
 
-from konik.cluster.network import Frame, Hello
+from konik.cluster.consensus.network import Frame, Hello
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import AppendAnswer, HeartbeatAnswer, VoteAnswer
 

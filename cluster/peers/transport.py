@@ -18,11 +18,11 @@ import structlog
 from pysyncobj.node import Node
 
 from konik.cluster.config.address import Address
+from konik.cluster.consensus.network import Frame, Hello, LinkHello
 from konik.cluster.format0 import recognition
-from konik.cluster.network import Frame, Hello, LinkHello
 from konik.cluster.peers.admission import Admission, NotAMember, admit, counts
+from konik.cluster.peers.connection import HELLO_SECONDS_MAX, Link
 from konik.cluster.peers.connection_errors import ConnectionErrors
-from konik.cluster.peers.link import HELLO_SECONDS_MAX, Link
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
 from konik.cluster.peers.wire import Wire
 from konik.cluster.raft.membership import Membership

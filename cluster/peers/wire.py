@@ -13,7 +13,7 @@ import msgpack
 
 from konik.cluster.config import node_id
 from konik.cluster.config.address import Address
-from konik.cluster.network import (
+from konik.cluster.consensus.network import (
     Frame,
     Hello,
     LinkHello,

@@ -16,13 +16,13 @@ from functools import partial
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster import release
-from konik.cluster.callers.frontend import Frontend
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
-from konik.cluster.disk import Snapshot
-from konik.cluster.metrics.node_metrics import LAST_BACKUP
-from konik.cluster.node import Node
+from konik.cluster.consensus.disk import Snapshot
+from konik.cluster.node import Replica
 from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.cut import CutCheckpoint
+from konik.cluster.replica.frontend import Frontend
+from konik.cluster.replica.metrics import LAST_BACKUP
 from konik.statemachine import version
 from konik.statemachine.partitions import backups, routing
 from konik.statemachine.partitions.split import records
@@ -56,7 +56,7 @@ class Backup:
 class Backups:
     """Takes backups from one node, one at a time, because each needs as much disk space as the state."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Replica) -> None:
         self._node = node
         self._in_progress = False
 
@@ -99,7 +99,7 @@ class Backups:
             raise _unavailable(f"another backup is being taken from {self._node.config.node}; wait until it finishes")
         self._in_progress = True
         try:
-            if not await Frontend(self._node).is_current(HOLD_SECONDS_MAX):
+            if not await Frontend(self._node.services).is_current(HOLD_SECONDS_MAX):
                 raise _unavailable(NO_LEADER)
             yield
         finally:

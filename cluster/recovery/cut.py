@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
 from konik.statemachine.partitions import backups
 
 PAUSE_SECONDS_MAX: Final = 5.0
@@ -18,7 +18,7 @@ class CutCheckpoint:
     until both are durable. Otherwise the replica continues at once.
     """
 
-    def __init__(self, node: Node, number: int, taken: Callable[[], None], failed: Callable[[str], None]) -> None:
+    def __init__(self, node: Replica, number: int, taken: Callable[[], None], failed: Callable[[str], None]) -> None:
         """Calls one callback once, unless `close` comes first. `taken` runs before a later checkpoint starts."""
         self._node, self._applier, self._number = node, node.services.applier, number
         self._taken, self._failed = taken, failed

@@ -6,7 +6,7 @@ is also forced when the log is half full.
 
 from collections.abc import Callable
 
-from konik.cluster.driver import Driver
+from konik.cluster.consensus.driver import Driver
 from konik.cluster.store.checkpoint import Checkpointer
 from konik.cluster.store.fresh_checkpoints import FreshCheckpoints
 

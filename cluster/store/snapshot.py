@@ -1,4 +1,4 @@
-"""Makes snapshots of the state, and installs them. `peers.snapshot_transfer` sends them between nodes.
+"""Makes snapshots of the state, and installs them. `consensus.snapshot_transfer` sends them to followers.
 
 A snapshot is a compacted copy of the LMDB file at the last checkpoint. Its checkpoint record holds the index, term,
 membership and state checksum, so the receiver opens the file as it is and does not replay any keys.

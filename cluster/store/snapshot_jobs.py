@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from konik.cluster.applier import Applier
-from konik.cluster.disk import Installation, Snapshot
+from konik.cluster.consensus.disk import Installation, Snapshot
 from konik.cluster.raft.membership import Membership, unpack
 from konik.cluster.store import snapshot
 from konik.cluster.store.errors import CorruptState, SnapshotRefused

@@ -6,8 +6,8 @@ from typing import Final
 
 from konik.cluster.clock import SystemClock
 from konik.cluster.links.failover import Failover
-from konik.cluster.links.streams import Stream
 from konik.cluster.partitions.local import LocalPartition
+from konik.cluster.partitions.streams import Stream
 from konik.cluster.tickets.protocol import Message
 from konik.cluster.tickets.relay import Relay
 from konik.statemachine.entry import Result

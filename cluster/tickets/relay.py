@@ -15,11 +15,11 @@ from typing import Final
 from konik.api.pb.internal_pb2 import Ticket
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts
+from konik.cluster.callers.backlogs import Backlog
 from konik.cluster.callers.polls import Polls, ticket_template
 from konik.cluster.clock import Clock
-from konik.cluster.services import Services
+from konik.cluster.replica.services import Services
 from konik.cluster.tickets import protocol
-from konik.cluster.tickets.backlogs import Backlog
 from konik.cluster.tickets.protocol import HEARTBEAT_SECONDS, SILENT_SECONDS_MAX, Message
 from konik.statemachine.tasks.delivery import Delivery
 

@@ -1,7 +1,7 @@
 """The outbox: messages whose homes are in other partitions.
 
 A message enters the outbox in the transaction that sends it, and leaves it once its receiver has committed it. The
-leader's courier (`cluster/partitions/courier.py`) repeats it until then, and `inbox` drops the duplicates.
+leader's courier (`cluster/courier.py`) repeats it until then, and `inbox` drops the duplicates.
 
 A message is addressed to a slot, so it finds its home after a split of the receiver. After a split of the sender, both
 halves hold it and deliver it under the old origin. Neither half's later messages can therefore overtake it.

@@ -5,14 +5,14 @@ from tests.mutants.mutant import Mutant
 MESSAGES = "engine/partitions/test_messages.py::"
 DEFINITIONS = "engine/partitions/test_definitions.py::"
 WORKFLOWS = "engine/partitions/test_workflows.py::"
-COURIER = "unit/cluster/partitions/test_courier.py::"
+COURIER = "unit/cluster/test_courier.py::"
 SIMULATION = "sim/partitions/test_partitions.py::test_nothing_is_lost_or_applied_twice_between_partitions"
 
 INBOX = "konik.statemachine.partitions.inbox"
 LOG = "konik.statemachine.partitions.definitions"
 BATCHES = "konik.statemachine.commands.partitions.batches"
 COPIES = "konik.statemachine.commands.partitions.copies"
-LANES = "konik.cluster.partitions.lanes"
+LANES = "konik.cluster.courier"
 
 _MESSAGES = (
     Mutant(
@@ -31,7 +31,7 @@ _MESSAGES = (
     ),
     Mutant(
         "a batch without a receipt is sent again",
-        "konik.cluster.partitions.courier",
+        "konik.cluster.courier",
         "self._block(receiver, ANSWER_SECONDS_MAX, is_silent=True)",
         "self._block(receiver, 1e6, is_silent=True)",
         COURIER + "test_a_silent_partition_gets_only_empty_batches_until_it_answers",
@@ -101,7 +101,7 @@ _MESSAGES = (
     ),
     Mutant(
         "the courier sends nothing from a state that is in doubt",
-        "konik.cluster.partitions.courier",
+        "konik.cluster.courier",
         "if not self._applier.is_sound:",
         "if False:",
         COURIER + "test_nothing_leaves_a_state_that_is_in_doubt",
@@ -139,7 +139,7 @@ _MESSAGES = (
 _DEFINITIONS = (
     Mutant(
         "a change of definitions is answered only when every partition has it",
-        "konik.cluster.callers.frontend",
+        "konik.cluster.replica.frontend",
         "done = self._services.barrier.guard(call.method, done)",
         "pass",
         SIMULATION,

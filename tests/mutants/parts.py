@@ -8,10 +8,10 @@ from tests.mutants.mutant import Mutant
 
 JOURNAL = "unit/cluster/journal/test_journal.py::"
 SNAPSHOT = "unit/cluster/store/test_snapshot.py::"
-TRAFFIC = "unit/cluster/peers/test_snapshot_transfer.py::"
+TRAFFIC = "unit/cluster/consensus/test_snapshot_transfer.py::"
 APPLIER = "unit/cluster/test_applier.py::"
 WIRE = "unit/cluster/peers/test_wire.py::"
-DRIVER = "unit/cluster/test_driver.py::"
+DRIVER = "unit/cluster/consensus/test_driver.py::"
 NODE = "unit/cluster/test_node.py::"
 REPLAY = "engine/test_replay.py::"
 LATER_FIELDS = "engine/test_later_fields.py::"
@@ -201,77 +201,77 @@ _DIRECTORY = (
 _START = (
     Mutant(
         "a log without the checkpoint's entry begins anew",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "    if replaced:\n",
         "    if False:\n",
         DRIVER + "test_a_log_without_the_checkpoints_entry_begins_anew_durably",
     ),
     Mutant(
         "what waits for a sync leaves after it",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "while self._held and self._held[0][0] <= self._synced:",
         "while self._held:",
         DRIVER + "test_a_vote_leaves_only_after_its_sync",
     ),
     Mutant(
         "a follower reads what waits before it takes its leader for lost",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "            self._turned = now\n",
         "            self._turned = now\n            self.core.tick(now, self._chance())\n",
         DRIVER + "test_a_follower_reads_what_waits_before_it_takes_its_leader_for_lost",
     ),
     Mutant(
         "a leader reads what waits before it gives up its office",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "            self._turned = now\n",
         "            self._turned = now\n            self.core.tick(now, self._chance())\n",
         DRIVER + "test_a_leader_reads_what_waits_before_it_gives_up_its_office",
     ),
     Mutant(
         "a follower that was held up blames nobody",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "max(0.0, now - self._turned - self._pause_max)",
         "0.0",
         DRIVER + "test_a_follower_that_was_held_up_itself_goes_on_waiting_for_its_leader",
     ),
     Mutant(
         "a leader that was held up blames nobody",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "max(0.0, now - self._turned - self._pause_max)",
         "0.0",
         DRIVER + "test_a_leader_that_was_held_up_itself_goes_on_waiting_for_its_followers",
     ),
     Mutant(
         "silence is not being held up",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "min(self.core.wake_at, self._turned + self._pause_max)",
         "self.core.wake_at",
         DRIVER + "test_a_follower_campaigns_by_the_timer_alone",
     ),
     Mutant(
         "who is asked for a vote knows the time",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "self.core.at(now, max(0.0, now - self._turned - self._pause_max))",
         "pass",
         DRIVER + "test_who_is_asked_for_a_vote_knows_how_long_ago_its_leader_was_heard",
     ),
     Mutant(
         "a leader that cannot write gives up its office",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "if self.trouble is not None and not self.core.is_alone and not self.core.is_transferring:",
         "if False:",
         DRIVER + "test_a_leader_that_cannot_write_resigns_when_nobody_takes_over",
     ),
     Mutant(
         "a leader that cannot write takes no entries",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "            return None\n        self.wake()\n        return self.core.propose(data)",
         "            pass\n        self.wake()\n        return self.core.propose(data)",
         DRIVER + "test_a_single_node_that_cannot_write_keeps_its_office_and_refuses",
     ),
     Mutant(
         "a failed turn is the last one",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "            self.stop()\n            self._fatal(error)\n",
         "            self._fatal(error)\n",
         DRIVER + "test_a_failed_turn_is_the_last",
@@ -344,35 +344,35 @@ _SNAPSHOTS = (
     ),
     Mutant(
         "a copy is sent in a window",
-        "konik.cluster.peers.snapshot_transfer",
+        "konik.cluster.consensus.snapshot_transfer",
         "outgoing.received + WINDOW_BYTES)",
         "outgoing.received + (1 << 60))",
         TRAFFIC + "test_only_a_window_of_chunks_is_ever_unconfirmed",
     ),
     Mutant(
         "a failed install is not acknowledged",
-        "konik.cluster.peers.snapshot_transfer",
+        "konik.cluster.consensus.snapshot_transfer",
         "outgoing.snapshot.index if frame.installed else None",
         "outgoing.snapshot.index",
         TRAFFIC + "test_the_receivers_last_word_ends_a_transfer",
     ),
     Mutant(
         "a copy's number is one of its sender's term",
-        "konik.cluster.peers.snapshot_transfer",
+        "konik.cluster.consensus.snapshot_transfer",
         "outgoing.transfer == frame.transfer:\n            self._forget(peer)",
         "outgoing.transfer[1] == frame.transfer[1]:\n            self._forget(peer)",
         TRAFFIC + "test_a_last_word_to_an_earlier_process_of_the_leaders_node_ends_nothing",
     ),
     Mutant(
         "only news is installed",
-        "konik.cluster.peers.snapshot_transfer",
+        "konik.cluster.consensus.snapshot_transfer",
         "if self._incoming is not None or not self._driver.accepts_snapshot(offer.last_index):",
         "if self._incoming is not None:",
         TRAFFIC + "test_an_offer_of_what_is_no_news_is_refused",
     ),
     Mutant(
         "an install is answered when the log has followed",
-        "konik.cluster.driver",
+        "konik.cluster.consensus.driver",
         "self._after_next_write.append((sender, SnapshotResult(offer.transfer, True)))",
         "self._network.send(sender, SnapshotResult(offer.transfer, True))",
         DRIVER + "test_an_installed_copy_is_answered_only_when_the_log_has_followed",
@@ -562,14 +562,14 @@ _WIRE = (
         "konik.cluster.syncobj",
         "        module.pickle = NoPickle\n",
         "        pass\n",
-        "unit/cluster/test_replica.py::test_what_the_library_calls_pickle_raises_in_all_its_modules",
+        "unit/cluster/replica/test_syncobj_adapter.py::test_what_the_library_calls_pickle_raises_in_all_its_modules",
     ),
     Mutant(
         "ways around the core are barred",
         "konik.cluster.syncobj",
         "        setattr(replica, name, disabled(name, instead))\n",
         "        pass\n",
-        "unit/cluster/test_replica.py::test_ways_around_consensus_are_barred",
+        "unit/cluster/replica/test_syncobj_adapter.py::test_ways_around_consensus_are_barred",
     ),
     Mutant(
         "only the newest connection of a peer is heard",
@@ -623,10 +623,10 @@ _WIRE = (
     ),
     Mutant(
         "an answer to a read is for queries that came before the question",
-        "konik.cluster.callers.frontend",
+        "konik.cluster.replica.frontend",
         "max(self._current_for, latest)",
         "self._queries",
-        "unit/cluster/callers/test_frontend.py::"
+        "unit/cluster/replica/test_frontend.py::"
         "test_the_leaders_answer_counts_for_all_in_line_who_came_before_the_question_and_for_nobody_else",
     ),
 )
@@ -635,7 +635,7 @@ _BACKUP = (
     Mutant(
         "a backup has what was acknowledged anywhere",
         "konik.cluster.recovery.backup",
-        "            if not await Frontend(self._node).is_current(HOLD_SECONDS_MAX):\n",
+        "            if not await Frontend(self._node.services).is_current(HOLD_SECONDS_MAX):\n",
         "            if False:\n",
         BACKUP + "test_it_begins_only_when_the_node_has_what_was_acknowledged_elsewhere",
     ),

@@ -10,8 +10,8 @@ DEFECTS = "sim/test_internal_errors.py::test_no_guarantee_is_broken_by_an_intern
 RECOVERIES = "sim/test_recovery.py::test_nothing_is_lost_that_the_node_had_received"
 RESTORATIONS = "sim/test_backups.py::test_nothing_is_missing_in_a_backup"
 
-DRIVER = "konik.cluster.driver"
-SERVICES = "konik.cluster.services"
+DRIVER = "konik.cluster.consensus.driver"
+SERVICES = "konik.cluster.replica.services"
 PROPOSER = "konik.cluster.callers.proposer"
 READS = "konik.cluster.callers.reads"
 POLLS = "konik.cluster.callers.polls"
@@ -348,7 +348,7 @@ _DISASTERS = (
     Mutant(
         "a backup has what was acknowledged elsewhere",
         BACKUP,
-        "if not await Frontend(self._node).is_current(HOLD_SECONDS_MAX):",
+        "if not await Frontend(self._node.services).is_current(HOLD_SECONDS_MAX):",
         "if False:",
         RESTORATIONS,
     ),
@@ -364,7 +364,7 @@ _DISASTERS = (
 _TENANTS_AND_SUMS = (
     Mutant(
         "what a quota refuses is not carried out",
-        "konik.cluster.callers.frontend",
+        "konik.cluster.replica.frontend",
         "            done(refusal)\n            return 0\n",
         "            done(refusal)\n",
         NODES,

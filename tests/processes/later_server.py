@@ -9,7 +9,8 @@ from dataclasses import replace
 from typing import Any
 from unittest.mock import patch
 
-from konik.cluster import network, node
+from konik.cluster import node
+from konik.cluster.consensus import network
 from konik.sdk.cli.main import main
 from konik.statemachine import machine, release, version  # noqa: F401  # the machine registers all methods
 from konik.statemachine.registry import METHODS

@@ -10,7 +10,7 @@ import grpc
 import pytest
 from littlehorse.model import RunWfRequest
 
-from konik.cluster.memory import MINIMUM_BYTES
+from konik.cluster.config.resources import MINIMUM_BYTES
 from tests.processes.published_client import PublishedClient, value
 from tests.processes.server_processes import Cluster, Node, eventually
 

@@ -17,7 +17,7 @@ from konik.cluster.config import load
 from konik.cluster.format0.directory import migrate_directory
 from konik.cluster.gateway.router import Router
 from konik.cluster.links.partitions import ClusterPartitions
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
 from konik.cluster.operations import replica as operations
 from konik.cluster.partitions.local import LocalPartition
 from tests.processes.server_processes import Cluster
@@ -60,7 +60,7 @@ def serving(config, wall):
     errors, running, offset = [], AsyncExitStack(), wall - time.time()
 
     async def start():
-        node = Node(config, fatal=errors.append)
+        node = Replica(config, fatal=errors.append)
         running.push_async_callback(node.close)
         await node.start()
         operations.register(local := LocalPartition(node))

@@ -8,7 +8,7 @@ import pytest
 
 from konik.cluster.config import load
 from konik.cluster.data_directory import make_data_directory
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
 from konik.cluster.store.snapshot import IncomingSnapshot
 
 
@@ -39,7 +39,7 @@ async def test_others_can_read_nothing_of_what_a_node_keeps(
     addresses = {"peer": f"127.0.0.1:{unused_tcp_port}", "client": "127.0.0.1:2"}
     config = load(cluster_id="c", node="n1", data_dir=data, members={"n1": addresses})
     make_data_directory(config)
-    node = Node(config, fatal=pytest.fail)
+    node = Replica(config, fatal=pytest.fail)
     await node.start()
     IncomingSnapshot(node.store.image.path, 1, 1, 1, b"")
     await node.stop()

@@ -15,7 +15,7 @@ from konik.api.http import endpoints, server
 from konik.api.http.server import Http
 from konik.api.telemetry.metrics import NodeCollector, registry
 from konik.cluster.config.address import Address
-from konik.cluster.metrics.measurements import Measurements
+from konik.cluster.replica.metrics import Measurements
 
 pytestmark = pytest.mark.asyncio
 

@@ -12,7 +12,7 @@ import trustme
 from structlog.testing import capture_logs
 
 from konik.cluster.config.address import Address
-from konik.cluster.network import PROTOCOL_VERSION
+from konik.cluster.consensus.network import PROTOCOL_VERSION
 from konik.cluster.peers import tls
 from konik.cluster.peers import transport as transports
 from konik.cluster.peers.wire import HELLO_BYTES_MAX, LENGTH_BYTES, NUMBERS, Hello

@@ -5,7 +5,7 @@ TLS prevents replays by attackers, but a node that was slow for a long time can 
 
 from collections import Counter, defaultdict
 
-from konik.cluster.network import Frame
+from konik.cluster.consensus.network import Frame
 from konik.cluster.raft.messages import Message
 from tests.sim.raft_cluster import Cluster
 

@@ -16,8 +16,8 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, PollTaskResponse, ReportTaskRun, ScheduledTask
-from konik.cluster.callers import frontend
 from konik.cluster.callers.polls import PollStream
+from konik.cluster.replica import frontend
 from konik.cluster.store.errors import StoreError
 from konik.statemachine.entry import ClientId, Process, Result
 from konik.statemachine.rejection import Code

@@ -19,17 +19,17 @@ import uvloop
 
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.config.address import Address
-from konik.cluster.driver import core_from_disk
+from konik.cluster.consensus.driver import core_from_disk
+from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello
 from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import LmdbJournal, bootstrap
-from konik.cluster.network import PROTOCOL_VERSION, Hello
 from konik.cluster.peers.transport import TcpTransport
 from konik.cluster.peers.wire import Wire
 from konik.cluster.raft.membership import FOUNDER, Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
-from konik.cluster.replica import Replica
+from konik.cluster.replica.syncobj_adapter import SyncObjAdapter
 
 CLUSTER = bytes(16)
 PORTS = {"A": 7401, "B": 7402, "C": 7403}
@@ -68,7 +68,7 @@ class CountingReplica:
         core = core_from_disk(
             name, FOUNDER, self.journal.founders, Settings(), self.journal, (0, 0), clock.monotonic(), random.random()
         )
-        self.replica = Replica(
+        self.replica = SyncObjAdapter(
             core,
             self.journal,
             self.transport,

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from sortedcontainers import SortedDict
 
-from konik.cluster.disk import Stored
+from konik.cluster.consensus.disk import Stored
 from konik.cluster.journal import layout
 from konik.cluster.journal.layout import Extent, Write
 from konik.cluster.journal.records import HARD_STATE, LOG, CorruptLog, entry_key, unseal_entry

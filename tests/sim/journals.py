@@ -12,8 +12,8 @@ from typing import Any, Protocol
 
 import lmdb
 
-from konik.cluster import disk
-from konik.cluster.disk import Stored
+from konik.cluster.consensus import disk
+from konik.cluster.consensus.disk import Stored
 from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import LmdbJournal, bootstrap
 from konik.cluster.journal.records import CorruptLog

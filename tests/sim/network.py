@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from konik.cluster.network import Frame
+from konik.cluster.consensus.network import Frame
 from konik.cluster.raft.messages import Message
 from tests.sim.world import World
 

@@ -14,17 +14,17 @@ from typing import TYPE_CHECKING, Any
 from google.protobuf.message import Message as ProtoMessage
 
 from konik.cluster.config.address import Address
+from konik.cluster.consensus.driver import Driver, core_from_disk
+from konik.cluster.consensus.network import PROTOCOL_VERSION, Frame, Hello, Peer
 from konik.cluster.data_directory import STATE_DIRECTORY
-from konik.cluster.driver import Driver, core_from_disk
 from konik.cluster.journal.records import CorruptLog
-from konik.cluster.network import PROTOCOL_VERSION, Frame, Hello, Peer
 from konik.cluster.peers import frames
 from konik.cluster.peers.admission import Admission, NotAMember, admit, counts
 from konik.cluster.peers.wire import LENGTH_BYTES, Wire
 from konik.cluster.raft.invariant import BrokenInvariant
 from konik.cluster.raft.membership import FOUNDER, Member, Membership, unpack
 from konik.cluster.raft.messages import Message
-from konik.cluster.services import Services
+from konik.cluster.replica.services import Services
 from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
 from konik.cluster.store.errors import StoreError
 from konik.cluster.store.fresh_checkpoints import FreshCheckpoints

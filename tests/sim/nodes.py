@@ -15,9 +15,9 @@ from google.protobuf.message import Message
 from structlog.testing import capture_logs
 
 from konik.cluster.applier import SLICE_SECONDS
+from konik.cluster.consensus.network import Frame, Peer
 from konik.cluster.maintenance.leader_duties import NODE_LOSS_SECONDS
 from konik.cluster.maintenance.repair import WRONG
-from konik.cluster.network import Frame, Peer
 from konik.cluster.raft.ready import Settings
 from konik.statemachine import limits
 from konik.statemachine.entry import ClientId, Result

@@ -8,9 +8,9 @@ from collections import Counter
 from collections.abc import Hashable
 from functools import partial
 
-from konik.cluster.driver import Driver, core_from_disk
+from konik.cluster.consensus.driver import Driver, core_from_disk
+from konik.cluster.consensus.network import Frame, PeerFrame
 from konik.cluster.journal.records import CorruptLog
-from konik.cluster.network import Frame, PeerFrame
 from konik.cluster.raft.invariant import BrokenInvariant
 from konik.cluster.raft.membership import FOUNDER, Membership
 from konik.cluster.raft.messages import Entry

@@ -5,7 +5,7 @@ The checks see only a replica's messages and its disk, and not the inside of the
 
 from collections.abc import Mapping, Sequence
 
-from konik.cluster.network import Frame
+from konik.cluster.consensus.network import Frame
 from konik.cluster.raft.messages import AppendAnswer, Entry, VoteAnswer
 from konik.cluster.raft.ready import HardState
 from tests.sim.disk import Checkpoint, Disk

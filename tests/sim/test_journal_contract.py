@@ -12,8 +12,8 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from konik.cluster import disk
-from konik.cluster.disk import Stored
+from konik.cluster.consensus import disk
+from konik.cluster.consensus.disk import Stored
 from konik.cluster.journal.records import HARD_STATE, CorruptLog, entry_key
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState

@@ -25,12 +25,12 @@ from konik.api.pb.routing_pb2 import (
 )
 from konik.cluster.clock import Clock
 from konik.cluster.config import Config
-from konik.cluster.network import Hello
-from konik.cluster.partitions.courier import Send
+from konik.cluster.consensus.network import Hello
+from konik.cluster.courier import Send
 from konik.cluster.partitions.placement import moves, planner
 from konik.cluster.partitions.placement.leadership import LeaderHandover
 from konik.cluster.partitions.placement.submission import method_of
-from konik.cluster.services import Services
+from konik.cluster.replica.services import Services
 from konik.statemachine.entry import Result
 from konik.statemachine.partitions import routing
 from konik.statemachine.partitions.routing import DEFINITIONS, SINGLE, Routing

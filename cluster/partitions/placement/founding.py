@@ -12,10 +12,10 @@ import structlog
 
 from konik.api.pb.routing_pb2 import InitialisePartition, RoutingTable
 from konik.cluster.config import Config
+from konik.cluster.consensus.network import Hello
 from konik.cluster.data_directory import BootstrapMode, has_data_directory, make_data_directory
 from konik.cluster.files import sync_directory
 from konik.cluster.journal.identity import DirectoryRefused
-from konik.cluster.network import Hello
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import planner

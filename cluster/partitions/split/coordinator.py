@@ -15,7 +15,7 @@ from konik.api.pb.forks_pb2 import AdvanceSplit, BeginSplit, SplitRecord, SplitS
 from konik.api.pb.splits_pb2 import Split, SplitPartitionRequest
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
 from konik.cluster.futures import resolve
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
 from konik.cluster.partitions.interface import Partitions
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.partitions.routing import DEFINITIONS
@@ -50,7 +50,7 @@ def one_round(record: SplitRecord) -> Generator[tuple[int, str, Message], bytes,
 class Coordinator:
     """Runs in every process of partition 0, and acts while that is the leader."""
 
-    def __init__(self, node: Node, partitions: Partitions, is_current: Callable[[float], Awaitable[bool]]) -> None:
+    def __init__(self, node: Replica, partitions: Partitions, is_current: Callable[[float], Awaitable[bool]]) -> None:
         """`is_current` is that of the node's `Frontend`."""
         self._node, self._partitions, self._is_current = node, partitions, is_current
         self.operations = {BEGIN_OPERATION: self._begin, GET_OPERATION: self._get}

@@ -31,7 +31,7 @@ from konik.cluster.partitions import layout
 from konik.cluster.partitions.split.directory import ID_BYTES, SPARE_BYTES, Changes, CopyRefused, ForkDirectory
 from konik.cluster.partitions.split.standby import Probe
 from konik.cluster.raft.membership import Member, Membership
-from konik.cluster.services import Services
+from konik.cluster.replica.services import Services
 from konik.cluster.store.checkpoint import Checkpointer
 from konik.cluster.store.errors import StoreError
 from konik.cluster.store.fresh_checkpoints import FreshCheckpoints

@@ -7,7 +7,7 @@ from google.protobuf.wrappers_pb2 import BoolValue
 from konik.api.pb.courier_pb2 import BatchReceipt, CopyAllDefinitions, MessageBatch, PartitionProgress
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.routing_pb2 import InitialisePartition
-from konik.cluster.partitions.lanes import Lanes
+from konik.cluster.courier import Lanes
 from konik.statemachine.partitions import definitions, inbox, routing, slots
 from konik.statemachine.partitions.routing import Routing
 from konik.testing.engine import NODE

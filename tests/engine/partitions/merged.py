@@ -8,9 +8,9 @@ from typing import Any, cast
 
 from google.protobuf.message import Message
 
-from konik.cluster.callers.frontend import Call
 from konik.cluster.gateway import merging
 from konik.cluster.partitions.interface import Partitions
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result
 from konik.statemachine.partitions.routing import Routing
 from konik.statemachine.rejection import Code

@@ -8,8 +8,8 @@ from konik.api.pb.ids_pb2 import TaskDefId, WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, DeleteWfSpecRequest
 from konik.api.pb.routing_pb2 import InitialisePartition
 from konik.api.pb.security_pb2 import PutPrincipalRequest, PutQuotaRequest, PutTenantRequest
-from konik.cluster.partitions import lanes
-from konik.cluster.partitions.lanes import Lanes
+from konik.cluster import courier
+from konik.cluster.courier import Lanes
 from konik.statemachine import limits
 from konik.statemachine.partitions import definitions, routing
 from konik.statemachine.rejection import Code
@@ -71,7 +71,7 @@ def test_one_partition_logs_no_updates(cluster: Cluster) -> None:
 
 
 def test_a_new_partition_is_ready_only_after_its_full_copy(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(lanes, "BATCH_RECORDS_MAX", 1)
+    monkeypatch.setattr(courier, "BATCH_RECORDS_MAX", 1)
     cluster = Partitioned(2)
     first, second = cluster.partitions = [Cluster(), Cluster()]
     define(first)

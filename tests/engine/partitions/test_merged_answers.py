@@ -11,7 +11,7 @@ from google.protobuf.message_factory import GetMessageClass
 
 from konik.api.pb import overview_pb2, service_pb2
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
-from konik.cluster.callers.frontend import Call
+from konik.cluster.replica.frontend import Call
 from konik.statemachine import limits
 from konik.statemachine.entry import Result
 from konik.statemachine.queries import steps

@@ -9,8 +9,8 @@ from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metrics_pb2 import ListWfMetricsRequest, MetricsList
 from konik.api.pb.overview_pb2 import CountRecentRunsRequest, RecentRuns
 from konik.api.pb.queries_pb2 import CountNodeRunRequest, SearchWfRunRequest, VariableMatch, WfRunIdList
-from konik.cluster.callers.frontend import Call
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.partitions import routes
 from konik.statemachine.partitions.routing import Routing

@@ -9,7 +9,7 @@ from konik.api.pb.courier_pb2 import Acknowledgement, MessageBatch, PartitionPro
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventId, WfRunId
 from konik.api.pb.routing_pb2 import RoutingTable
-from konik.cluster.partitions import lanes
+from konik.cluster import courier
 from konik.statemachine import limits, version
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import outbox, routing, slots
@@ -115,9 +115,9 @@ def test_a_message_does_not_overtake_deferred_ones(post: Post, monkeypatch: pyte
 
 def test_a_batch_has_a_limited_size(post: Post, monkeypatch: pytest.MonkeyPatch) -> None:
     post.send(1, 2, 3)
-    monkeypatch.setattr(lanes, "BATCH_RECORDS_MAX", 2)
+    monkeypatch.setattr(courier, "BATCH_RECORDS_MAX", 2)
     assert len(post.batch(SENDER, RECEIVER).messages) == 2
-    monkeypatch.setattr(lanes, "BATCH_BYTES_MAX", 1)
+    monkeypatch.setattr(courier, "BATCH_BYTES_MAX", 1)
     assert len(post.batch(SENDER, RECEIVER).messages) == 1
     post.deliver()
     assert post.received() == [1, 2, 3]
@@ -164,7 +164,7 @@ def test_a_receipt_from_after_a_backup_deletes_nothing_before_the_senders_cut(po
     post.receive(MessageBatch(receiver=RECEIVER, sender=PartitionProgress(backup=1)))
     post.send(1)
     sender = post.partitions[SENDER]
-    index = lanes.Lanes(sender.view)
+    index = courier.Lanes(sender.view)
     index.sort()
     index.on_receipt(batch := index.batch(RECEIVER), post.receive(batch))
     request = index.acknowledgement()

@@ -17,7 +17,7 @@ from structlog.testing import capture_logs
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.routing_pb2 import InitialisePartition
-from konik.cluster.partitions import lanes
+from konik.cluster import courier
 from konik.statemachine import limits
 from konik.statemachine.entry import ClientId, Result
 from konik.statemachine.partitions import definitions, outbox, ownership, routes, routing, slots
@@ -83,7 +83,7 @@ class Partitioned:
         self.is_short = False
         """A short simulation has one round of faults, with crashes that are aimed at steps."""
         self.step_crashes = StepCrashes(self)
-        self.batch_records = draw((1, 3, lanes.BATCH_RECORDS_MAX))
+        self.batch_records = draw((1, 3, courier.BATCH_RECORDS_MAX))
         self.sent_per_entry = draw((3, limits.SENT_PER_ENTRY_MAX))
         """With a small limit, many messages are deferred."""
         trouble = draw((0.0, 0.03, 0.15))
@@ -305,7 +305,7 @@ def run(
             capture_logs() as lines,
             tracers.declared(),
             patch.multiple(limits, **SMALL_LIMITS, SENT_PER_ENTRY_MAX=cluster.sent_per_entry),
-            patch.object(lanes, "BATCH_RECORDS_MAX", cluster.batch_records),
+            patch.object(courier, "BATCH_RECORDS_MAX", cluster.batch_records),
         ):
             cluster.simulate(seconds)
         cluster.counts.update(line["event"] for line in lines if line["log_level"] == "warning")

@@ -13,12 +13,12 @@ from google.protobuf.message import Message
 
 from konik.api.pb.routing_pb2 import DrainNode, RoutingTable, SetRebalancing
 from konik.cluster.config import Config, load
-from konik.cluster.network import Hello
+from konik.cluster.consensus.network import Hello
 from konik.cluster.partitions.placement import duties, founding, leadership, planner
 from konik.cluster.partitions.placement.submission import method_of
 from konik.cluster.peers.admission import Admission
 from konik.cluster.raft.membership import Member, Membership
-from konik.cluster.services import SessionEnded
+from konik.cluster.replica.services import SessionEnded
 from konik.statemachine.partitions import routing
 from konik.statemachine.partitions.routing import DEFINITIONS, Routing
 from tests.sim.faults import Cause

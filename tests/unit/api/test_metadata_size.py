@@ -8,7 +8,7 @@ from google.rpc.status_pb2 import Status
 
 from konik.api.auth.listener import Listener
 from konik.api.grpc.methods import RPCS
-from konik.api.grpc.responses import DETAILS, shortened
+from konik.api.responses import DETAILS, shortened
 from konik.cluster.config.address import Address
 from konik.statemachine.entry import refused
 from konik.statemachine.rejection import Code

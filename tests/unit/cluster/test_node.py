@@ -9,7 +9,7 @@ import pytest
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster.config import Config, load
 from konik.cluster.data_directory import make_data_directory
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
 from konik.cluster.store.errors import CorruptState
 from konik.cluster.store.store import Store
 from konik.statemachine.storage import keys
@@ -30,7 +30,7 @@ def tickets(store: Store) -> int:
 
 
 async def test_a_node_that_stops_waits_for_its_streams_to_end_and_their_tickets_to_be_withdrawn(config: Config) -> None:
-    node = Node(config, fatal=pytest.fail)
+    node = Replica(config, fatal=pytest.fail)
     stirred = asyncio.Event()
     stream = node.services.polls.open("default", stirred.set)
 
@@ -64,7 +64,7 @@ async def test_the_loop_goes_on_while_what_is_stored_is_read_through(
         return True
 
     monkeypatch.setattr(Store, "scrub", slow)
-    node = Node(config, fatal=pytest.fail)
+    node = Replica(config, fatal=pytest.fail)
     await node.start()
     async with asyncio.timeout(5):
         await reads.wait()
@@ -80,7 +80,7 @@ async def test_damage_that_is_found_by_reading_through_ends_the_node(
 
     monkeypatch.setattr(Store, "scrub", found)
     ends: asyncio.Future[BaseException] = asyncio.get_running_loop().create_future()
-    node = Node(config, fatal=ends.set_result)
+    node = Replica(config, fatal=ends.set_result)
     await node.start()
     async with asyncio.timeout(5):
         assert isinstance(await ends, CorruptState)

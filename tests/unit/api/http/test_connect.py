@@ -12,8 +12,8 @@ import pytest_asyncio
 from starlette.applications import Starlette
 
 from konik.api.http.connect import Connect
+from konik.api.http.json_messages import InvalidJson, from_json
 from konik.api.http.server import Http
-from konik.api.json_messages import InvalidJson, from_json
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRecord
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.cluster.config.address import Address

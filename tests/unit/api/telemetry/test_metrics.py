@@ -11,9 +11,9 @@ from konik.api.pki.expiry import Expiry
 from konik.api.telemetry.metrics import FIGURES, Calls, NodeCollector, registry
 from konik.cluster.config import load
 from konik.cluster.data_directory import make_data_directory
-from konik.cluster.metrics.histogram import Histogram
-from konik.cluster.metrics.measurements import Measurements
-from konik.cluster.node import Node
+from konik.cluster.histogram import Histogram
+from konik.cluster.node import Replica
+from konik.cluster.replica.metrics import Measurements
 from tests.unit.cluster.partitions import forking
 
 
@@ -42,7 +42,7 @@ async def test_every_figure_of_a_node_is_described_and_none_that_it_does_not_hav
     address = {"peer": f"127.0.0.1:{unused_tcp_port}", "client": "127.0.0.1:2"}
     config = load(cluster_id="c", node="n1", data_dir=tmp_path / "data", members={"n1": address})
     make_data_directory(config)
-    node = Node(config, fatal=pytest.fail)
+    node = Replica(config, fatal=pytest.fail)
     await node.start()
     try:
         labelled = {**node.metrics.labelled(), **Expiry(config).figures()}

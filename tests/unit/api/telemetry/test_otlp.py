@@ -10,9 +10,8 @@ from prometheus_client import generate_latest
 
 from konik.api.telemetry.metrics import NodeCollector, registry
 from konik.api.telemetry.otlp import Exporter
-from konik.cluster.metrics.histogram import SECONDS, Histogram
-from konik.cluster.metrics.measurements import Measurements
-from konik.cluster.metrics.node_metrics import Labelled
+from konik.cluster.histogram import SECONDS, Histogram
+from konik.cluster.replica.metrics import Labelled, Measurements
 
 pytestmark = pytest.mark.asyncio
 

@@ -8,10 +8,10 @@ import pytest
 
 from konik.api.pb.cluster_pb2 import AuditRequest
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
-from konik.cluster.callers.frontend import Call, Frontend
 from konik.cluster.config import Config, load
 from konik.cluster.data_directory import make_data_directory
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
+from konik.cluster.replica.frontend import Call, Frontend
 from konik.statemachine.rejection import Code
 from konik.statemachine.security import audit
 
@@ -26,29 +26,29 @@ def config(tmp_path: Path, unused_tcp_port: int) -> Config:
     return config
 
 
-async def put(node: Node, name: str, principal: str = "ada") -> None:
+async def put(node: Replica, name: str, principal: str = "ada") -> None:
     request = PutTaskDefRequest(name=name).SerializeToString()
-    result = await Frontend(node).command(Call("PutTaskDef", "default", principal), request, None)
+    result = await Frontend(node.services).command(Call("PutTaskDef", "default", principal), request, None)
     assert result.code is Code.OK
 
 
-async def told(node: Node, **wanted: object) -> list[str]:
+async def told(node: Replica, **wanted: object) -> list[str]:
     parts = [part async for part in node.audit.find(AuditRequest(**wanted))]  # type: ignore[arg-type]  # any field
     return [record.about for part in parts for record in part.records]
 
 
-async def checkpoint(node: Node) -> None:
+async def checkpoint(node: Replica) -> None:
     taken = asyncio.Event()
     node.fresh_checkpoints.when_taken(taken.set)
     await taken.wait()
 
 
-async def times(node: Node) -> list[int]:
+async def times(node: Replica) -> list[int]:
     return [record.time_ms async for part in node.audit.find(AuditRequest()) for record in part.records]
 
 
-async def started(config: Config) -> Node:
-    node = Node(config, fatal=pytest.fail)
+async def started(config: Config) -> Replica:
+    node = Replica(config, fatal=pytest.fail)
     await node.start()
     return node
 

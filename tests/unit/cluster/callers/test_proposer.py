@@ -23,7 +23,7 @@ from konik.cluster.callers.proposer import (
     Proposer,
 )
 from konik.cluster.clock import LeaderClock
-from konik.cluster.memory import DEFAULT_MEMORY, Memory
+from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
 from konik.cluster.peers import frames
 from konik.statemachine.entry import Batch, Command, CommandId, Process, Result, TransactionOutput, ok
 from konik.statemachine.rejection import Code

@@ -2,7 +2,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from konik.cluster.links import connection, streams
+from konik.cluster.links import connection
+from konik.cluster.partitions import streams
 from konik.cluster.peers import connection_errors
 
 

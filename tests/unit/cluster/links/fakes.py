@@ -9,13 +9,13 @@ from typing import Any, NamedTuple
 from unittest.mock import Mock
 
 from konik.api.pb.routing_pb2 import RoutingTable
-from konik.cluster.callers.frontend import Call
 from konik.cluster.config import Config, load
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.interface import ReplicaStatus
 from konik.cluster.partitions.local import LocalPartition
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result
 from konik.statemachine.partitions.routing import SINGLE, Routing
 

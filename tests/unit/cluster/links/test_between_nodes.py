@@ -9,8 +9,8 @@ import pytest_asyncio
 
 from konik.api.pb.event_requests_pb2 import DeleteExternalEventDefRequest, PutExternalEventDefRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId
-from konik.cluster.callers.frontend import Call
 from konik.cluster.config import load
+from konik.cluster.consensus.network import LinkHello
 from konik.cluster.data_directory import make_data_directory
 from konik.cluster.gateway.router import Router
 from konik.cluster.links import client, messages
@@ -18,12 +18,12 @@ from konik.cluster.links.client import LinkedPartition
 from konik.cluster.links.endpoints import TcpEndpoint
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
-from konik.cluster.network import LinkHello
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.peers.tls import TlsFiles
 from konik.cluster.peers.wire import Wire
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE
 from konik.statemachine.rejection import Code
 from tests.processes.authority import Authority
@@ -61,7 +61,7 @@ async def nodes(tmp_path, authority):
             config = load(cluster_id="c", node=name, data_dir=tmp_path / name, members=members, tls=tls, **timeouts)
             make_data_directory(config)
             layout.make_sockets_directory(config)
-            local = LocalPartition(Node(config, fatal=pytest.fail))
+            local = LocalPartition(Replica(config, fatal=pytest.fail))
             running.push_async_callback(local.replica.close)
             partitions = ClusterPartitions(config, local)
             links = LinkServer(local, partitions)

@@ -5,12 +5,12 @@ import asyncio
 import pytest
 import pytest_asyncio
 
-from konik.cluster.callers.frontend import Call
 from konik.cluster.callers.proposer import NO_ANSWER, NO_LEADER, QUEUE_FULL
 from konik.cluster.links import failover
 from konik.cluster.links.client import LinkedPartition
 from konik.cluster.links.failover import UNKNOWN_OUTCOME, Failover
 from konik.cluster.partitions.local import DRAINING
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE, ClientId, Result, ok, refused
 from konik.statemachine.rejection import Code
 from tests.unit.cluster.links.fakes import SERVING, FakeReplica, until

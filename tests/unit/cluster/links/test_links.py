@@ -9,12 +9,12 @@ import msgpack
 import pytest
 import pytest_asyncio
 
-from konik.cluster.callers.frontend import Call
 from konik.cluster.callers.proposer import QUEUE_FULL
 from konik.cluster.links import client, connection, messages
 from konik.cluster.links.endpoints import TcpEndpoint, UnixEndpoint
-from konik.cluster.links.streams import INTERNAL
+from konik.cluster.partitions.streams import INTERNAL
 from konik.cluster.raft.membership import Membership
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE, ClientId, Result, ok, refused
 from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code, not_found

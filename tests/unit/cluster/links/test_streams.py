@@ -5,7 +5,7 @@ import asyncio
 import pytest
 import pytest_asyncio
 
-from konik.cluster.links import streams
+from konik.cluster.partitions import streams
 from konik.statemachine.entry import DONE, ok, refused
 from konik.statemachine.rejection import Code, not_found
 from tests.unit.cluster.links.fakes import FakeReplica, running, until

@@ -7,8 +7,8 @@ import pytest
 from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, LoseNode, RaiseVersion, SetRandomSecret
 from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import LeaderClock
+from konik.cluster.consensus.network import Peer
 from konik.cluster.maintenance.leader_duties import CHECK_SECONDS, NODE_LOSS_SECONDS, LeaderDuties
-from konik.cluster.network import Peer
 from konik.statemachine import version
 from konik.statemachine.entry import ok
 from konik.statemachine.meta import cluster_config, randomness

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, Peer
 from konik.cluster.maintenance.members import ASKS_SECONDS, BEHIND_ENTRIES_MAX, REMOVED_SECONDS, SILENT_SECONDS, Members
-from konik.cluster.network import PROTOCOL_VERSION, Hello, Peer
 from konik.cluster.raft.core import PeerProgress
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.raft.progress import Mode

@@ -6,7 +6,7 @@ from typing import Any
 from unittest.mock import Mock, patch
 
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRecord, Member, NodeStatus
-from konik.cluster.metrics.histogram import SECONDS, Histogram
+from konik.cluster.histogram import SECONDS, Histogram
 from konik.cluster.operations import replica as operations
 from konik.cluster.partitions.local import LocalPartition
 from konik.statemachine.entry import refused

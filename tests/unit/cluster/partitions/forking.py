@@ -20,14 +20,14 @@ from konik.api.pb.forks_pb2 import AdvanceSplit, BeginSplit
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.cluster import entries
-from konik.cluster.callers.frontend import Call, Frontend
 from konik.cluster.config import Config, load
 from konik.cluster.config.address import Address
 from konik.cluster.data_directory import has_data_directory, make_data_directory
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.split import directory, forker
 from konik.cluster.raft.membership import is_membership
+from konik.cluster.replica.frontend import Call, Frontend
 from konik.cluster.store.image import Image
 from konik.statemachine.entry import Forked, Result
 from konik.statemachine.machine import Machine
@@ -50,10 +50,10 @@ class Parent:
     def __init__(self, config: Config, fatal: Callable[[BaseException], None]) -> None:
         if not has_data_directory(config.data_dir):
             make_data_directory(config)
-        self.config, self.node = config, Node(config, fatal)
+        self.config, self.node = config, Replica(config, fatal)
         self.unreachable: list[Address] = []
         self.forker = forker.Forker(self.node, config, 0, fatal, unreachable=lambda child, addresses: self.unreachable)
-        self._frontend = Frontend(self.node)
+        self._frontend = Frontend(self.node.services)
 
     async def __aenter__(self) -> "Parent":
         await self.node.start()

@@ -4,9 +4,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from konik.cluster.callers.frontend import Call
 from konik.cluster.callers.proposer import NO_LEADER
 from konik.cluster.partitions import local
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import refused
 from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code

@@ -3,9 +3,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from konik.cluster.callers.frontend import Call
 from konik.cluster.partitions import quota_charges
 from konik.cluster.partitions.quota_charges import QuotaCharges
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import refused
 from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code

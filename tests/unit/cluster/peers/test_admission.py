@@ -2,7 +2,7 @@
 
 import pytest
 
-from konik.cluster.network import PROTOCOL_VERSION, Hello
+from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello
 from konik.cluster.peers.admission import Admission, NotAMember, admit, counts
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.raft.messages import Append, AppendAnswer, Heartbeat, HeartbeatAnswer, RequestVote, VoteAnswer

@@ -13,9 +13,9 @@ import trustme
 from structlog.testing import capture_logs
 
 from konik.cluster.config.address import Address
-from konik.cluster.network import PROTOCOL_VERSION, Hello, SnapshotChunk
+from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, SnapshotChunk
+from konik.cluster.peers import connection as links
 from konik.cluster.peers import frames
-from konik.cluster.peers import link as links
 from konik.cluster.peers import transport as transports
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
 from konik.cluster.peers.transport import TcpTransport

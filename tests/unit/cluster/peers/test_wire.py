@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from konik.cluster.network import (
+from konik.cluster.consensus.network import (
     Hello,
     LinkHello,
     SnapshotAck,

@@ -10,15 +10,15 @@ from google.protobuf.message import Message
 
 from konik.api.pb.cluster_pb2 import BackupRequest
 from konik.api.pb.routing_pb2 import InitialisePartition
-from konik.cluster.callers.frontend import Call
 from konik.cluster.config import Config
 from konik.cluster.config.address import Address
 from konik.cluster.data_directory import make_data_directory
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
 from konik.cluster.operations import replica as operations
 from konik.cluster.operations.administration import Administration
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
+from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result
 from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code
@@ -65,7 +65,7 @@ async def running(config: Config) -> AsyncIterator[Replicas]:
             own = layout.partition_config(config, number).model_copy(update={"peer_listen": Address("127.0.0.1", 0)})
             if is_new:
                 make_data_directory(own)
-            node = Node(own, fatal=pytest.fail)
+            node = Replica(own, fatal=pytest.fail)
             nodes.push_async_callback(node.close)
             replicas.append(LocalPartition(node, number))
             operations.register(replicas[number])

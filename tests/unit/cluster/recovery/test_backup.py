@@ -16,14 +16,14 @@ from konik.api.pb.ids_pb2 import ExternalEventDefId, TaskDefId
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
-from konik.cluster.callers.frontend import Call, Frontend
 from konik.cluster.callers.polls import PollStream
 from konik.cluster.config import Config
 from konik.cluster.data_directory import STATE_DIRECTORY, make_data_directory
-from konik.cluster.node import Node
+from konik.cluster.node import Replica
 from konik.cluster.recovery import backup as module
 from konik.cluster.recovery.backup import Backups
 from konik.cluster.recovery.restore import restore_data_directory
+from konik.cluster.replica.frontend import Call, Frontend
 from konik.cluster.store.image import Image
 from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store
@@ -40,14 +40,14 @@ pytestmark = pytest.mark.asyncio
 SECONDS_MAX = 10
 
 
-async def started(config: Config) -> Node:
-    node = Node(config, fatal=pytest.fail)
+async def started(config: Config) -> Replica:
+    node = Replica(config, fatal=pytest.fail)
     await node.start()
     return node
 
 
 @pytest_asyncio.fixture
-async def node(tmp_path: Path, unused_tcp_port: int) -> AsyncIterator[Node]:
+async def node(tmp_path: Path, unused_tcp_port: int) -> AsyncIterator[Replica]:
     """The only node of its cluster, which runs and leads."""
     config = configuration(tmp_path / OLD, cluster_id=OLD, port=unused_tcp_port)
     make_data_directory(config)
@@ -56,14 +56,14 @@ async def node(tmp_path: Path, unused_tcp_port: int) -> AsyncIterator[Node]:
     await node.close()
 
 
-async def call(node: Node, method: str, request: Message) -> None:
-    result = await Frontend(node).command(
+async def call(node: Replica, method: str, request: Message) -> None:
+    result = await Frontend(node.services).command(
         Call(method, "default", "anonymous"), request.SerializeToString(), SECONDS_MAX
     )
     assert result.code is Code.OK, result.message
 
 
-async def taken(node: Node, file: Path) -> Path:
+async def taken(node: Replica, file: Path) -> Path:
     async with Backups(node).take() as backup:
         file.write_bytes(backup.head + b"".join(backup.chunks()))
     return file
@@ -86,7 +86,7 @@ def _holds(store: Any, name: str) -> bool:
     return machine.query("GetExternalEventDef", "default", "anonymous", request).code is Code.OK
 
 
-async def test_what_was_acknowledged_a_moment_before_is_in_it(node: Node, tmp_path: Path) -> None:
+async def test_what_was_acknowledged_a_moment_before_is_in_it(node: Replica, tmp_path: Path) -> None:
     await call(node, "PutExternalEventDef", PutExternalEventDefRequest(name="first"))
     assert node.checkpointer.statistics.checkpoints == 0
     backup = await taken(node, tmp_path / "backup")
@@ -95,7 +95,7 @@ async def test_what_was_acknowledged_a_moment_before_is_in_it(node: Node, tmp_pa
 
 
 async def test_it_begins_only_when_the_node_has_what_was_acknowledged_elsewhere(
-    node: Node, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    node: Replica, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     confirm: list[Callable[[], None]] = []
     asked = asyncio.Event()
@@ -115,7 +115,7 @@ async def test_it_begins_only_when_the_node_has_what_was_acknowledged_elsewhere(
     assert names(await taking, tmp_path / NEW) == {"first"}
 
 
-async def test_it_says_what_it_is_of(node: Node) -> None:
+async def test_it_says_what_it_is_of(node: Replica) -> None:
     await call(node, "PutExternalEventDef", PutExternalEventDefRequest(name="first"))
     async with Backups(node).take() as backup:
         found = backup.description
@@ -125,7 +125,7 @@ async def test_it_says_what_it_is_of(node: Node) -> None:
         assert found.size == sum(map(len, backup.chunks()))
 
 
-async def test_one_at_a_time_is_taken_of_a_node(node: Node, tmp_path: Path) -> None:
+async def test_one_at_a_time_is_taken_of_a_node(node: Replica, tmp_path: Path) -> None:
     backups = Backups(node)
     async with backups.take():
         with pytest.raises(Rejection, match="another backup is being taken from n1"):
@@ -135,7 +135,7 @@ async def test_one_at_a_time_is_taken_of_a_node(node: Node, tmp_path: Path) -> N
         pass
 
 
-async def test_nothing_of_it_remains_on_the_disk_of_the_node(node: Node) -> None:
+async def test_nothing_of_it_remains_on_the_disk_of_the_node(node: Replica) -> None:
     before = sorted(path.name for path in node.config.data_dir.iterdir())
     with pytest.raises(ZeroDivisionError):
         async with Backups(node).take():
@@ -143,7 +143,7 @@ async def test_nothing_of_it_remains_on_the_disk_of_the_node(node: Node) -> None
     assert sorted(path.name for path in node.config.data_dir.iterdir()) == before
 
 
-async def test_a_copy_for_which_nobody_waits_any_more_is_closed(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_copy_for_which_nobody_waits_any_more_is_closed(node: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
     closed, copying = asyncio.Event(), asyncio.Event()
 
     class Copy:
@@ -170,7 +170,7 @@ async def test_a_copy_for_which_nobody_waits_any_more_is_closed(node: Node, monk
     assert closed.is_set()
 
 
-async def test_a_node_that_sees_no_leader_gives_none(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_node_that_sees_no_leader_gives_none(node: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "HOLD_SECONDS_MAX", 0.05)
     monkeypatch.setattr(node.services.reads, "when_current", lambda then: 0)
     with pytest.raises(Rejection, match="no leader") as refusal:
@@ -180,7 +180,7 @@ async def test_a_node_that_sees_no_leader_gives_none(node: Node, monkeypatch: py
 
 
 async def test_a_node_that_cannot_write_a_checkpoint_gives_none_and_says_why(
-    node: Node, monkeypatch: pytest.MonkeyPatch
+    node: Replica, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(module, "CHECKPOINT_SECONDS_MAX", 0.05)
     monkeypatch.setattr(node.checkpointer, "start", lambda *_, **__: None)
@@ -191,7 +191,7 @@ async def test_a_node_that_cannot_write_a_checkpoint_gives_none_and_says_why(
 
 
 async def test_a_node_that_has_no_room_for_a_copy_gives_none_and_goes_on(
-    node: Node, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    node: Replica, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: object) -> None:
         raise OSError(28, "No space left on device")
@@ -208,7 +208,7 @@ def has_a_task(wf: ThreadBuilder) -> None:
     wf.execute("work")
 
 
-def worker(node: Node) -> tuple[PollStream, asyncio.Event]:
+def worker(node: Replica) -> tuple[PollStream, asyncio.Event]:
     """A stream of a worker who asks for one task; the event says that it has come."""
     arrived = asyncio.Event()
     stream = node.services.polls.open("default", arrived.set)
@@ -224,7 +224,7 @@ async def until(holds: Callable[[], bool]) -> None:
 
 @pytest.mark.parametrize("name", ["n1", "n2"])
 async def test_what_the_old_nodes_had_is_lost_with_them_and_harms_nothing(
-    node: Node, tmp_path: Path, unused_tcp_port_factory: Callable[[], int], name: str
+    node: Replica, tmp_path: Path, unused_tcp_port_factory: Callable[[], int], name: str
 ) -> None:
     await call(node, "PutTaskDef", PutTaskDefRequest(name="work"))
     await call(node, "PutWfSpec", Workflow("has-a-task", has_a_task).compile())

@@ -12,10 +12,10 @@ from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf
 from pysyncobj.node import Node
 
 from konik.cluster.clock import Clock, Scheduler
-from konik.cluster.disk import Snapshots
-from konik.cluster.driver import Driver
+from konik.cluster.consensus.disk import Snapshots
+from konik.cluster.consensus.driver import Driver
+from konik.cluster.consensus.network import Frame, PeerFrame
 from konik.cluster.journal.journal import LmdbJournal
-from konik.cluster.network import Frame, PeerFrame
 from konik.cluster.peers.transport import TcpTransport
 from konik.cluster.raft.core import Core
 from konik.cluster.raft.messages import Entry
@@ -29,7 +29,7 @@ STATES = {Role.FOLLOWER: 0, Role.PRE_CANDIDATE: 1, Role.CANDIDATE: 1, Role.LEADE
 """The number by which pysyncobj knows each role."""
 
 
-class Replica(SyncObj):  # type: ignore[misc]  # pysyncobj has no types
+class SyncObjAdapter(SyncObj):  # type: ignore[misc]  # pysyncobj has no types
     """One replica: its `driver`, with the interface of a SyncObj around it."""
 
     def __init__(
@@ -182,7 +182,7 @@ class Replica(SyncObj):  # type: ignore[misc]  # pysyncobj has no types
         setattr(self, private(name), value)
 
 
-disable_methods(Replica)
+disable_methods(SyncObjAdapter)
 
 
 def _configuration(settings: Settings) -> SyncObjConf:

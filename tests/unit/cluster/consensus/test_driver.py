@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from konik.cluster.disk import Stored
-from konik.cluster.driver import Driver, core_from_disk
-from konik.cluster.network import (
+from konik.cluster.consensus.disk import Stored
+from konik.cluster.consensus.driver import Driver, core_from_disk
+from konik.cluster.consensus.network import (
     SnapshotAck,
     SnapshotChunk,
     SnapshotOffer,

@@ -7,16 +7,17 @@ from typing import Any
 
 import pytest
 
-from konik.cluster.callers import frontend, query_scheduler
+from konik.cluster.callers import query_scheduler
 from konik.cluster.callers.budget import Budget
 from konik.cluster.callers.contention import Contention
-from konik.cluster.callers.frontend import HELD_CALL_BYTES, Call, Frontend
 from konik.cluster.callers.key_waiters import KeyWaiters
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.callers.query_scheduler import RUNNING_MAX
 from konik.cluster.callers.reads import Reads
-from konik.cluster.memory import DEFAULT_MEMORY, Memory
+from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
 from konik.cluster.peers.frames import REQUEST_BYTES_MAX
+from konik.cluster.replica import frontend
+from konik.cluster.replica.frontend import HELD_CALL_BYTES, Call, Frontend
 from konik.statemachine.entry import CommandId, KeyChanged, Process, Result, TransactionOutput, ok, refused
 from konik.statemachine.rejection import Code
 from tests.unit.cluster.hand_clock import HandClock
@@ -52,8 +53,7 @@ class World:
         self.over_backlog: Callable[[str], Result | None] = lambda method: None
         self.barrier = SimpleNamespace(guard=lambda method, done: done)
         self.reader = self
-        node: Any = SimpleNamespace(services=self)
-        self.serving = Frontend(node)
+        self.serving = Frontend(self)
 
     def apply(self, number: int) -> None:
         self.proposer.on_step(TransactionOutput(CommandId("a", NONCE, number), ok(b"done"), ()))

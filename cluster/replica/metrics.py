@@ -1,4 +1,4 @@
-"""The values of a node's metrics, by name."""
+"""The values of a replica's metrics by name, and their encoding between processes."""
 
 import mmap
 import shutil
@@ -6,14 +6,16 @@ import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, Self
+
+import msgpack
 
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.config import Config
+from konik.cluster.histogram import Histogram
 from konik.cluster.journal.journal import LmdbJournal
-from konik.cluster.metrics.histogram import Histogram
-from konik.cluster.replica import STATES
-from konik.cluster.services import Services
+from konik.cluster.replica.services import Services
+from konik.cluster.replica.syncobj_adapter import STATES
 from konik.cluster.store.checkpoint import Checkpointer
 from konik.cluster.store.log_compaction import LogCompactor
 from konik.cluster.store.store import Store
@@ -39,7 +41,7 @@ class Labelled(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class NodeMetrics:
+class ReplicaMetrics:
     """Collects the values from the parts of a node. It counts nothing itself."""
 
     config: Config
@@ -137,3 +139,24 @@ def _own_memory() -> int:
     except OSError:
         return 0
     return (int(resident) - int(shared)) * mmap.PAGESIZE
+
+
+class Measurements(NamedTuple):
+    """The results of calling `ReplicaMetrics` and `ReplicaMetrics.labelled`."""
+
+    figures: Mapping[str, float | Histogram]
+    labelled: Mapping[str, Labelled]
+
+    def pack(self) -> bytes:
+        figures = {name: each.fields() if isinstance(each, Histogram) else each for name, each in self.figures.items()}
+        labelled = {name: (each.labels, tuple(each.values.items())) for name, each in self.labelled.items()}
+        packed: bytes = msgpack.packb((figures, labelled))
+        return packed
+
+    @classmethod
+    def unpack(cls, packed: bytes) -> Self:
+        figures, labelled = msgpack.unpackb(packed, use_list=False)
+        return cls(
+            {name: Histogram.from_fields(*each) if isinstance(each, tuple) else each for name, each in figures.items()},
+            {name: Labelled(labels, dict(values)) for name, (labels, values) in labelled.items()},
+        )

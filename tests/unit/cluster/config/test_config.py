@@ -35,7 +35,7 @@ def test_the_file_is_enough(file: Path) -> None:
 
 
 def test_the_example_for_three_machines_is_a_configuration(tmp_path: Path) -> None:
-    example = (Path(__file__).parents[3] / "deploy" / "systemd" / "konik.toml").read_text()
+    example = (Path(__file__).parents[4] / "deploy" / "systemd" / "konik.toml").read_text()
     for name in ("nodes-ca.pem", "node.pem", "node.key", "clients-ca.pem", "server.pem", "server.key"):
         (tmp_path / name).touch()
     file = tmp_path / "konik.toml"

@@ -12,6 +12,8 @@ import structlog
 
 from konik.api.pb.internal_pb2 import ConfigureCluster
 from konik.cluster.applier import Applier
+from konik.cluster.callers.backlogs import Backlogs
+from konik.cluster.callers.barrier import Barrier
 from konik.cluster.callers.budget import Budget
 from konik.cluster.callers.cancellations import Cancellations
 from konik.cluster.callers.contention import DEFAULT_SHARES, Contention, TenantShares
@@ -24,7 +26,10 @@ from konik.cluster.callers.state_reader import StateReader
 from konik.cluster.callers.watches import Watches
 from konik.cluster.clock import Clock, LeaderClock, Scheduler
 from konik.cluster.config.address import Address
-from konik.cluster.driver import Driver
+from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
+from konik.cluster.consensus.driver import Driver
+from konik.cluster.consensus.network import Hello, Peer, PeerFrame
+from konik.cluster.courier import Courier
 from konik.cluster.entries import command
 from konik.cluster.maintenance.checksums import Checksums, Fold
 from konik.cluster.maintenance.clock_offsets import ClockOffsets
@@ -32,15 +37,10 @@ from konik.cluster.maintenance.internal_errors import InternalErrors
 from konik.cluster.maintenance.leader_duties import LeaderDuties
 from konik.cluster.maintenance.members import Members
 from konik.cluster.maintenance.repair import Repair
-from konik.cluster.memory import DEFAULT_MEMORY, Memory
-from konik.cluster.network import Hello, Peer, PeerFrame
-from konik.cluster.partitions.barrier import Barrier
-from konik.cluster.partitions.courier import Courier
 from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.raft.roles import Role
 from konik.cluster.store.errors import StoreError
-from konik.cluster.tickets.backlogs import Backlogs
 from konik.statemachine import dedup
 from konik.statemachine.entry import (
     Accepted,

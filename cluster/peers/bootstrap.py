@@ -13,9 +13,9 @@ import asyncio
 import structlog
 
 from konik.cluster.config import Config
-from konik.cluster.network import Frame, Hello, LinkHello
+from konik.cluster.consensus.network import Frame, Hello, LinkHello
 from konik.cluster.peers import frames
-from konik.cluster.peers.link import HELLO_SECONDS_MAX, Link
+from konik.cluster.peers.connection import HELLO_SECONDS_MAX, Link
 from konik.cluster.peers.tls import TlsFiles
 from konik.cluster.peers.wire import Wire
 

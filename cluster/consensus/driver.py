@@ -12,9 +12,9 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 
 from konik.cluster.clock import Clock, Scheduler, Timer
-from konik.cluster.disk import Journal, Snapshots
-from konik.cluster.network import Frame, Network, PeerFrame, SnapshotFrame, SnapshotOffer, SnapshotResult
-from konik.cluster.peers.snapshot_transfer import SnapshotTransfers
+from konik.cluster.consensus.disk import Journal, Snapshots
+from konik.cluster.consensus.network import Frame, Network, PeerFrame, SnapshotFrame, SnapshotOffer, SnapshotResult
+from konik.cluster.consensus.snapshot_transfer import SnapshotTransfers
 from konik.cluster.raft.core import Core
 from konik.cluster.raft.log import Log, recover
 from konik.cluster.raft.membership import Membership

@@ -16,13 +16,13 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster import entries
 from konik.cluster.callers.state_reader import QUERY_SECONDS
 from konik.cluster.config.address import Address
-from konik.cluster.network import Peer
+from konik.cluster.consensus.network import Peer
 from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
-from konik.cluster.services import SILENT_SECONDS_MAX, Services, SessionEnded
+from konik.cluster.replica.services import SILENT_SECONDS_MAX, Services, SessionEnded
 from konik.cluster.store.errors import CorruptState, StoreError
 from konik.statemachine.entry import Batch, Command, CommandId, Process, Result
 from konik.statemachine.registry import METHODS

@@ -1,6 +1,6 @@
 """Counting values between bounds."""
 
-from konik.cluster.metrics.histogram import Histogram
+from konik.cluster.histogram import Histogram
 
 
 def test_a_value_counts_below_each_bound_that_it_does_not_exceed():

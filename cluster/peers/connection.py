@@ -9,7 +9,7 @@ import socket
 from collections.abc import Callable
 from typing import Protocol, cast
 
-from konik.cluster.network import Frame, Hello, LinkHello
+from konik.cluster.consensus.network import Frame, Hello, LinkHello
 from konik.cluster.peers.admission import Admission
 from konik.cluster.peers.tls import certified_names
 from konik.cluster.peers.wire import Splitter, Wire, WireError

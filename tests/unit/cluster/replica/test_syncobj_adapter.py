@@ -19,21 +19,21 @@ import pytest
 from pysyncobj import FAIL_REASON, SyncObj
 from pysyncobj.journal import MemoryJournal
 
-from konik.cluster import replica as replicas
 from konik.cluster import syncobj as frames
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.config.address import Address
-from konik.cluster.driver import core_from_disk
+from konik.cluster.consensus.driver import core_from_disk
+from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello
 from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import LmdbJournal, bootstrap
-from konik.cluster.network import PROTOCOL_VERSION, Hello
 from konik.cluster.peers.transport import TcpTransport
 from konik.cluster.peers.wire import Wire, number
 from konik.cluster.raft.membership import FOUNDER, Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
-from konik.cluster.replica import Replica
+from konik.cluster.replica import syncobj_adapter as replicas
+from konik.cluster.replica.syncobj_adapter import SyncObjAdapter
 from konik.cluster.syncobj import DISABLED, PICKLING_MODULES, PRIVATE, Disabled, NoPickle, check_library, private
 
 pytestmark = pytest.mark.asyncio
@@ -68,7 +68,7 @@ class Member:
         self.heard: list[Any] = []
         self.connections: list[tuple[str, bool]] = []
         self.moved = asyncio.Event()
-        self.replica = Replica(
+        self.replica = SyncObjAdapter(
             core,
             self.journal,
             self.transport,
@@ -270,7 +270,7 @@ HARMLESS = {
 async def test_every_method_of_pysyncobj_is_barred_ours_or_harmless() -> None:
     theirs = {name for name, value in vars(SyncObj).items() if inspect.isfunction(value) and not name.startswith("__")}
     public = {name for name in theirs if not name.startswith("_SyncObj__")}
-    assert public - set(vars(Replica)) == HARMLESS
+    assert public - set(vars(SyncObjAdapter)) == HARMLESS
 
 
 async def test_no_private_name_is_missing(tmp_path: Path) -> None:

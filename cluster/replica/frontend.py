@@ -12,8 +12,8 @@ from konik.cluster.callers.polls import Polls
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER, QUEUE_FULL, Done
 from konik.cluster.callers.query_scheduler import QueryScheduler
 from konik.cluster.futures import resolve
-from konik.cluster.node import Node
 from konik.cluster.peers.frames import REQUEST_BYTES_MAX
+from konik.cluster.replica.services import Services
 from konik.statemachine.entry import ClientId, Result, refused
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
@@ -53,8 +53,8 @@ class Call(NamedTuple):
 class Frontend:
     """One node, as the API server sees it."""
 
-    def __init__(self, node: Node) -> None:
-        self._services = services = node.services
+    def __init__(self, services: Services) -> None:
+        self._services = services
         self._reader = services.reader
         self._held_bytes = 0
         self._queries = 0

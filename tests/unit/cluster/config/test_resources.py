@@ -4,7 +4,7 @@ from dataclasses import astuple
 
 import pytest
 
-from konik.cluster.memory import (
+from konik.cluster.config.resources import (
     DEFAULT_BYTES,
     DEFAULT_MEMORY,
     IDLE_BYTES,

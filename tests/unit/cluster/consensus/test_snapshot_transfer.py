@@ -5,15 +5,15 @@ from typing import Any
 
 import pytest
 
-from konik.cluster.network import (
+from konik.cluster.consensus import snapshot_transfer
+from konik.cluster.consensus.network import (
     SnapshotAck,
     SnapshotChunk,
     SnapshotOffer,
     SnapshotResult,
     SnapshotWithdrawn,
 )
-from konik.cluster.peers import snapshot_transfer
-from konik.cluster.peers.snapshot_transfer import STALL_SECONDS_MAX, SnapshotTransfers
+from konik.cluster.consensus.snapshot_transfer import STALL_SECONDS_MAX, SnapshotTransfers
 from tests.unit.cluster.hand_clock import HandClock
 
 CHUNK_BYTES = 10

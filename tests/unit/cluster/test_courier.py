@@ -6,8 +6,9 @@ from typing import Any, NamedTuple
 import pytest
 
 from konik.api.pb.courier_pb2 import MessageBatch
+from konik.cluster import courier
+from konik.cluster.callers import barrier
 from konik.cluster.callers.proposer import NO_LEADER, Done
-from konik.cluster.partitions import barrier, courier
 from konik.statemachine import limits
 from konik.statemachine.entry import DONE, Result, refused
 from konik.statemachine.partitions import definitions

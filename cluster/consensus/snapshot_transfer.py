@@ -27,8 +27,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Protocol
 
-from konik.cluster.disk import Installation, Snapshot, Snapshots
-from konik.cluster.network import (
+from konik.cluster.consensus.disk import Installation, Snapshot, Snapshots
+from konik.cluster.consensus.network import (
     SnapshotAck,
     SnapshotChunk,
     SnapshotFrame,
