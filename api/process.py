@@ -12,10 +12,10 @@ from contextlib import AsyncExitStack, asynccontextmanager
 import structlog
 import uvloop
 
-from konik.api import descriptors, runtime
-from konik.api.grpc.server import Server
+from konik.api import runtime
 from konik.api.http import endpoints
 from konik.api.http.server import Http
+from konik.api.listeners import Server
 from konik.api.supervisor.replica import HostedReplica
 from konik.api.supervisor.supervisor import Supervisor, needs_gateway
 from konik.cluster.config import Config, ConfigurationError
@@ -47,7 +47,7 @@ def run(config: Config, *, bootstrap_or_join: bool = False) -> None:
     """
     if not __debug__:
         raise ConfigurationError("Konik checks its invariants while it runs: start Python without -O")
-    descriptors.raise_limit()
+    runtime.raise_descriptor_limit()
     migrate_directory(config)
     uvloop.run(_main(config, bootstrap_or_join))
 

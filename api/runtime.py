@@ -1,12 +1,13 @@
-"""What every server process sets up: signals, the garbage collector, and the exit after a fatal error."""
+"""What a server process sets up: signals, descriptors, the garbage collector, and the exit after a fatal error."""
 
 import asyncio
 import gc
 import os
+import resource
 import signal
 import sys
 from collections.abc import Coroutine
-from typing import Any
+from typing import Any, Final
 
 import lmdb
 import structlog
@@ -27,6 +28,14 @@ SWITCH_SECONDS = 0.002
 """How long the log's sync thread waits for the GIL while the loop is busy. The default 5 ms would delay commits."""
 
 _FATAL = (AssertionError, MemoryError, StoreError, lmdb.Error)
+
+RESERVED_DESCRIPTORS: Final = 512
+"""Descriptors that clients cannot use: for the log, the state, snapshots, peer connections and probes."""
+
+CONNECTIONS_MAX: Final = 100_000
+"""The limit for all client connections, even with more descriptors, because each also takes memory."""
+
+MACOS_OPEN_MAX: Final = 10_240
 
 log = structlog.get_logger()
 
@@ -76,3 +85,21 @@ def fatal(error: BaseException) -> None:
     sys.stdout.flush()
     sys.stderr.flush()
     os._exit(EXIT_CODE)
+
+
+def raise_descriptor_limit() -> None:
+    """Raises the soft limit to the hard limit. The low default only protects programs that use select()."""
+    current, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    try:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
+    except (ValueError, OSError):  # macOS reports no hard limit, but refuses an unlimited soft limit.
+        resource.setrlimit(resource.RLIMIT_NOFILE, (max(current, MACOS_OPEN_MAX), hard_limit))
+
+
+def client_budget() -> int:
+    """Returns how many connections all clients together may have.
+
+    Their share is fixed, because without a free descriptor a node could not connect to its peers or write its state.
+    """
+    limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    return min(max(limit - RESERVED_DESCRIPTORS, limit // 2), CONNECTIONS_MAX)

@@ -3,7 +3,8 @@
 The format covers keys, values and log entries. A change that the version gate of the state machine guards does not
 raise it. Only a change that needs a migration before a node starts does.
 
-Data that does not name a format is of format 0 or 1. `format0.recognition` tells the two apart.
+Data that does not name a format is of format 0 or 1. `journal.layout.is_format_0_log` and
+`store.startup.is_format_0_state` tell the two apart.
 """
 
 from typing import Final

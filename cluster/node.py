@@ -17,11 +17,10 @@ from konik.api.pb.cluster_pb2 import CANDIDATE, FOLLOWER, LEADER, NodeStatus
 from konik.cluster import release
 from konik.cluster.audit.archive import Archive
 from konik.cluster.audit.trail import AuditTrail
-from konik.cluster.callers.contention import TenantShares
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.config import Config
 from konik.cluster.config.address import Address
-from konik.cluster.config.resources import Memory
+from konik.cluster.config.resources import Memory, TenantShares
 from konik.cluster.consensus.driver import Driver, core_from_disk
 from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, Peer
 from konik.cluster.data_directory import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY

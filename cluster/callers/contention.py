@@ -3,26 +3,12 @@
 Under contention the node gives up some throughput, so that no tenant delays the others for long.
 """
 
-from dataclasses import dataclass
 from math import inf
 
 from konik.cluster.clock import Clock
 
 CONTENTION_SECONDS = 1.0
 """How long contention lasts after a call by a different tenant."""
-
-
-@dataclass(frozen=True, slots=True)
-class TenantShares:
-    """What one tenant may use per second under contention. Commands are limited by quotas instead."""
-
-    query_seconds: float = 0.05
-    """Time spent on its queries."""
-    short_streams: float = 10.0
-    """Worker streams that close soon after opening, without having received a task."""
-
-
-DEFAULT_SHARES = TenantShares()
 
 
 class Contention:

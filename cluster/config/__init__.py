@@ -30,10 +30,9 @@ from pydantic_settings import (
 )
 
 from konik.api.inputs.documents import read_text
-from konik.cluster.callers.contention import DEFAULT_SHARES
 from konik.cluster.config.address import Address
 from konik.cluster.config.errors import explained, misspelt_variables
-from konik.cluster.config.resources import DEFAULT_BYTES, MINIMUM_BYTES
+from konik.cluster.config.resources import DEFAULT_BYTES, DEFAULT_SHARES, MINIMUM_BYTES
 from konik.cluster.config.types import ANY_CASE, Bytes, Count, Directory, ExistingFile, Flag, HostPort, Number, Seconds
 from konik.statemachine.partitions.routing import PARTITIONS_MAX
 

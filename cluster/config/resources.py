@@ -1,7 +1,7 @@
-"""Divides a node's memory limit among the buffers that grow with its load.
+"""Divides a node's resources: its memory among the buffers that grow with its load, and its time among tenants.
 
-With a lower limit, a node refuses callers earlier and takes checkpoints more often. Otherwise the cgroup of its pod or
-service would kill it at peak load.
+With a lower memory limit, a node refuses callers earlier and takes checkpoints more often. Otherwise the cgroup of its
+pod or service would kill it at peak load.
 """
 
 from dataclasses import dataclass, fields
@@ -39,6 +39,19 @@ class Memory:
 
 
 DEFAULT_MEMORY = Memory()
+
+
+@dataclass(frozen=True, slots=True)
+class TenantShares:
+    """What one tenant may use per second under contention. Commands are limited by quotas instead."""
+
+    query_seconds: float = 0.05
+    """Time spent on its queries."""
+    short_streams: float = 10.0
+    """Worker streams that close soon after opening, without having received a task."""
+
+
+DEFAULT_SHARES = TenantShares()
 
 
 def process_share(total: int, processes: int) -> int:

@@ -5,11 +5,11 @@ import shutil
 from contextlib import closing
 from pathlib import Path
 
-from konik.cluster.format0.recognition import is_format_0_state
 from konik.cluster.format0.state import convert_state
 from konik.cluster.format0.target import MigrationTarget
 from konik.cluster.store.image import MAP_BYTES, Image
 from konik.cluster.store.snapshot import DATA_FILE
+from konik.cluster.store.startup import is_format_0_state
 
 
 def migrate_restored_state(directory: Path) -> None:

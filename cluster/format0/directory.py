@@ -21,7 +21,6 @@ from konik.cluster import data_formats
 from konik.cluster.config import Config
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.files import sync_directory
-from konik.cluster.format0 import recognition
 from konik.cluster.format0.errors import MigrationRefused
 from konik.cluster.format0.replay import replay
 from konik.cluster.format0.state import convert_state
@@ -54,7 +53,7 @@ def migrate_directory(config: Config) -> None:
     try:
         with journal.open_environment(str(path), journal.DEFAULT_LIMITS.map_bytes) as environment:
             with environment.begin() as transaction:
-                is_format_0 = recognition.is_format_0_log(transaction)
+                is_format_0 = layout.is_format_0_log(transaction)
             if is_format_0:
                 _migrate(config, environment, migrated)
         if migrated.exists():
@@ -73,9 +72,9 @@ class _RenamedLog:
     def get(self, key: bytes, /) -> Any:
         if key != records.HARD_STATE:
             return self._transaction.get(key)
-        record = self._transaction.get(recognition.HARD_STATE)
+        record = self._transaction.get(layout.FORMAT_0_HARD_STATE)
         assert record is not None
-        return records.seal(key, records.unseal(recognition.HARD_STATE, bytes(record)))
+        return records.seal(key, records.unseal(layout.FORMAT_0_HARD_STATE, bytes(record)))
 
 
 def _migrate(config: Config, environment: lmdb.Environment, migrated: Path) -> None:
@@ -93,7 +92,7 @@ def _migrate(config: Config, environment: lmdb.Environment, migrated: Path) -> N
         raise
     environment.set_mapsize(environment.info()["map_size"] + _SPARE_MAP_BYTES)
     with environment.begin(write=True) as transaction:
-        transaction.delete(recognition.HARD_STATE)
+        transaction.delete(layout.FORMAT_0_HARD_STATE)
         transaction.put(records.FORMAT, records.seal(records.FORMAT, data_formats.NAMED))
         layout.replace_log(transaction, extent, last, hard_state._replace(commit=last.index))
 

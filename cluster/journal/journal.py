@@ -15,11 +15,10 @@ import pysyncobj.journal
 from konik.cluster import data_formats
 from konik.cluster.consensus.disk import Stored
 from konik.cluster.files import sync_directory
-from konik.cluster.format0.recognition import is_format_0_log
 from konik.cluster.journal import identity as identities
 from konik.cluster.journal import layout
 from konik.cluster.journal.identity import DirectoryLock, Identity, NotBootstrapped, WrongDirectory, WrongFormat
-from konik.cluster.journal.layout import Extent, Write
+from konik.cluster.journal.layout import Extent, Write, is_format_0_log
 from konik.cluster.journal.records import FORMAT, FOUNDERS, IDENTITY, LOG, PEER, CorruptLog, seal, unseal
 from konik.cluster.journal.writer import Cut, Fatal, Limits, Post, PutRecord, Statistics, Writer
 from konik.cluster.raft.membership import Membership, unpack

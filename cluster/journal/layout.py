@@ -23,6 +23,9 @@ from konik.cluster.raft.ready import HardState
 
 _HARD_STATE = Struct(">QQQI")  # term, commit, index and sum of the log's last entry; the vote follows
 
+FORMAT_0_HARD_STATE = b"vow"
+"""The log's key for term and vote in format 0. Format 1 calls it `term`."""
+
 
 class Reading(Protocol):
     """A map that can be read."""
@@ -152,3 +155,8 @@ def _unpack(reading: Reading) -> tuple[HardState, int, int]:
     content = unseal(HARD_STATE, bytes(record))
     term, commit, last, last_sum = _HARD_STATE.unpack_from(content)
     return HardState(term, content[_HARD_STATE.size :].decode() or None, commit), last, last_sum
+
+
+def is_format_0_log(log: Reading) -> bool:
+    """Returns whether the log is of format 0, which does not name its format."""
+    return log.get(FORMAT_0_HARD_STATE) is not None

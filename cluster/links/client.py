@@ -16,11 +16,10 @@ from konik.cluster.consensus.network import Hello
 from konik.cluster.futures import resolve
 from konik.cluster.links import messages
 from konik.cluster.links.connection import Connection, TooLarge
-from konik.cluster.links.messages import Message
 from konik.cluster.links.roster import Roster
 from konik.cluster.partitions import streams
 from konik.cluster.partitions.interface import ReplicaStatus
-from konik.cluster.partitions.streams import Stream
+from konik.cluster.partitions.streams import Message, Stream
 from konik.cluster.peers import wire
 from konik.cluster.peers.connection_errors import ConnectionErrors
 from konik.cluster.replica.frontend import Call
@@ -278,8 +277,8 @@ class _Link(Connection):
             self._on_welcome(*message)
         elif kind == messages.RESULT:
             if (done := self._requests.pop(message[1], None)) is not None:
-                done(DONE if len(message) == 2 else messages.result(message[2:]))
-        elif kind in messages.OF_STREAMS:
+                done(DONE if len(message) == 2 else streams.decode_result(message[2:]))
+        elif kind in streams.KINDS:
             if (stream := self._streams.get(message[1])) is not None:
                 stream.on_message(message)
         elif kind == messages.STATUS:

@@ -12,7 +12,8 @@ from typing import Final, cast
 import msgpack
 import structlog
 
-from konik.cluster.links.messages import MESSAGE_BYTES_MAX, Message
+from konik.cluster.links.messages import MESSAGE_BYTES_MAX
+from konik.cluster.partitions.streams import Message
 from konik.cluster.peers.wire import WireError
 
 UNSENT_BYTES_MAX: Final = 16 << 20

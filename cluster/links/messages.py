@@ -8,15 +8,13 @@ from typing import Any, Final
 
 from konik.cluster.peers import wire
 from konik.cluster.replica.frontend import Call
-from konik.statemachine.entry import ClientId, Result
-from konik.statemachine.rejection import Code
+from konik.statemachine.entry import ClientId
 
 VERSION: Final = 1
 """The version of this protocol. Both ends of a link must speak the same."""
 
 MESSAGE_BYTES_MAX: Final = 32 << 20
 
-Message = tuple[Any, ...]
 
 # From the client. Each of these gets one RESULT.
 COMMAND: Final = 0  # number, call, request, deadline in seconds or None
@@ -29,11 +27,7 @@ OPERATE: Final = 5  # number, name, request
 FOLLOW: Final = 6  # number, call, request
 OPEN: Final = 7  # number, name, request
 CANCEL: Final = 8  # number
-# In both directions, on a stream.
-ITEM: Final = 9  # number, item, whether the sender wants a TAKEN
-TAKEN: Final = 10  # number
-END: Final = 11  # number, the fields of a Result
-OF_STREAMS: Final = frozenset((ITEM, TAKEN, END))
+# 9 to 11 go in both directions, on a stream. They are in `partitions/streams.py`.
 # From the server.
 WELCOME: Final = 12  # VERSION, partition, the Hello of the server's node or None; the first message
 RESULT: Final = 13  # number, the fields of a Result; none for DONE
@@ -56,7 +50,3 @@ def call(raw: Any) -> Call:
         raise wire.WireError(f"expected a call, found {raw!r:.80}")
     client_id = None if id is None else ClientId(text(id[0]), wire.number(id[1]))
     return Call(method, tenant, principal, client_id, *options)
-
-
-def result(fields: Message) -> Result:
-    return Result(Code(fields[0]), *fields[1:])

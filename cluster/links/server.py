@@ -19,12 +19,12 @@ import structlog
 from konik.cluster.consensus.network import LinkHello
 from konik.cluster.links import messages
 from konik.cluster.links.connection import Connection, TooLarge, encode
-from konik.cluster.links.messages import Message, data, text
+from konik.cluster.links.messages import data, text
 from konik.cluster.links.roster import Roster
 from konik.cluster.partitions import streams
 from konik.cluster.partitions.interface import ReplicaStatus
 from konik.cluster.partitions.local import LocalPartition
-from konik.cluster.partitions.streams import Stream
+from konik.cluster.partitions.streams import Message, Stream
 from konik.cluster.peers.wire import WireError
 from konik.statemachine.entry import DONE, Result, refused
 from konik.statemachine.partitions.routing import SINGLE
@@ -186,7 +186,7 @@ class _Session(Connection):
     def on_message(self, message: Message) -> None:
         if (handler := self._handlers.get(message[0])) is not None:
             handler(*message[1:])
-        elif message[0] not in messages.OF_STREAMS:
+        elif message[0] not in streams.KINDS:
             raise WireError(f"no such kind of message: {message[0]!r:.80}")
         elif (stream := self._streams.get(message[1])) is not None:
             stream.on_message(message)

@@ -12,10 +12,16 @@ from typing import Any, Final
 
 import structlog
 
-from konik.cluster.links import messages
-from konik.cluster.links.messages import END, ITEM, TAKEN, Message
 from konik.statemachine.entry import DONE, Result, refused, rejected
 from konik.statemachine.rejection import Code, Rejection
+
+Message = tuple[Any, ...]
+"""A kind and its fields. Links carry these messages unchanged, so the kinds are part of their wire protocol."""
+
+ITEM: Final = 9  # number, item, whether the sender wants a TAKEN
+TAKEN: Final = 10  # number
+END: Final = 11  # number, the fields of a Result
+KINDS: Final = frozenset((ITEM, TAKEN, END))
 
 WINDOW: Final = 4
 """How many items `write` lets wait for the reader."""
@@ -140,7 +146,7 @@ class Stream:
         elif message[0] == TAKEN:
             self._untaken -= 1
         else:
-            self.on_end(messages.result(message[2:]))
+            self.on_end(decode_result(message[2:]))
         self._changed.set()
 
     def on_end(self, outcome: Result) -> None:
@@ -149,6 +155,10 @@ class Stream:
             self._end.set_result(outcome)
             self._forget(self._number)
             self._changed.set()
+
+
+def decode_result(fields: Message) -> Result:
+    return Result(Code(fields[0]), *fields[1:])
 
 
 def serve(stream: Stream, work: Coroutine[Any, Any, None]) -> None:
@@ -182,7 +192,7 @@ async def read_results(stream: Stream) -> AsyncGenerator[Result]:
     """Yields the results of `write_results`, and then the stream's outcome if that is a refusal. Closes the stream."""
     try:
         async for item in stream:
-            yield messages.result(item)
+            yield decode_result(item)
         if (outcome := await stream.ended()).code is not Code.OK:
             yield outcome
     finally:

@@ -9,8 +9,10 @@ from nodes that have all lost their data, and the last node that still has the d
 """
 
 from enum import Enum
+from typing import Final
 
 from konik.cluster.consensus.network import Frame, Hello
+from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import AppendAnswer, HeartbeatAnswer, VoteAnswer
 
@@ -61,3 +63,16 @@ def admit(hello: Hello, membership: Membership, since: int, recorded: bytes | No
 def counts(frame: Frame, admission: Admission) -> bool:
     """Whether to accept this frame from a peer. Votes and acknowledgements count only from members."""
     return admission is Admission.MEMBER or not isinstance(frame, ANSWERS)
+
+
+FORMAT_PROBE: Final = frames.outcome(0, b"", asks=True)
+"""A question without side effects. A peer of format 1 answers it. A peer of format 0 closes the connection."""
+
+
+def may_store_format_0(hello: Hello) -> bool:
+    """Returns whether the peer must answer `FORMAT_PROBE` first. Releases 6bd31b8 and 71a44a8 send the same Hello."""
+    return hello.version == 1
+
+
+def answers_format_probe(frame: Frame) -> bool:
+    return tuple(frame[:2]) == FORMAT_PROBE[:2]

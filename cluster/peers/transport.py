@@ -19,8 +19,15 @@ from pysyncobj.node import Node
 
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Frame, Hello, LinkHello
-from konik.cluster.format0 import recognition
-from konik.cluster.peers.admission import Admission, NotAMember, admit, counts
+from konik.cluster.peers.admission import (
+    FORMAT_PROBE,
+    Admission,
+    NotAMember,
+    admit,
+    answers_format_probe,
+    counts,
+    may_store_format_0,
+)
 from konik.cluster.peers.connection import HELLO_SECONDS_MAX, Link
 from konik.cluster.peers.connection_errors import ConnectionErrors
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
@@ -276,10 +283,10 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         link.peer = hello.node
         if link.dialled is None:
             link.send_hello()
-        if recognition.may_be_format_0_peer(hello):
+        if may_store_format_0(hello):
             deadline = asyncio.get_running_loop().call_later(PROBE_SECONDS_MAX, link.close, "no answer")
             self._probations[link] = _Probation(hello, [], deadline)
-            link.send(recognition.PROBE)
+            link.send(FORMAT_PROBE)
         else:
             self._accept(link, hello)
 
@@ -331,7 +338,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
     def on_frame(self, link: Link, frame: Frame) -> None:
         assert link.peer is not None
         if link in self._probations:
-            if recognition.answers_probe(frame):
+            if answers_format_probe(frame):
                 self._on_probe_answered(link)
             else:
                 self._probations[link].held.append(frame)

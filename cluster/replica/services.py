@@ -16,7 +16,7 @@ from konik.cluster.callers.backlogs import Backlogs
 from konik.cluster.callers.barrier import Barrier
 from konik.cluster.callers.budget import Budget
 from konik.cluster.callers.cancellations import Cancellations
-from konik.cluster.callers.contention import DEFAULT_SHARES, Contention, TenantShares
+from konik.cluster.callers.contention import Contention
 from konik.cluster.callers.key_waiters import KeyWaiters
 from konik.cluster.callers.polls import Polls
 from konik.cluster.callers.proposer import Proposer
@@ -26,7 +26,7 @@ from konik.cluster.callers.state_reader import StateReader
 from konik.cluster.callers.watches import Watches
 from konik.cluster.clock import Clock, LeaderClock, Scheduler
 from konik.cluster.config.address import Address
-from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
+from konik.cluster.config.resources import DEFAULT_MEMORY, DEFAULT_SHARES, Memory, TenantShares
 from konik.cluster.consensus.driver import Driver
 from konik.cluster.consensus.network import Hello, Peer, PeerFrame
 from konik.cluster.courier import Courier

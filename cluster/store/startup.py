@@ -1,13 +1,17 @@
 """Opens a node's state. Removes any unfinished snapshot first, and refuses another node's state."""
 
 from pathlib import Path
+from typing import Final
 
 from konik.cluster.files import sync_directory
-from konik.cluster.format0.recognition import is_format_0_state
 from konik.cluster.store.errors import ForeignState, StoreError
 from konik.cluster.store.image import MAP_BYTES, Checkpoint, Image
 from konik.cluster.store.snapshot import remove_incoming
 from konik.cluster.store.store import Store
+
+# These are the bytes that releases 6bd31b8 and 71a44a8 wrote, so they do not follow `statemachine.keys`.
+_PRINCIPALS: Final = b"P", b"Q"
+_PRINCIPAL_INDEX: Final = b"i\x00\x13", b"i\x00\x14"
 
 
 def open_store(
@@ -41,6 +45,15 @@ def open_store(
         image.close()
         raise
     return Store(image)
+
+
+def is_format_0_state(image: Image) -> bool:
+    """Returns whether the state is of format 0.
+
+    Every state has a principal from its first command on, and only format 1 indexes principals. Before the first
+    command the two formats are the same.
+    """
+    return not image.names_format() and image.has_in(*_PRINCIPALS) and not image.has_in(*_PRINCIPAL_INDEX)
 
 
 def _make(image: Image, checkpoint: Checkpoint) -> None:

@@ -852,7 +852,7 @@ _FORMATS = (
     Mutant(
         "a peer is accepted only after it has answered the format probe",
         "konik.cluster.peers.transport",
-        "if recognition.may_be_format_0_peer(hello):",
+        "if may_store_format_0(hello):",
         "if False:",
         TRANSPORT + "test_a_peer_of_format_0_is_never_accepted_and_never_heard",
     ),

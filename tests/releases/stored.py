@@ -11,7 +11,7 @@ from functools import cache
 from pathlib import Path
 from unittest.mock import patch
 
-from konik.api.grpc.server import Server
+from konik.api.listeners import Server
 from konik.cluster.clock import SystemClock
 from konik.cluster.config import load
 from konik.cluster.format0.directory import migrate_directory

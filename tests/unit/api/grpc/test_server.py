@@ -14,7 +14,7 @@ import pytest_asyncio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
 from konik.api.grpc.methods import WIRE_SERVICE
-from konik.api.grpc.server import Server
+from konik.api.listeners import Server
 from konik.cluster.config import load
 from tests.unit.api.conftest import FakeServing, routed
 

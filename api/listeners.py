@@ -1,0 +1,125 @@
+"""A node's API server: its listeners, each with gRPC or HTTP and its own way to authenticate callers."""
+
+import asyncio
+from collections.abc import Mapping
+
+import structlog
+from starlette.applications import Starlette
+from starlette.routing import Route
+
+from konik.api.auth.certificates import KEY_ADVICE, Certificates, key_problem
+from konik.api.auth.listener import Identify, Listener, as_anonymous, by_certificate
+from konik.api.auth.token_gate import TokenInterceptor
+from konik.api.grpc.admin import STATUS_PATH, AdminService
+from konik.api.grpc.methods import RPCS
+from konik.api.grpc.server import Handlers, Port, handlers
+from konik.api.grpc.unary import Unary
+from konik.api.http import console
+from konik.api.http.connect import Connect, Follow
+from konik.api.http.server import Http
+from konik.api.runtime import client_budget
+from konik.cluster.config import Config, ListenerConfig
+from konik.cluster.config.address import Address
+from konik.cluster.gateway.router import Router
+from konik.cluster.operations.administration import Administration
+from konik.statemachine.registry import Kind
+
+CLIENTS = "clients"
+
+ANSWER_SECONDS_MAX = 60.0
+"""How long an HTTP client may take to read a response. It allows for slow networks."""
+
+log = structlog.get_logger()
+
+
+def followed(serving: Router, admin: AdminService, listener: Listener) -> Mapping[str, Follow]:
+    """Returns the methods that support live updates: every query, and this node's status."""
+    queries = [rpc for rpc in RPCS.values() if rpc.kind is Kind.QUERY]
+    return {rpc.path: Unary(rpc, serving, listener).follow for rpc in queries} | {STATUS_PATH: admin.follow_status}
+
+
+class Server:
+    """All client listeners of one node, and the API routes of its HTTP port."""
+
+    def __init__(self, router: Router, config: Config) -> None:
+        """Raises OSError if a certificate or key cannot be used."""
+        self._serving, self._administration = router, Administration(router.partitions, config)
+        plain = config.plain_listener
+        self._connections_max = client_budget() // (len(config.listeners) + (plain is not None))
+        self._ports: list[Port | Http] = []
+        if plain is not None:
+            served = self._handlers(Listener(as_anonymous, _own_address(config, plain)))
+            self._ports.append(Port(plain, None, served, self._connections_max))
+        for settings in config.listeners.values():
+            self._ports.append(
+                self._port(settings, Listener(_identify(settings), _own_address(config, settings.listen)))
+            )
+        self.local_routes: list[Route] = []
+        """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
+        if config.http is not None and config.http.is_loopback and plain is not None:
+            connect = self._connect(Listener(as_anonymous, _own_address(config, plain)), is_local_only=True)
+            self.local_routes += [*console.routes(), connect]
+
+    def _handlers(self, listener: Listener) -> Handlers:
+        return handlers(self._serving, self._admin(listener), listener)
+
+    def _admin(self, listener: Listener) -> AdminService:
+        return AdminService(self._administration, self._serving, listener)
+
+    def _connect(self, listener: Listener, *, is_local_only: bool = False) -> Route:
+        follows = followed(self._serving, self._admin(listener), listener)
+        served = self._handlers(listener)
+        return Connect(served, follows, listener.identify, is_local_only=is_local_only).route
+
+    def _port(self, settings: ListenerConfig, listener: Listener) -> "Port | Http":
+        certificates = Certificates(settings)
+        if (problem := key_problem(settings)) is not None:
+            log.error("some clients cannot connect", listen=str(settings.listen), reason=f"{problem}; {KEY_ADVICE}")
+        if settings.protocol == "grpc":
+            served = self._handlers(listener)
+            interceptors = [] if settings.oauth is None else [TokenInterceptor(listener.identify)]
+            return Port(settings.listen, certificates.credentials(), served, self._connections_max, interceptors)
+        application = Starlette(routes=[*console.routes(), *_login(settings), self._connect(listener)])
+        limits = self._connections_max, ANSWER_SECONDS_MAX
+        return Http(settings.listen, application, CLIENTS, certificates.context(), *limits)
+
+    async def start(self) -> None:
+        """Opens the ports for clients.
+
+        Raises:
+            OSError: an address cannot be used.
+        """
+        for port in self._ports:
+            port.address.require_free(CLIENTS)
+        for port in self._ports:
+            await port.start()
+
+    async def stop(self, grace_s: float) -> None:
+        """Stops accepting calls, and gives running ones `grace_s` to finish."""
+        await asyncio.gather(*(port.stop(grace_s) for port in self._ports))
+
+
+def _identify(settings: ListenerConfig) -> Identify:
+    """Chooses how a listener authenticates. With OAuth the token names the principal, even with mutual TLS."""
+    if settings.oauth is not None:
+        from konik.api.auth.tokens import Tokens  # its dependencies take 0.3 s to import
+
+        return Tokens(settings.oauth).identify
+    return as_anonymous if settings.client_ca is None else by_certificate
+
+
+def _login(settings: ListenerConfig) -> list[Route]:
+    if settings.oauth is None or settings.oauth.login_client is None:
+        return []
+    from konik.api.auth.login import Login
+
+    return Login(settings.oauth).routes()
+
+
+def _own_address(config: Config, address: Address) -> Address | None:
+    """Returns a listener's address, or None if clients reach it at the member's client address.
+
+    That holds for the listener with the member's port, and for a node's only listener, even behind a proxy.
+    """
+    listeners = len(config.listeners) + (config.plain_listener is not None)
+    return None if listeners == 1 or address.port == (config.client_target_port or config.me.client.port) else address
