@@ -7,8 +7,8 @@ import structlog
 from starlette.applications import Starlette
 from starlette.routing import Route
 
+from konik.api.auth.callers import Identify, Listener, as_anonymous, by_certificate
 from konik.api.auth.certificates import KEY_ADVICE, Certificates, key_problem
-from konik.api.auth.listener import Identify, Listener, as_anonymous, by_certificate
 from konik.api.auth.token_gate import TokenInterceptor
 from konik.api.grpc.admin import STATUS_PATH, AdminService
 from konik.api.grpc.methods import RPCS

@@ -37,9 +37,8 @@ from konik.cluster.replica.metrics import ReplicaMetrics
 from konik.cluster.replica.services import Services
 from konik.cluster.replica.syncobj_adapter import SyncObjAdapter
 from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
-from konik.cluster.store.fresh_checkpoints import FreshCheckpoints
 from konik.cluster.store.image import MEMBERS, Checkpoint
-from konik.cluster.store.log_compaction import LogCompactor
+from konik.cluster.store.log_compaction import FreshCheckpoints, LogCompactor
 from konik.cluster.store.scrubber import Scrubber
 from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store

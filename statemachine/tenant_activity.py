@@ -1,6 +1,6 @@
 """Records whether several tenants are using this partition, so that fairness costs a lone tenant nothing.
 
-`cluster/callers/contention.py` knows the same for one node. An entry's effect may depend only on the state.
+`cluster/callers/fairness.py` knows the same for one node. An entry's effect may depend only on the state.
 """
 
 from collections.abc import Iterable

@@ -1,12 +1,26 @@
-"""Reads a call's tenant, principal, request id and options from its metadata."""
+"""Identifies the caller: its principal from the listener, and its tenant, request id and options from the metadata."""
 
-from typing import NamedTuple
+from collections.abc import Awaitable, Callable
+from functools import lru_cache
+from ssl import DER_cert_to_PEM_cert, SSLObject
+from typing import Any, NamedTuple
 
-from konik.api.auth.listener import Listener
+from cryptography import x509
+
 from konik.api.responses import RpcContext
+from konik.cluster.config.address import Address
 from konik.statemachine.entry import ClientId
-from konik.statemachine.rejection import invalid
-from konik.statemachine.security.access import DEFAULT_TENANT
+from konik.statemachine.limits import PRINCIPAL_ID_CHARACTERS_MAX
+from konik.statemachine.rejection import Code, Rejection, invalid
+from konik.statemachine.security.access import ANONYMOUS, DEFAULT_TENANT
+
+Identify = Callable[[RpcContext], Awaitable[str]]
+"""Returns the name of the principal that makes a call, or raises UNAUTHENTICATED."""
+
+COMMON_NAME, SUBJECT, PEM = "x509_common_name", "x509_subject", "x509_pem_cert"
+
+ZERO = rb"\00"
+"""A NUL byte as a subject escapes it. gRPC truncates the common name there, to a name that the CA never signed."""
 
 TENANT = "tenantid"
 REQUEST_ID = "konik-request-id"
@@ -18,6 +32,86 @@ LEADER = "konik-leader"
 TIMING = "server-timing"
 
 REQUEST_ID_LENGTH_MAX = 128
+
+
+async def as_anonymous(context: RpcContext) -> str:
+    """Identifies every caller as `anonymous`, on a listener without authentication."""
+    del context
+    return ANONYMOUS
+
+
+async def by_certificate(context: RpcContext) -> str:
+    """Names the principal after the client's certificate, which the TLS layer has verified.
+
+    The name is the most significant common name. Without one it is the first DNS name among the subject alternative
+    names, or else the first email address. A URI does not count, because a principal's name cannot contain slashes.
+    """
+    shown = context.auth_context()
+    if any(ZERO in subject for subject in shown.get(SUBJECT, ())):
+        raise Rejection(Code.UNAUTHENTICATED, "Invalid certificate: there is a zero in its subject")
+    try:
+        name = next((name.decode() for name in shown.get(COMMON_NAME, ()) if name), None)
+        name = name or next((_alternative_name(pem) for pem in shown.get(PEM, ())), None)
+    except ValueError:
+        raise Rejection(Code.UNAUTHENTICATED, "Invalid certificate") from None
+    if not name:
+        raise Rejection(
+            Code.UNAUTHENTICATED,
+            "Invalid certificate: it names no principal. Issue one with a common name (CN), or with a DNS name or an "
+            "email address as a subject alternative name",
+        )
+    return validated_name(name)
+
+
+@lru_cache(maxsize=1024)
+def _alternative_name(pem: bytes) -> str | None:
+    """Parses the certificate, because gRPC's own list of the names cuts each one off at a zero byte."""
+    extensions = x509.load_pem_x509_certificate(pem).extensions
+    try:
+        names = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    except x509.ExtensionNotFound:
+        return None
+    kinds = (x509.DNSName, x509.RFC822Name)
+    return next((name for kind in kinds for name in names.get_values_for_type(kind)), None)
+
+
+def auth_context_of(connection: SSLObject | None) -> dict[str, list[bytes]]:
+    """Describes the client's certificate on an HTTP connection in the form of gRPC's `auth_context`."""
+    if connection is None or (der := connection.getpeercert(binary_form=True)) is None:
+        return {}
+    subject: Any = (connection.getpeercert() or {}).get("subject", ())
+    names = [value.encode() for part in subject for key, value in part if key == "commonName"]
+    return {COMMON_NAME: names, PEM: [DER_cert_to_PEM_cert(der).encode()]}
+
+
+def validated_name(name: str) -> str:
+    """Returns the name if it is short and printable, and raises UNAUTHENTICATED otherwise.
+
+    The name is sent with each command, stored, and shown on terminals.
+    """
+    if len(name) > PRINCIPAL_ID_CHARACTERS_MAX or not name.isprintable():
+        raise Rejection(
+            Code.UNAUTHENTICATED,
+            f"Invalid name {name[:40]!a}: a principal's has {PRINCIPAL_ID_CHARACTERS_MAX} printable characters at most",
+        )
+    return name
+
+
+class Listener(NamedTuple):
+    """One port of this node for clients."""
+
+    identify: Identify = as_anonymous
+    address: Address | None = None
+    """The listener's address, or None if it is the listener that the member list names."""
+
+    def address_of(self, member: str) -> str | None:
+        """Returns the address of this listener on another member: that member's host, with this listener's port.
+
+        Returns None for a loopback listener, whose clients cannot reach other nodes.
+        """
+        if self.address is None:
+            return member
+        return None if self.address.is_loopback else str(Address.parse(member)._replace(port=self.address.port))
 
 
 class Caller(NamedTuple):

@@ -7,7 +7,7 @@ permission, so permissions alone would not protect it.
 from typing import Final
 from urllib.parse import unquote
 
-from konik.api.auth.listener import Listener
+from konik.api.auth.callers import Listener
 from konik.api.pb.security_pb2 import Principal
 from konik.api.responses import RpcContext
 from konik.cluster.config.address import Address

@@ -13,7 +13,7 @@ from typing import Any, Final, cast
 import grpc
 from grpc_health.v1.health_pb2 import HealthCheckRequest
 
-from konik.api.auth.listener import Identify
+from konik.api.auth.callers import Identify
 from konik.api.responses import RpcContext, abort, caught
 from konik.api.telemetry.metrics import CALLS
 from konik.statemachine.entry import Result, ok

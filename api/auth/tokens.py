@@ -1,6 +1,11 @@
 """Authenticates callers by the tokens of an identity provider (OAuth 2, OpenID Connect).
 
 A token is either verified with the provider's keys or introspected. The result is cached, so later calls cost a lookup.
+
+The principal's name comes from the token's claims. Providers share no claim that separates a user's token from a
+service's, or an access token from an ID token. This module knows how Keycloak, Auth0, Okta, Entra ID, Kubernetes and
+RFC 9068 mark them. A token with an unfamiliar subject counts as a user's, so that a user never gets the permissions of
+the client application.
 """
 
 from collections.abc import Mapping
@@ -10,7 +15,7 @@ from typing import Any, Final, NamedTuple
 
 import jwt
 
-from konik.api.auth.claims import invalid_token, principal_name
+from konik.api.auth.callers import validated_name
 from konik.api.auth.provider import Provider, ProviderFailed
 from konik.api.responses import RpcContext
 from konik.cluster.config import OAuth
@@ -28,6 +33,27 @@ CACHE_SECONDS_MAX: Final = 4 * 3600
 
 NO_EXPIRY_CACHE_SECONDS: Final = 60
 """How long an introspection result without `exp` is cached. RFC 7662 makes the claim optional."""
+
+Claims = Mapping[str, Any]
+
+USER_NAME_CLAIMS: Final = ("username", "preferred_username", "sub")
+
+CLIENT_ID_CLAIMS: Final = ("client_id", "azp", "cid", "appid")
+"""In this order: RFC 9068 and introspection; Keycloak, Auth0 and Entra ID v2; Okta; Entra ID v1."""
+
+USER_MARKERS: Final = (*USER_NAME_CLAIMS, "uid", "upn", "email", "sid", "session_state")
+"""Claims that show a subject other than the client. Keycloak's lightweight tokens have only the session id."""
+
+TYPE_CLAIMS: Final = ("typ", "token_use", "token_type")
+
+OTHER_TOKEN_TYPES: Final = {
+    "id": "an ID token",
+    "id_token": "an ID token",
+    "refresh": "a refresh token",
+    "refresh_token": "a refresh token",
+    "offline": "a refresh token",
+    "logout": "a logout token",
+}
 
 
 class _Cached(NamedTuple):
@@ -120,3 +146,87 @@ def _token(context: RpcContext) -> str:
 
 def _unauthenticated(why: str) -> Rejection:
     return Rejection(Code.UNAUTHENTICATED, why)
+
+
+def principal_name(claims: Claims, settings: OAuth) -> str:
+    """Returns the name of the user or the service that the token was issued for.
+
+    Raises:
+        Rejection: UNAUTHENTICATED if this is no access token, or if it has no usable name.
+    """
+    is_service = _is_service(claims)
+    if (kind := _other_token_type(claims, is_service)) is not None:
+        raise invalid_token(f"it is {kind}. Send an access token for the audience {settings.audience}")
+    configured = settings.client_claim if is_service else settings.user_claim
+    candidates = _default_claims(claims, is_service) if configured is None else (configured,)
+    name = _first_string(claims, candidates)
+    if name is None:
+        subject, setting = ("client", "client_claim") if is_service else ("user", "user_claim")
+        raise invalid_token(
+            f"it does not name its {subject} in the claim {' or '.join(candidates)}. Add the claim at the identity "
+            f"provider, or set oauth.{setting}"
+        )
+    if configured == "email" and claims.get("email_verified") in (False, "false"):
+        raise invalid_token("its email address is not verified")
+    return validated_name(name)
+
+
+def invalid_token(reason: str) -> Rejection:
+    """The refusal of a token, for that reason."""
+    return Rejection(Code.UNAUTHENTICATED, f"Invalid token: {reason}")
+
+
+def _default_claims(claims: Claims, is_service: bool) -> tuple[str, ...]:
+    if "openid" in str(claims.get("scope", "")).split():
+        return USER_NAME_CLAIMS  # LittleHorse's rule, which also applies to a service that requests this scope
+    if is_service:
+        return ("sub",) if _is_kubernetes(claims) else CLIENT_ID_CLAIMS
+    if "oid" in claims and "scp" in claims:
+        return ("oid",)  # Entra ID reassigns user names, and its `sub` differs between applications
+    return USER_NAME_CLAIMS
+
+
+def _is_service(claims: Claims) -> bool:
+    """Whether the token was issued to a program for itself, not on behalf of a user."""
+    if _is_kubernetes(claims) or not any(claims.get(name) for name in USER_MARKERS):
+        return True
+    client, subject = _first_string(claims, CLIENT_ID_CLAIMS), claims.get("sub")
+    if client is None:
+        return False
+    if "oid" in claims and ("azp" in claims or "appid" in claims) and "scope" not in claims:  # Entra ID
+        return "scp" not in claims and (subject == claims["oid"] or claims.get("idtyp") == "app")
+    if "cid" in claims and "uid" in claims:  # Okta
+        return False
+    return (
+        subject in (client, f"{client}@clients")  # RFC 9068 and Okta; Auth0
+        or any(claims.get(name) in ("client-credentials", "client_credentials") for name in ("gty", "grant_type"))
+        or "clientHost" in claims  # Keycloak's service accounts
+        or claims.get("preferred_username") == f"service-account-{client.lower()}"
+    )
+
+
+def _is_kubernetes(claims: Claims) -> bool:
+    return "kubernetes.io" in claims and str(claims.get("sub")).startswith("system:serviceaccount:")
+
+
+def _other_token_type(claims: Claims, is_service: bool) -> str | None:
+    """Says what the token is if it is not an access token."""
+    declared = [str(claims.get(name)).lower() for name in TYPE_CLAIMS]
+    for kind in declared:
+        if kind in OTHER_TOKEN_TYPES:
+            return OTHER_TOKEN_TYPES[kind]
+    if "at_hash" in claims or "c_hash" in claims:
+        return "an ID token"
+    if is_service or "scope" in claims or "scp" in claims:
+        return None
+    # OpenID Connect addresses an ID token to the client itself, and defines no scope or `client_id` for it.
+    client, audience = _first_string(claims, CLIENT_ID_CLAIMS), claims.get("aud")
+    is_for_client = client is None or client in (audience if isinstance(audience, list) else [audience])
+    is_declared_access = "bearer" in declared or "access" in declared
+    if "nonce" in claims or (is_for_client and not is_declared_access):
+        return "an ID token, or a user's token without any scope"
+    return None
+
+
+def _first_string(claims: Claims, names: tuple[str, ...]) -> str | None:
+    return next((value for name in names if isinstance(value := claims.get(name), str) and value), None)

@@ -1,4 +1,4 @@
-"""`konik check`: checks that a machine is ready to run a node."""
+"""`konik check`: checks that a machine is ready to run a node. It loads TLS files with the server's own code."""
 
 import asyncio
 import ctypes
@@ -7,26 +7,33 @@ import platform
 import resource
 import shutil
 import socket
+import ssl
 import statistics
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 from importlib.metadata import PackageNotFoundError, requires, version
 from pathlib import Path
+from typing import Final, NamedTuple
 
 import lmdb
 import psutil
+from cryptography import x509
+from cryptography.x509.oid import ExtendedKeyUsageOID
 from packaging.requirements import Requirement
 
+from konik.api.auth.certificates import KEY_ADVICE, Certificates, key_problem
 from konik.api.auth.provider import Provider, ProviderFailed
-from konik.api.cli.certificate_checks import certificate_findings
-from konik.api.cli.check_result import Finding
-from konik.cluster.config import Config, ConfigurationError, resources
+from konik.cluster.config import Config, ConfigurationError, ListenerConfig, Tls, resources
 from konik.cluster.config.address import Address
 from konik.cluster.data_directory import LOG_DIRECTORY
 from konik.cluster.journal.identity import DirectoryInUse, DirectoryRefused, NotBootstrapped
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.journal.records import CorruptLog
 from konik.cluster.partitions import layout
+from konik.cluster.peers.pem import PemError, parse_certificates
+from konik.cluster.peers.tls import TlsFiles, certified_names
 from konik.statemachine.partitions.routing import DEFINITIONS
 
 DISK_FREE_BYTES_MIN = 5 << 30
@@ -43,6 +50,25 @@ NETWORK_FILE_SYSTEMS = (
     *("fuse.sshfs", "fuse.glusterfs", "fuse.ceph-fuse", "fuse.s3fs", "fuse.gcsfuse", "fuse.rclone", "fuse.juicefs"),
 )
 """LMDB needs coherent memory maps and reliable file locks, which remote file systems do not guarantee."""
+
+CERTIFICATES: Final = "certificates"
+
+DAYS_LEFT_MIN: Final = 30
+
+HANDSHAKE_ROUNDS: Final = 3
+"""TLS 1.3 needs two round trips at most, and the server then verifies the client."""
+
+RENEW: Final = "issue a new certificate; `konik certs` does this for a CA that it created"
+
+
+class Finding(NamedTuple):
+    """The subject of a check, its result, and what to do about it. There is no advice if the check passed."""
+
+    what: str
+    found: str
+    advice: str | None = None
+    prevents: bool = False
+    """Whether the problem means that the node cannot or must not start."""
 
 
 def findings(config: Config) -> Iterator[Finding]:
@@ -261,3 +287,86 @@ def _others(config: Config) -> Iterator[Finding]:
             yield Finding("other nodes", f"{name} at {member.peer}: {error.strerror or error}", advice)
         else:
             yield Finding("other nodes", f"{name} at {member.peer} answers")
+
+
+def certificate_findings(config: Config) -> Iterator[Finding]:
+    """Checks the files of every listener, and the files for connections between nodes."""
+    for name, listener in config.listeners.items():
+        try:
+            yield from _listener(listener)
+        except OSError as error:
+            yield Finding(CERTIFICATES, str(error), f"correct the files of listeners.{name}", prevents=True)
+    if config.tls is not None:
+        try:
+            yield from _peers(config.tls, config.node)
+        except OSError as error:
+            yield Finding(CERTIFICATES, str(error), "correct the files of tls", prevents=True)
+
+
+def _listener(settings: ListenerConfig) -> Iterator[Finding]:
+    Certificates(settings)
+    if (problem := key_problem(settings)) is not None:
+        yield Finding(CERTIFICATES, problem, KEY_ADVICE, prevents=True)
+    yield _validity(settings.certificate, is_ca=False)
+    if settings.client_ca is not None:
+        yield _validity(settings.client_ca, is_ca=True)
+    with suppress(PemError, x509.ExtensionNotFound):
+        uses = parse_certificates(settings.certificate)[0].extensions.get_extension_for_class(x509.ExtendedKeyUsage)
+        if ExtendedKeyUsageOID.SERVER_AUTH not in uses.value:
+            advice = "issue a certificate with the extended key usage serverAuth"
+            yield Finding(CERTIFICATES, f"{settings.certificate} is not a server certificate", advice, prevents=True)
+
+
+def _peers(settings: Tls, node: str) -> Iterator[Finding]:
+    files = TlsFiles(str(settings.certificate), str(settings.key), str(settings.ca))
+    client, server = files.client_context(), files.server_context()
+    dates = [_validity(settings.certificate, is_ca=False), _validity(settings.ca, is_ca=True)]
+    yield from dates
+    if any(finding.prevents for finding in dates):
+        return
+    try:
+        names = _handshake(client, server)
+    except ssl.SSLError as error:
+        reason = getattr(error, "verify_message", None) or error.reason
+        advice = (
+            f"it must be signed by a CA in {settings.ca}, be followed by any intermediate certificates, and allow both "
+            "serverAuth and clientAuth"
+        )
+        yield Finding(CERTIFICATES, f"other nodes would reject {settings.certificate}: {reason}", advice, prevents=True)
+        return
+    if node not in names:
+        found = f"{settings.certificate} names {', '.join(sorted(names)) or 'no host'}"
+        yield Finding(
+            CERTIFICATES, found, f"it must have {node} as a DNS name among its subject alternative names", True
+        )
+
+
+def _handshake(client_context: ssl.SSLContext, server_context: ssl.SSLContext) -> frozenset[str]:
+    """Connects the node to itself in memory, and returns the DNS names that its peers would see."""
+    to_client, to_server = ssl.MemoryBIO(), ssl.MemoryBIO()
+    client = client_context.wrap_bio(to_client, to_server)
+    server = server_context.wrap_bio(to_server, to_client, server_side=True)
+    for side in (client, server) * HANDSHAKE_ROUNDS:
+        with suppress(ssl.SSLWantReadError):
+            side.do_handshake()
+    return certified_names(server.getpeercert() or {})
+
+
+def _validity(file: Path, *, is_ca: bool) -> Finding:
+    """Judges a chain by its first certificate, and a CA bundle by the valid certificate that lasts longest."""
+    try:
+        certificates = parse_certificates(file)
+    except PemError as error:
+        return Finding(CERTIFICATES, str(error), "its expiry date cannot be monitored; issue it again")
+    now = datetime.now(UTC)
+    judged = certificates[0]
+    if is_ca:
+        judged = max(certificates, key=lambda each: (each.not_valid_before_utc <= now, each.not_valid_after_utc))
+    starts, expires = judged.not_valid_before_utc, judged.not_valid_after_utc
+    if now < starts:
+        advice = "check this machine's clock, or wait until then"
+        return Finding(CERTIFICATES, f"{file} is not valid before {starts:%Y-%m-%d %H:%M} UTC", advice, prevents=True)
+    if expires < now:
+        return Finding(CERTIFICATES, f"{file} expired on {expires:%Y-%m-%d %H:%M} UTC", RENEW, prevents=True)
+    is_due = expires - now < timedelta(days=DAYS_LEFT_MIN)
+    return Finding(CERTIFICATES, f"{file} is valid for {(expires - now).days} more days", RENEW if is_due else None)

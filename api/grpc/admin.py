@@ -9,15 +9,15 @@ import structlog
 from google.protobuf.json_format import MessageToDict
 from google.protobuf.message import Message
 
-from konik.api.auth.listener import Listener
+from konik.api.auth.callers import Listener
 from konik.api.auth.operators import require_operator
-from konik.api.grpc import backup
 from konik.api.pb import cluster_pb2, splits_pb2
+from konik.api.pb.cluster_pb2 import BackupPart
 from konik.api.responses import RpcContext, abort, observed, write
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
 from konik.statemachine import admission
-from konik.statemachine.entry import Result, ok
+from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.rejection import Code
 
 SERVICE: Final = cluster_pb2.DESCRIPTOR.services_by_name["Cluster"].full_name
@@ -39,10 +39,14 @@ STATUS_SECONDS = 1.0
 ASKED: Final = "an operator has asked"
 """The log message for admin requests. They are not state machine commands, so the audit trail lacks them."""
 
-log = structlog.get_logger()
 
 AnswerBytes = Callable[[bytes, RpcContext], Awaitable[bytes]]
 Request = TypeVar("Request", bound=Message)
+
+STALL_SECONDS_MAX = 60.0
+"""A caller that reads nothing for this long is disconnected, because its snapshot occupies the node's disk."""
+
+log = structlog.get_logger()
 
 
 class AdminService:
@@ -69,7 +73,7 @@ class AdminService:
     async def _send_backup(self, request: bytes, context: RpcContext) -> Result:
         operator = await require_operator(context, self._listener, self._serving)
         log.info(ASKED, principal=operator, method="Backup")
-        return await backup.send(
+        return await _send_backup(
             self._administration.backup(admission.read(cluster_pb2.BackupRequest, request)), context
         )
 
@@ -134,3 +138,15 @@ class AdminService:
             return result.body
 
         return call
+
+
+async def _send_backup(backup: AsyncGenerator[BackupPart], context: RpcContext) -> Result:
+    """Writes the parts of a backup into the call. Raises Rejection as `Administration.backup` does."""
+    async with aclosing(backup):
+        async for part in backup:
+            try:
+                async with asyncio.timeout(STALL_SECONDS_MAX):
+                    await write(context, part)
+            except TimeoutError:
+                return refused(Code.DEADLINE_EXCEEDED, f"the caller has read nothing for {STALL_SECONDS_MAX:.0f} s")
+    return ok()

@@ -6,8 +6,7 @@ from typing import Final
 
 import grpc
 
-from konik.api.auth.callers import caller
-from konik.api.auth.listener import Listener
+from konik.api.auth.callers import Listener, caller
 from konik.api.grpc.streams import WorkerStream
 from konik.api.grpc.unary import admit
 from konik.api.pb.task_requests_pb2 import PollTaskRequest

@@ -9,16 +9,15 @@ from collections.abc import Sequence
 import grpc
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 
-from konik.api.auth.listener import Listener
+from konik.api.auth.callers import Listener
 from konik.api.auth.token_gate import TokenInterceptor
-from konik.api.grpc import poll_stream, registration, work_stream
+from konik.api.grpc import poll_stream, unary, work_stream
 from konik.api.grpc.acceptor import eager_server
 from konik.api.grpc.admin import AUDIT_PATH, BACKUP_PATH, AdminService
 from konik.api.grpc.methods import RPCS, WIRE_SERVICE, Rpc
 from konik.api.grpc.poll_stream import PollHandler
 from konik.api.grpc.reflection import enable_reflection, wire_path
-from konik.api.grpc.registration import Registration
-from konik.api.grpc.unary import Unary
+from konik.api.grpc.unary import Registration, Unary
 from konik.api.grpc.work_stream import WorkHandler
 from konik.api.runtime import CONNECTIONS_MAX
 from konik.cluster.config.address import Address
@@ -75,7 +74,7 @@ def handlers(serving: Router, admin: AdminService, listener: Listener) -> Handle
     """Builds one listener's handlers for every RPC of the contract and the admin service."""
 
     def answers(rpc: Rpc) -> Unary:
-        readdressed = rpc.name == registration.METHOD and listener.address is not None
+        readdressed = rpc.name == unary.REGISTRATION and listener.address is not None
         return (Registration if readdressed else Unary)(rpc, serving, listener)
 
     found: Handlers = {

@@ -16,7 +16,7 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.responses import RpcContext
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
-from konik.cluster.tickets.interface import AssignedTask
+from konik.cluster.tickets.sources import AssignedTask
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.rejection import Code, Rejection
 

@@ -8,10 +8,11 @@ limit never reaches the log.
 
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
+from typing import Final
 
-from konik.api.auth.callers import LEADER, TIME, TIMING, Caller, caller
-from konik.api.auth.listener import Listener
+from konik.api.auth.callers import LEADER, TIME, TIMING, Caller, Listener, caller
 from konik.api.grpc.methods import Rpc
+from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerResponse
 from konik.api.responses import RpcContext, abort, timed
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
@@ -19,6 +20,8 @@ from konik.statemachine import admission
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.registry import Kind
 from konik.statemachine.rejection import Code, Rejection
+
+REGISTRATION: Final = "RegisterTaskWorker"
 
 
 class Unary:
@@ -86,3 +89,21 @@ class Unary:
 async def admit(serving: Router, method: str, by: Caller) -> Result | None:
     """Returns a refusal, or None if the caller may open a stream. The permission for any one object suffices."""
     return await serving.admit(Call(method, by.tenant, by.principal))
+
+
+class Registration(Unary):
+    """RegisterTaskWorker on a listener that the member list does not name. It returns addresses on that listener."""
+
+    async def _run(self, request: bytes, context: RpcContext) -> Result:
+        result = await super()._run(request, context)
+        if result.code is not Code.OK:
+            return result
+        own = self._listener.address
+        assert own is not None, "the members' addresses are those of this listener"
+        response = RegisterTaskWorkerResponse.FromString(result.body)
+        if own.is_loopback:
+            del response.your_hosts[:]
+            response.your_hosts.add(host=own.written_host)
+        for host in response.your_hosts:
+            host.port = own.port
+        return result._replace(body=response.SerializeToString())

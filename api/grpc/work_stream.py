@@ -11,8 +11,7 @@ from functools import partial
 from time import perf_counter
 from typing import Final
 
-from konik.api.auth.callers import Caller, caller
-from konik.api.auth.listener import Listener
+from konik.api.auth.callers import Caller, Listener, caller
 from konik.api.grpc.streams import REQUESTS_PER_STREAM_MAX, WorkerStream
 from konik.api.grpc.unary import admit
 from konik.api.pb.enums_pb2 import TASK_PENDING
@@ -23,7 +22,7 @@ from konik.api.responses import RpcContext, abort, observed
 from konik.api.telemetry.metrics import CALLS
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
-from konik.cluster.tickets.interface import AssignedTask
+from konik.cluster.tickets.sources import AssignedTask
 from konik.statemachine import admission
 from konik.statemachine.commands.workers import check_poll
 from konik.statemachine.entry import Result

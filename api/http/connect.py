@@ -26,7 +26,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Route
 
-from konik.api.auth.listener import Identify, as_anonymous
+from konik.api.auth.callers import Identify, as_anonymous
 from konik.api.auth.token_gate import authentication_error
 from konik.api.grpc.methods import SERVICES
 from konik.api.grpc.reflection import wire_path

@@ -13,7 +13,7 @@ from uvicorn.config import Config
 from uvicorn.protocols.http.h11_impl import H11Protocol
 from uvicorn.server import ServerState
 
-from konik.api.auth.listener import auth_context_of
+from konik.api.auth.callers import auth_context_of
 from konik.cluster.config.address import Address
 
 REQUEST_SECONDS_MAX = 5.0

@@ -2,8 +2,7 @@
 
 from math import ceil
 
-from konik.cluster.callers.budget import Budget
-from konik.cluster.callers.capacity import Capacity
+from konik.cluster.callers.fairness import Budget, Capacity
 from konik.cluster.clock import Clock
 from konik.statemachine.rejection import Code, Rejection
 

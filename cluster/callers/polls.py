@@ -32,7 +32,7 @@ from typing import Protocol
 
 from konik.api.pb.internal_pb2 import OfferTickets, ReturnAttempts, Ticket, TicketRef, WithdrawTickets
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
-from konik.cluster.callers.budget import Budget
+from konik.cluster.callers.fairness import Budget
 from konik.cluster.callers.poll_limits import TICKETS_PER_COMMAND_MAX, Allowance, PollLimits
 from konik.cluster.clock import Clock, Scheduler
 from konik.statemachine.entry import Process, Result

@@ -16,9 +16,7 @@ from dataclasses import dataclass, field
 from math import inf
 
 from konik.cluster import entries
-from konik.cluster.callers.capacity import Capacity
-from konik.cluster.callers.contention import Contention
-from konik.cluster.callers.fair_queue import FairQueue
+from konik.cluster.callers.fairness import Capacity, Contention, FairQueue
 from konik.cluster.clock import Clock, LeaderClock, Scheduler, Timer
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
 from konik.cluster.histogram import COUNTS, SECONDS, Histogram

@@ -12,8 +12,7 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Final
 
-from konik.cluster.callers.budget import Budget
-from konik.cluster.callers.contention import Contention
+from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.clock import Scheduler
 
 RUNNING_MAX: Final = 32

@@ -3,8 +3,7 @@
 from collections.abc import Callable
 
 from konik.cluster.callers.barrier import Barrier
-from konik.cluster.callers.budget import Budget
-from konik.cluster.callers.contention import Contention
+from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.callers.quotas import Quotas
 from konik.cluster.callers.watches import ReadTracker, Watches
 from konik.cluster.clock import Clock

@@ -4,5 +4,5 @@ The log, the store and peer admission recognise format 0 in order to refuse it. 
 
 * `state` converts the keys and values of a checkpoint.
 * `commands` and `messages` apply the log entries after that checkpoint with the meaning that they had.
-* `directory` migrates the data directory of a single node, atomically.
+* `directory` migrates the data directory of a single node atomically, and the state of a restored backup.
 """

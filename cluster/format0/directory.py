@@ -1,10 +1,13 @@
-"""Migrates the data directory of a single node from format 0.
+"""Migrates the data directory of a single node, or the state of a restored backup, from format 0.
+
+A directory takes three steps:
 
 1. The migrated state, including the log's tail, is written beside the old one. A crash leaves format 0 untouched.
 2. One transaction converts the log and drops the entries that are now applied. This is the commit point.
 3. One rename replaces the old state. After a crash the next start does that.
 
-Members of a larger cluster are refused. Their checkpoints differ, so their migrated states would differ too.
+Members of a larger cluster are refused. Their checkpoints differ, so their migrated states would differ too. A
+backup is one checkpoint, so every node gets the same result from it.
 """
 
 import os
@@ -21,19 +24,17 @@ from konik.cluster import data_formats
 from konik.cluster.config import Config
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.files import sync_directory
-from konik.cluster.format0.errors import MigrationRefused
-from konik.cluster.format0.replay import replay
-from konik.cluster.format0.state import convert_state
-from konik.cluster.format0.target import MigrationTarget
+from konik.cluster.format0.replay import MigrationRefused, replay
+from konik.cluster.format0.state import MigrationTarget, convert_state
 from konik.cluster.journal import identity, journal, layout, records
 from konik.cluster.journal.identity import DirectoryLock
 from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import Membership, is_membership, unpack
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.errors import CorruptState
-from konik.cluster.store.image import MEMBERS
+from konik.cluster.store.image import MAP_BYTES, MEMBERS, Image
 from konik.cluster.store.snapshot import DATA_FILE
-from konik.cluster.store.startup import open_store
+from konik.cluster.store.startup import is_format_0_state, open_store
 
 MIGRATED_DIRECTORY: Final = STATE_DIRECTORY + ".migrated"
 _SPARE_MAP_BYTES: Final = 64 << 20
@@ -138,3 +139,17 @@ def _install(migrated: Path, state: Path) -> None:
     sync_directory(state)
     shutil.rmtree(migrated)
     sync_directory(state.parent)
+
+
+def migrate_restored_state(directory: Path) -> None:
+    """Replaces the verified state in `directory` if it is of format 0. The caller syncs the directory."""
+    migrated = directory / "migrated"
+    with closing(Image(directory, MAP_BYTES)) as source:
+        checkpoint = source.checkpoint()
+        if checkpoint is None or not is_format_0_state(source):
+            return
+        with closing(MigrationTarget(migrated, checkpoint)) as target:
+            convert_state(source, target)
+            target.flush()
+    os.replace(migrated / DATA_FILE, directory / DATA_FILE)
+    shutil.rmtree(migrated)

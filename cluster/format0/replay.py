@@ -14,9 +14,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.cluster import entries
 from konik.cluster.format0 import commands, messages
-from konik.cluster.format0.errors import MigrationRefused
-from konik.cluster.format0.state import TENANT
-from konik.cluster.format0.target import MigrationTarget
+from konik.cluster.format0.state import TENANT, MigrationTarget
 from konik.cluster.raft.membership import is_membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.errors import StoreError
@@ -32,6 +30,10 @@ from konik.statemachine.timing import entry_time, timers
 from konik.statemachine.timing.timestamps import milliseconds
 
 log = structlog.get_logger()
+
+
+class MigrationRefused(StoreError):
+    """The data cannot be migrated, and was not changed. The message says what to do."""
 
 
 def replay(tail: Sequence[Entry], target: MigrationTarget) -> None:

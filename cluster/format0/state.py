@@ -15,16 +15,20 @@
 | client request ids  | a timer drops them                                                             |
 """
 
+import time
 from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
 from typing import Any, Final
 
+import structlog
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.internal_pb2 import AttemptRef, ForgetNode, TaskWorkerRef, Ticket, Timer, WaitingTicket
 from konik.cluster.format0.messages import QueuedAttempt
-from konik.cluster.format0.target import MigrationTarget
 from konik.cluster.store.errors import UnknownStateFormat
-from konik.cluster.store.image import TABLES, Image
+from konik.cluster.store.image import MAP_BYTES, PAGE_BYTES, TABLES, Checkpoint, Image
+from konik.cluster.store.store import Store
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Plans
 from konik.statemachine.dedup import NONCE_BYTES
@@ -33,6 +37,10 @@ from konik.statemachine.storage import keys, tables
 from konik.statemachine.storage.tables import Table
 from konik.statemachine.timing import entry_time, timers
 from konik.statemachine.timing.timestamps import milliseconds
+
+BATCH_KEYS: Final = 50_000
+BATCH_BYTES: Final = 32 << 20
+PROGRESS_SECONDS: Final = 2.0
 
 TENANT: Final = DEFAULT_TENANT
 """Format 0 had no way to create another tenant."""
@@ -57,6 +65,48 @@ _CLIENT_ID_COUNT: Final = b"mclient-ids" + keys.text(TENANT)
 
 Converter = Callable[[Image, Context, bytes, bytes], None]
 """Writes what one key and value of the source become."""
+
+log = structlog.get_logger()
+
+
+class MigrationTarget:
+    """A new state in the directory `path`. It is incomplete until `flush` was called after the last write."""
+
+    def __init__(self, path: Path, checkpoint: Checkpoint) -> None:
+        """`checkpoint` describes the finished state, except for its hash."""
+        path.mkdir(mode=0o700)
+        image = Image(path, MAP_BYTES)
+        try:
+            image.write(replace(checkpoint, hash=0), {})
+            image.renew()
+        except BaseException:
+            image.close()
+            raise
+        self.store = Store(image)
+        self._reported = time.monotonic()
+
+    def progress(self, **done: int) -> None:
+        """Flushes a full batch, and logs `done` at intervals. No scan of the store may be open."""
+        if len(self.store.live) >= BATCH_KEYS or self.store.live.bytes >= BATCH_BYTES:
+            self.flush()
+        if (now := time.monotonic()) >= self._reported + PROGRESS_SECONDS:
+            self._reported = now
+            log.info("migrating from format 0", **done)
+
+    def flush(self) -> None:
+        """Writes all changes to the disk and syncs them."""
+        store, changes = self.store, self.store.live
+        fold = store.freeze()
+        for _ in fold:
+            pass
+        assert fold.sum is not None
+        checkpoint = replace(store.checkpoint, hash=fold.sum)
+        store.image.reserve(2 * changes.bytes + (4 * len(changes) + 16) * PAGE_BYTES)
+        store.image.write(checkpoint, changes.pairs)
+        store.settle(checkpoint)
+
+    def close(self) -> None:
+        self.store.close()
 
 
 def convert_state(source: Image, target: MigrationTarget) -> None:

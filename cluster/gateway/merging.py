@@ -1,7 +1,7 @@
-"""Asks every partition for its share of a query, and merges the shares.
+"""Asks every partition and combines the answers: the shares of a query, or the survey of a command.
 
 An answer is whole, or it is a refusal that names a partition. Each share is a linearisable read of its partition, but
-the partitions are not read at the same instant.
+the partitions are not read at the same instant. `statemachine/partitions/surveys.py` explains surveys.
 """
 
 import asyncio
@@ -14,6 +14,7 @@ from konik.cluster.callers.proposer import HOLD_SECONDS_MAX
 from konik.cluster.partitions.interface import Partition, Partitions
 from konik.cluster.replica.frontend import FOLLOW_SECONDS_MIN, Call
 from konik.statemachine.entry import Result, refused
+from konik.statemachine.partitions import surveys
 from konik.statemachine.partitions.routing import Routing
 from konik.statemachine.queries.merging import merges
 from konik.statemachine.queries.merging.merge import DifferentIndexes, Unsettled
@@ -189,3 +190,20 @@ async def _follow_all(partitions: Partitions, routing: Routing, merged: _Query) 
         first_answers.cancel()
         for task in watches:
             task.cancel()
+
+
+async def survey(partitions: Partitions, call: Call, request: bytes, deadline_s: float | None) -> bytes | Result:
+    """Returns the request to send as the command, or the command's refusal. It uses at most half of the deadline."""
+    if not surveys.is_needed(call.method, request):
+        return request
+    query, seconds = Call(call.method, call.tenant, call.principal), None if deadline_s is None else deadline_s / 2
+    while True:
+        table = partitions.routing
+        answers = await asyncio.gather(*(partitions[each].query(query, request, seconds) for each in table.partitions))
+        if partitions.routing.version == table.version:  # Otherwise runs may have moved to a new partition.
+            break
+    for number, answer in enumerate(answers):
+        if answer.code is Code.UNAVAILABLE:
+            message = f"{call.method} needs every partition, but partition {number} cannot answer: {answer.message}"
+            return refused(Code.UNAVAILABLE, message)
+    return surveys.conclude(call.method, request, answers)

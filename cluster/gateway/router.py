@@ -13,10 +13,10 @@ from functools import partial
 from time import monotonic
 from typing import Final
 
-from konik.cluster.callers.capacity import Capacity
+from konik.cluster.callers.fairness import Capacity
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_ANSWER, QUEUE_FULL, Done
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
-from konik.cluster.gateway import merging, surveys
+from konik.cluster.gateway import merging
 from konik.cluster.links.cluster_time import LAG_MS_MAX
 from konik.cluster.links.failover import INVITE_RETRY, UNKNOWN_OUTCOME
 from konik.cluster.links.partitions import ClusterPartitions
@@ -130,7 +130,7 @@ class Router:
         if not self._quotas.is_exempt(call) and (refusal := await self._quotas.charge(call, deadline_s)) is not None:
             return refusal
         if call.method in SURVEYS and len(self.partitions.routing.partitions) > 1:
-            surveyed = await surveys.run(self.partitions, call, request, _left(deadline_s, started))
+            surveyed = await merging.survey(self.partitions, call, request, _left(deadline_s, started))
             if isinstance(surveyed, Result):
                 return surveyed
             request = surveyed

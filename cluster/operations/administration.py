@@ -13,8 +13,7 @@ from konik.api.pb.cluster_pb2 import AuditPart, AuditRequest, BackupPart, Backup
 from konik.cluster.audit import retired
 from konik.cluster.config import Config
 from konik.cluster.operations import audit, backups, requests
-from konik.cluster.operations.holdings import ask_held, held_replicas
-from konik.cluster.operations.requests import ask
+from konik.cluster.operations.requests import ask, ask_held, held_replicas
 from konik.cluster.partitions.interface import Partitions
 from konik.cluster.partitions.layout import PARTITIONS_DIRECTORY
 from konik.cluster.partitions.split.coordinator import BEGIN_OPERATION, GET_OPERATION

@@ -21,8 +21,7 @@ from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
 from konik.cluster.config import Config
 from konik.cluster.operations import requests
 from konik.cluster.operations.requests import ask, received
-from konik.cluster.partitions.interface import Partition, Partitions
-from konik.cluster.partitions.placement.submission import submit
+from konik.cluster.partitions.interface import Partition, Partitions, submit
 from konik.cluster.recovery import backup_file
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys

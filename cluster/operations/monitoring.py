@@ -5,8 +5,8 @@ from typing import Final, NamedTuple
 
 from konik.cluster.config import Config
 from konik.cluster.operations import requests
-from konik.cluster.operations.holdings import ask_held, held_replicas
 from konik.cluster.operations.replica import READY_SECONDS_MAX
+from konik.cluster.operations.requests import ask_held, held_replicas
 from konik.cluster.partitions.interface import Partitions
 from konik.cluster.replica.metrics import Measurements
 from konik.statemachine.rejection import Rejection

@@ -1,10 +1,11 @@
-"""The names of a replica's operations and streams, and two ways to call them that raise refusals."""
+"""The names of a replica's operations and streams, and the calls to them, which raise refusals."""
 
 import asyncio
 from collections.abc import AsyncGenerator
 from typing import Final
 
-from konik.cluster.partitions.interface import Partition
+from konik.cluster.partitions.interface import Partition, Partitions
+from konik.statemachine.partitions.routing import DEFINITIONS
 from konik.statemachine.rejection import Code, Rejection
 
 STATUS: Final = "status"
@@ -49,3 +50,24 @@ async def received(replica: Partition, name: str, request: bytes = b"") -> Async
             raise Rejection(result.code, result.message)
     finally:
         stream.close()
+
+
+def held_replicas(partitions: Partitions, node: str) -> list[Partition]:
+    """Returns the replicas that the routing table places on the node, by partition number."""
+    return [
+        partitions.replica(number, node)
+        for number, placement in enumerate(partitions.routing.table.placements)
+        if number == DEFINITIONS or node in placement.nodes
+    ]
+
+
+async def ask_held(partitions: Partitions, node: str, name: str, *, seconds: float) -> dict[int, bytes | Rejection]:
+    """Runs an operation on all of the node's replicas concurrently. Returns each partition's answer or refusal."""
+
+    async def outcome(replica: Partition) -> tuple[int, bytes | Rejection]:
+        try:
+            return replica.number, await ask(replica, name, seconds=seconds)
+        except Rejection as rejection:
+            return replica.number, rejection
+
+    return dict(await asyncio.gather(*map(outcome, held_replicas(partitions, node))))

@@ -1,9 +1,14 @@
 """The interface through which a process reaches the partitions of its cluster."""
 
+import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
+from functools import partial
 from typing import NamedTuple, Protocol
 
+from google.protobuf.message import Message
+
 from konik.cluster.callers.proposer import Done
+from konik.cluster.futures import resolve
 from konik.cluster.partitions.streams import Stream
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result
@@ -87,3 +92,16 @@ class Partitions(Protocol):
 
     def replica(self, number: int, node: str) -> Partition:
         """Returns the replica on that node. If it is down, calls get UNAVAILABLE at once."""
+
+
+def method_of(request: Message) -> str:
+    """Returns the internal command that is named after the request's type."""
+    return f"konik.{request.DESCRIPTOR.name}"
+
+
+async def submit(partition: Partition, request: Message) -> Result:
+    """Runs the request's internal command, and returns its result."""
+    answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
+    raw = request.SerializeToString(deterministic=True)
+    partition.submit_internal(method_of(request), raw, partial(resolve, answer))
+    return await answer

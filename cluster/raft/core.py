@@ -29,9 +29,8 @@ from konik.cluster.raft.messages import (
     TimeoutNow,
     VoteAnswer,
 )
-from konik.cluster.raft.outbox import Outbox
 from konik.cluster.raft.progress import Mode
-from konik.cluster.raft.ready import HardState, Ready, Settings
+from konik.cluster.raft.ready import HardState, Outbox, Ready, Settings
 from konik.cluster.raft.roles import Follower, Leader, Role
 from konik.cluster.raft.rules import (
     election,

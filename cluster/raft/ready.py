@@ -7,7 +7,22 @@ from collections.abc import Hashable
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from konik.cluster.raft.messages import Entry, Message
+from konik.cluster.raft.messages import (
+    Append,
+    Commit,
+    Entry,
+    Heartbeat,
+    HeartbeatAnswer,
+    Message,
+    RequestVote,
+    TimeoutNow,
+    VoteAnswer,
+)
+
+BEFORE_SYNC = frozenset({Append, Heartbeat, Commit, TimeoutNow, HeartbeatAnswer})
+"""The message types that may be sent before the sync, in addition to pre-votes and their answers. They promise nothing
+that a crash could break. Sending Appends early lets leader and followers write concurrently (thesis §10.2.1)."""
+_VOTING = (RequestVote, VoteAnswer)
 
 
 class HardState(NamedTuple):
@@ -82,3 +97,27 @@ class Settings:
             raise ValueError("leader_gone, leader_gone_rank and transfer must be positive")
         if min(self.batch_bytes, self.window_bytes, self.pin_bytes) <= 0 or self.log_bytes < self.pin_bytes:
             raise ValueError("batch_bytes, window_bytes and pin_bytes must be positive, log_bytes at least pin_bytes")
+
+
+class Outbox:
+    """Collects the messages, confirmed reads and snapshot requests for the next Ready. The fields are as in `Ready`.
+
+    Only `BEFORE_SYNC` decides whether a message may be sent before its write is durable, never the code that sends it.
+    """
+
+    __slots__ = ("after", "before", "reads", "snapshots")
+
+    def __init__(self) -> None:
+        self.before: list[tuple[str, Message]] = []
+        self.after: list[tuple[str, Message]] = []
+        self.reads: list[tuple[Hashable, int | None]] = []
+        self.snapshots: list[str] = []
+
+    def __bool__(self) -> bool:
+        return bool(self.before or self.after or self.reads or self.snapshots)
+
+    def send(self, peer: str, message: Message) -> None:
+        """Queue a message to be sent before or after the sync, depending on its type."""
+        kind = type(message)
+        early = kind in BEFORE_SYNC or (isinstance(message, _VOTING) and message.pre)
+        (self.before if early else self.after).append((peer, message))

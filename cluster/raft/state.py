@@ -10,8 +10,7 @@ from konik.cluster.raft.invariant import BrokenInvariant
 from konik.cluster.raft.log import Log
 from konik.cluster.raft.membership import Membership, is_membership, unpack
 from konik.cluster.raft.messages import Entry
-from konik.cluster.raft.outbox import Outbox
-from konik.cluster.raft.ready import HardState, Settings
+from konik.cluster.raft.ready import HardState, Outbox, Settings
 from konik.cluster.raft.roles import Candidate, Follower, Leader
 from konik.cluster.raft.writes import Writes
 

@@ -3,8 +3,8 @@
 The node first catches up, as for a read. It then takes a checkpoint and makes a snapshot of it, as for a lagging
 follower. The snapshot is read in chunks, and at most one chunk may be in memory at a time.
 
-With several partitions, the checkpoint must be at the backup's cut instead (`cut.py`). `operations/backups.py` joins
-the snapshots of all partitions.
+With several partitions, the checkpoint must be at the backup's cut instead, the entry that
+`statemachine/partitions/backups.py` names. `operations/backups.py` joins the snapshots of all partitions.
 """
 
 import asyncio
@@ -12,6 +12,7 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass
 from functools import partial
+from typing import Final
 
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.splits_pb2 import Split
@@ -20,7 +21,6 @@ from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
 from konik.cluster.consensus.disk import Snapshot
 from konik.cluster.node import Replica
 from konik.cluster.recovery import backup_file
-from konik.cluster.recovery.cut import CutCheckpoint
 from konik.cluster.replica.frontend import Frontend
 from konik.cluster.replica.metrics import LAST_BACKUP
 from konik.statemachine import version
@@ -29,8 +29,65 @@ from konik.statemachine.partitions.split import records
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.timing import entry_time
 
+PAUSE_SECONDS_MAX: Final = 5.0
+"""How long the replica may stop applying entries for a backup. After that, the backup fails instead."""
+
 CHECKPOINT_SECONDS_MAX = 60.0
 """How long to wait for the checkpoint, which a full disk may delay."""
+
+
+class CutCheckpoint:
+    """Waits for the cut of one backup, and takes a checkpoint at its entry.
+
+    Only one checkpoint is written at a time. If an earlier one is still being written at the cut, the applier pauses
+    until both are durable. Otherwise the replica continues at once.
+    """
+
+    def __init__(self, node: Replica, number: int, taken: Callable[[], None], failed: Callable[[str], None]) -> None:
+        """Calls one callback once, unless `close` comes first. `taken` runs before a later checkpoint starts."""
+        self._node, self._applier, self._number = node, node.services.applier, number
+        self._taken, self._failed = taken, failed
+        self._request = 0
+        self._is_closed = self._has_paused = False
+        self._on_entry_later()
+
+    def _on_entry_later(self) -> None:
+        self._applier.when_applied(self._applier.applied + 1, self._on_entry)
+
+    def _on_entry(self) -> None:
+        if self._is_closed:
+            return
+        cut = backups.latest(self._node.store)
+        if cut.number < self._number:
+            self._on_entry_later()
+        elif cut != (self._number, self._applier.applied):
+            self._fail("another backup has overtaken this one, or a snapshot has replaced the state; try again")
+        else:
+            if self._node.store.frozen is not None:
+                self._has_paused = True
+                self._applier.pause()
+                asyncio.get_running_loop().call_later(PAUSE_SECONDS_MAX, self._on_pause_timeout)
+            self._request = self._node.fresh_checkpoints.when_taken(self._on_checkpoint)
+
+    def _on_checkpoint(self) -> None:
+        self._taken()
+        self.close()
+
+    def _on_pause_timeout(self) -> None:
+        if not self._is_closed:
+            self._fail(self._node.checkpointer.trouble or "an earlier checkpoint is still being written; try again")
+
+    def _fail(self, reason: str) -> None:
+        self._failed(reason)
+        self.close()
+
+    def close(self) -> None:
+        """Stops waiting, and lets the applier continue."""
+        self._is_closed = True
+        self._node.fresh_checkpoints.forget(self._request)
+        if self._has_paused:
+            self._has_paused = False
+            self._node.services.scheduler.call_soon(self._applier.resume)
 
 
 @dataclass(frozen=True, slots=True)

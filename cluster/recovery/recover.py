@@ -10,15 +10,17 @@ recovery with the same cluster id completes it.
 """
 
 import secrets
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
+from typing import NamedTuple
 
 import lmdb
 
 from konik.api.pb.routing_pb2 import RoutingTable
+from konik.api.pb.splits_pb2 import Split
 from konik.cluster import entries
 from konik.cluster.audit.archive import Archive
 from konik.cluster.audit.trail import archived
@@ -32,19 +34,72 @@ from konik.cluster.raft.invariant import BrokenInvariant
 from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import Member, Membership, is_membership, unpack
 from konik.cluster.raft.messages import Entry
-from konik.cluster.recovery.replay import Replayed, replay
 from konik.cluster.store.errors import StoreError
 from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image
 from konik.cluster.store.snapshot import DATA_FILE
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.cluster.store.store import Store
 from konik.statemachine import version
-from konik.statemachine.partitions import routing
-from konik.statemachine.partitions.split import plans
+from konik.statemachine.entry import Accepted
+from konik.statemachine.machine import Machine
+from konik.statemachine.partitions import definitions, routing
+from konik.statemachine.partitions.routing import Routing
+from konik.statemachine.partitions.split import plans, records
 from konik.statemachine.release import THIS
 from konik.statemachine.timing import entry_time
 
 _LEADING_TO_A_TABLE = ("konik.InitialisePartition", "konik.BeginSplit")
+
+
+class Replayed(NamedTuple):
+    """The state after a replica's last entry, in which a split that has forked is past its start."""
+
+    changes: Mapping[bytes, bytes | None]
+    """The differences from the checkpoint on disk."""
+    hash: int
+    """The state checksum."""
+    accepted: list[Accepted]
+    """The commands that belong in the audit trail."""
+    partition: int
+    routing: Routing
+    definitions: int
+    """The sequence number of the latest definition update."""
+
+
+def replay(state: Path, tail: Iterable[Entry]) -> Replayed:
+    """Applies the entries that follow the checkpoint in `state`. Nothing is written. Raises StoreError."""
+    with closing(Image(state, MAP_BYTES)) as image:
+        store = Store(image)
+        machine, accepted = Machine(store, lambda index, command, error: None, (StoreError,)), []
+        for entry in tail:
+            if not entry.data:
+                machine.begin_term(entry.index, entry.term)
+            elif not is_membership(entry.data):
+                for output in machine.apply(entry.index, entries.unpack(entry.data)):
+                    accepted += [effect for effect in output.effects if isinstance(effect, Accepted)]
+        _finish_starting(store)
+        fold = store.begin_checksum()
+        for _ in fold:
+            pass
+        assert fold.sum is not None
+        return Replayed(
+            store.live.pairs,
+            fold.sum,
+            accepted,
+            routing.own_number(store),
+            routing.current(store),
+            definitions.latest(store),
+        )
+
+
+def _finish_starting(store: Store) -> None:
+    """Lets the parent of a split start cleaning. That is safe, because a recovery needs the child's replica too.
+
+    Partition 0 would tell the parent to, but its longer log may have recorded the end of the split already.
+    """
+    if (split := records.load(store)) is not None and split.phase == Split.STARTING:
+        split.phase, split.due_ms = Split.CLEANING, entry_time.now_ms(store)
+        records.save(store, split)
 
 
 class RecoveryRefused(Exception):

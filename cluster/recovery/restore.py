@@ -30,7 +30,7 @@ from konik.cluster.data_directory import (
     refuse_an_audit_trail,
 )
 from konik.cluster.files import sync_directory
-from konik.cluster.format0.backup import migrate_restored_state
+from konik.cluster.format0.directory import migrate_restored_state
 from konik.cluster.journal.identity import DirectoryRefused, Identity, WrongDirectory
 from konik.cluster.journal.journal import LINEAGE_TERMS, bootstrap
 from konik.cluster.partitions import layout

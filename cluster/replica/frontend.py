@@ -7,7 +7,7 @@ from time import monotonic
 from typing import NamedTuple
 
 from konik.cluster.callers.cancellations import Cancellations
-from konik.cluster.callers.capacity import Capacity
+from konik.cluster.callers.fairness import Capacity
 from konik.cluster.callers.polls import Polls
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER, QUEUE_FULL, Done
 from konik.cluster.callers.query_scheduler import QueryScheduler

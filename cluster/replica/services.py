@@ -14,16 +14,14 @@ from konik.api.pb.internal_pb2 import ConfigureCluster
 from konik.cluster.applier import Applier
 from konik.cluster.callers.backlogs import Backlogs
 from konik.cluster.callers.barrier import Barrier
-from konik.cluster.callers.budget import Budget
 from konik.cluster.callers.cancellations import Cancellations
-from konik.cluster.callers.contention import Contention
-from konik.cluster.callers.key_waiters import KeyWaiters
+from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.callers.polls import Polls
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.callers.quotas import Quotas
 from konik.cluster.callers.reads import Reads
 from konik.cluster.callers.state_reader import StateReader
-from konik.cluster.callers.watches import Watches
+from konik.cluster.callers.watches import KeyWaiters, Watches
 from konik.cluster.clock import Clock, LeaderClock, Scheduler
 from konik.cluster.config.address import Address
 from konik.cluster.config.resources import DEFAULT_MEMORY, DEFAULT_SHARES, Memory, TenantShares

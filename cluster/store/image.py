@@ -5,6 +5,9 @@ writes and slow reads. LMDB binds a write transaction to its thread, so each one
 
 The state thread has a long-lived read transaction too. Starting or ending a transaction writes to LMDB's mapped lock
 file while holding the GIL, which would block the whole node if the disk stalls.
+
+Each stored value has a checksum, because LMDB does not detect a flipped bit. The checksum also covers the key, which
+detects a value stored under the wrong key.
 """
 
 import os
@@ -16,10 +19,15 @@ from typing import NamedTuple
 
 import lmdb
 import msgpack
+from crc32c import crc32c
 
 from konik.cluster import data_formats
 from konik.cluster.store.errors import CorruptState, StoreError, UnknownStateFormat
-from konik.cluster.store.value_checksums import seal, unseal
+
+SEAL_BYTES = 4
+
+RESIDUE = 0x48674BC7
+"""The CRC32C of any bytes followed by their own CRC32C. So a record can be checked without taking it apart."""
 
 FORMAT = 1
 """The layout of the checkpoint record. `data_formats` versions the keys and values."""
@@ -53,6 +61,18 @@ CACHED_VALUES_MAX, CACHED_VALUE_BYTES_MAX = 1_000, 256
 
 PAGE_BYTES = os.sysconf("SC_PAGESIZE")
 """The size of a page in LMDB, which is that of the machine."""
+
+
+def seal(key: bytes, value: bytes) -> bytes:
+    """The record to be stored under `key` for `value`."""
+    return value + crc32c(value, crc32c(key)).to_bytes(SEAL_BYTES, "little")
+
+
+def unseal(key: bytes, record: bytes) -> bytes:
+    """The value in a stored record. Raises CorruptState if it is damaged, or belongs under another key."""
+    if crc32c(record, crc32c(key)) != RESIDUE or len(record) < SEAL_BYTES:
+        raise CorruptState(f"the state is damaged at key {key!r:.200} and must be rebuilt: wrong checksum")
+    return record[:-SEAL_BYTES]
 
 
 @dataclass(frozen=True, slots=True)

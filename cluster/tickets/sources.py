@@ -2,18 +2,56 @@
 
 import asyncio
 from collections.abc import Callable
+from typing import Any, Protocol
 
-from konik.cluster.callers.budget import Budget
+from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster.callers.cancellations import Held, Notify
-from konik.cluster.callers.contention import Contention
+from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.callers.poll_limits import PollLimits
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.tickets.channels import LinkChannel
 from konik.cluster.tickets.dispatcher import Dispatcher
-from konik.cluster.tickets.interface import TaskSource
 from konik.cluster.tickets.protocol import Channel, Message
 from konik.statemachine.partitions.routing import Routing
+
+
+class AssignedTask(Protocol):
+    """An attempt that is to be written to a worker's stream."""
+
+    @property
+    def task_run_id(self) -> bytes:
+        """The serialised TaskRunId."""
+
+    @property
+    def attempt_number(self) -> int: ...
+
+    @property
+    def timeout_s(self) -> int: ...
+
+    def response(self) -> bytes:
+        """The serialised PollTaskResponse."""
+
+
+class TaskSource(Protocol):
+    """The polls of one stream; see `PollStream`. `written` and `give_back` accept only what `take` has returned."""
+
+    ended: bool
+
+    @property
+    def outstanding(self) -> int: ...
+
+    def ask(self, request: PollTaskRequest) -> None: ...
+
+    def take(self) -> AssignedTask | None: ...
+
+    def written(self, task: Any, /) -> None: ...
+
+    def give_back(self, task: Any, /) -> None: ...
+
+    def hand_over(self) -> list[PollTaskRequest] | None: ...
+
+    def close(self) -> None: ...
 
 
 class TaskSources:

@@ -648,10 +648,10 @@ _BACKUP = (
     ),
     Mutant(
         "no checkpoint is of half an entry",
-        "konik.cluster.store.fresh_checkpoints",
+        "konik.cluster.store.log_compaction",
         " and self._applier.is_between_entries",
         "",
-        "unit/cluster/store/test_fresh_checkpoints.py::test_none_begins_in_the_middle_of_an_entry",
+        "unit/cluster/store/test_log_compaction.py::test_none_begins_in_the_middle_of_an_entry",
     ),
     Mutant(
         "a backup's description has a checksum",
@@ -741,7 +741,7 @@ _BACKUP = (
 _RECOVERY = (
     Mutant(
         "a partition's snapshot ends at the cut",
-        "konik.cluster.recovery.cut",
+        "konik.cluster.recovery.backup",
         "if self._node.store.frozen is not None:",
         "if False:",
         PARTITIONS + "test_a_snapshot_ends_at_the_cut_although_an_earlier_checkpoint_delays_it",

@@ -8,9 +8,9 @@ import pytest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.cluster import entries
-from konik.cluster.format0 import messages, target
-from konik.cluster.format0.errors import MigrationRefused
-from konik.cluster.format0.replay import replay
+from konik.cluster.format0 import messages
+from konik.cluster.format0 import state as format0_state
+from konik.cluster.format0.replay import MigrationRefused, replay
 from konik.cluster.format0.state import convert_state
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.errors import UnknownStateFormat
@@ -30,7 +30,7 @@ def migrated(directory, pairs, tail=()):
     with closing(Image(directory, MAP_BYTES)) as source:
         source.write(CHECKPOINT, dict(pairs))
         source.renew()
-        with closing(target.MigrationTarget(directory / "new", CHECKPOINT)) as new:
+        with closing(format0_state.MigrationTarget(directory / "new", CHECKPOINT)) as new:
             convert_state(source, new)
             replay([Entry(*entry) for entry in tail], new)
             new.flush()
@@ -102,7 +102,7 @@ def test_the_replay_is_exact_for_other_logs(seed, tmp_path):
 def test_the_size_of_the_batches_does_not_change_the_result(log, tmp_path, monkeypatch):
     index, pairs = log["states"][-2]
     whole = migrated(tmp_path / "whole", pairs, log["entries"][index:])
-    monkeypatch.setattr(target, "BATCH_KEYS", 300)
+    monkeypatch.setattr(format0_state, "BATCH_KEYS", 300)
     assert migrated(tmp_path / "batches", pairs, log["entries"][index:]) == whole
 
 

@@ -10,16 +10,17 @@ import msgpack
 import pytest
 
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, make_data_directory
-from konik.cluster.format0 import directory, target
+from konik.cluster.format0 import directory
+from konik.cluster.format0 import state as format0_state
 from konik.cluster.format0.directory import migrate_directory
-from konik.cluster.format0.errors import MigrationRefused
+from konik.cluster.format0.replay import MigrationRefused
 from konik.cluster.journal import layout, records
 from konik.cluster.journal.identity import DirectoryInUse, DirectoryLock, WrongDirectory, WrongFormat
 from konik.cluster.raft.membership import Membership
 from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.recover import survivor
 from konik.cluster.recovery.restore import restore_data_directory
-from konik.cluster.store import image, value_checksums
+from konik.cluster.store import image
 from konik.cluster.store.errors import CorruptState, StoreError, UnknownStateFormat
 from konik.cluster.store.startup import open_store
 from tests.releases import finishing, stored
@@ -57,14 +58,14 @@ def contents(config):
 
 def named_formats(config):
     log, state, _ = contents(config)
-    meta = msgpack.unpackb(value_checksums.unseal(image.HEAD, state[image.HEAD]))[-1]
+    meta = msgpack.unpackb(image.unseal(image.HEAD, state[image.HEAD]))[-1]
     return records.unseal(b"format", log[b"format"]), meta["format"]
 
 
 def set_meta(state, **meta):
     with editing(state) as transaction:
-        *fields, old = msgpack.unpackb(value_checksums.unseal(image.HEAD, transaction.get(image.HEAD)))
-        transaction.put(image.HEAD, value_checksums.seal(image.HEAD, msgpack.packb((*fields, old | meta))))
+        *fields, old = msgpack.unpackb(image.unseal(image.HEAD, transaction.get(image.HEAD)))
+        transaction.put(image.HEAD, image.seal(image.HEAD, msgpack.packb((*fields, old | meta))))
 
 
 def start(config):
@@ -166,7 +167,7 @@ def test_a_migration_that_is_killed_at_any_step_can_be_repeated(format_0, tmp_pa
         return run
 
     with monkeypatch.context() as patched:
-        patched.setattr(target, "BATCH_KEYS", 800)
+        patched.setattr(format0_state, "BATCH_KEYS", 800)
         for owner, name in ((image.Image, "write"), (layout, "begin"), (os, "replace"), (directory, "sync_directory")):
             patched.setattr(owner, name, observed(getattr(owner, name)))
         migrate_directory(format_0)

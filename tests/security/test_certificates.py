@@ -9,7 +9,7 @@ import pytest_asyncio
 from cryptography import x509
 from structlog.testing import capture_logs
 
-from konik.api.auth.listener import Listener, by_certificate
+from konik.api.auth.callers import Listener, by_certificate
 from konik.cluster.config import ListenerConfig
 from konik.cluster.config.address import Address
 from konik.cluster.peers.tls import TlsFiles

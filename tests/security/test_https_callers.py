@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import uvloop
 from starlette.applications import Starlette
 
+from konik.api.auth.callers import by_certificate
 from konik.api.auth.certificates import Certificates
-from konik.api.auth.listener import by_certificate
 from konik.api.http.connect import Connect
 from konik.api.http.server import Http
 from konik.api.pb.security_pb2 import Principal

@@ -27,14 +27,19 @@ from konik.cluster.clock import Clock
 from konik.cluster.config import Config
 from konik.cluster.consensus.network import Hello
 from konik.cluster.courier import Send
+from konik.cluster.partitions.interface import method_of
 from konik.cluster.partitions.placement import moves, planner
-from konik.cluster.partitions.placement.leadership import LeaderHandover
-from konik.cluster.partitions.placement.submission import method_of
 from konik.cluster.replica.services import Services
 from konik.statemachine.entry import Result
 from konik.statemachine.partitions import routing
 from konik.statemachine.partitions.routing import DEFINITIONS, SINGLE, Routing
 from konik.statemachine.rejection import Code, Rejection
+
+STEADY_SECONDS: Final = 5.0
+"""How long the preferred node must have been up to date. A node that restarts in a loop never becomes the leader."""
+
+RETURN_SECONDS: Final = 300.0
+"""The wait if the preferred node's process has led before. An operator may have moved the leadership away from it."""
 
 CHECK_SECONDS: Final = 0.2
 """How often `PlacementDuties.check` should be called."""
@@ -43,6 +48,34 @@ ANSWER_SECONDS_MAX: Final = 5.0
 """How long a leader waits for the result of a change before it sends one again."""
 
 log = structlog.get_logger()
+
+
+class LeaderHandover:
+    """Decides when one replica gives up its leadership. Followers observe too, since they may lead later."""
+
+    def __init__(self) -> None:
+        self._has_led: bytes | None = None
+        """The last process of the preferred node that was seen leading."""
+        self._ready: tuple[bytes, float] | None = None
+        """The process that could take over, and since when."""
+
+    def on_preferred_leading(self, process: bytes) -> None:
+        self._has_led = process
+
+    def is_due(self, successor: bytes | None, now: float) -> bool:
+        """`successor` is the preferred node's process if this replica leads and that one is up to date.
+
+        After returning True it waits again, in case the transfer fails.
+        """
+        if successor is None:
+            self._ready = None
+            return False
+        if self._ready is None or self._ready[0] != successor:
+            self._ready = successor, now
+        if now - self._ready[1] < (RETURN_SECONDS if successor == self._has_led else STEADY_SECONDS):
+            return False
+        self._ready = None
+        return True
 
 
 class PlacementDuties:

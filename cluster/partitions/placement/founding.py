@@ -17,9 +17,9 @@ from konik.cluster.data_directory import BootstrapMode, has_data_directory, make
 from konik.cluster.files import sync_directory
 from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.partitions import layout
+from konik.cluster.partitions.interface import submit
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import planner
-from konik.cluster.partitions.placement.submission import submit
 from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code
 

@@ -11,9 +11,9 @@ from google.protobuf.message import Message
 from konik.api.pb.cluster_pb2 import RebalancePlan, RebalanceRequest, ReplicaMove
 from konik.api.pb.routing_pb2 import DrainNode, RoutingTable, SetRebalancing
 from konik.cluster.callers.proposer import NO_LEADER
+from konik.cluster.partitions.interface import submit
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import planner
-from konik.cluster.partitions.placement.submission import submit
 from konik.statemachine.partitions.routing import SINGLE, holders
 from konik.statemachine.partitions.split import plans
 from konik.statemachine.rejection import Code, Rejection, failed_precondition

@@ -34,8 +34,8 @@ from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.replica.services import Services
 from konik.cluster.store.checkpoint import Checkpointer
 from konik.cluster.store.errors import StoreError
-from konik.cluster.store.fresh_checkpoints import FreshCheckpoints
 from konik.cluster.store.image import Checkpoint
+from konik.cluster.store.log_compaction import FreshCheckpoints
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
 from konik.statemachine.entry import Forked, Result

@@ -14,8 +14,8 @@ from google.protobuf.message import Message
 from konik.api.pb.routing_pb2 import DrainNode, RoutingTable, SetRebalancing
 from konik.cluster.config import Config, load
 from konik.cluster.consensus.network import Hello
-from konik.cluster.partitions.placement import duties, founding, leadership, planner
-from konik.cluster.partitions.placement.submission import method_of
+from konik.cluster.partitions.interface import method_of
+from konik.cluster.partitions.placement import duties, founding, planner
 from konik.cluster.peers.admission import Admission
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.replica.services import SessionEnded
@@ -152,7 +152,7 @@ class Moving(Partitioned):
             group.found_on(list(self.routing.table.placements[group.number].nodes))
 
     def simulate(self, seconds: float) -> None:
-        with patch.object(leadership, "STEADY_SECONDS", 0.5), patch.object(duties, "ANSWER_SECONDS_MAX", 1.0):
+        with patch.object(duties, "STEADY_SECONDS", 0.5), patch.object(duties, "ANSWER_SECONDS_MAX", 1.0):
             self._supervise()
             super().simulate(seconds)
 

@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING
 
 import msgpack
 
-from konik.cluster.callers.budget import Budget
-from konik.cluster.callers.contention import Contention
+from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.callers.poll_limits import PollLimits
 from konik.cluster.tickets import protocol
 from konik.cluster.tickets.dispatcher import Dispatcher

@@ -13,7 +13,7 @@ import pytest
 import pytest_asyncio
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from konik.api.auth.listener import Listener
+from konik.api.auth.callers import Listener
 from konik.api.grpc.admin import AdminService
 from konik.api.grpc.methods import RPCS
 from konik.api.grpc.server import OPTIONS, HandlerTable, handlers

@@ -8,8 +8,8 @@ import grpc
 import pytest
 import pytest_asyncio
 
+from konik.api.auth.callers import Listener, as_anonymous, by_certificate
 from konik.api.auth.certificates import Certificates
-from konik.api.auth.listener import Listener, as_anonymous, by_certificate
 from konik.api.grpc.admin import STATUS_PATH
 from konik.api.grpc.server import Port, handlers
 from konik.api.pb.cluster_pb2 import NodeStatus

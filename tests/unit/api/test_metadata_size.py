@@ -6,7 +6,7 @@ import grpc
 import pytest
 from google.rpc.status_pb2 import Status
 
-from konik.api.auth.listener import Listener
+from konik.api.auth.callers import Listener
 from konik.api.grpc.methods import RPCS
 from konik.api.responses import DETAILS, shortened
 from konik.cluster.config.address import Address

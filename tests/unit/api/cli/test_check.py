@@ -10,8 +10,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, rsa
 
+from konik.api.auth.callers import Listener, by_certificate
 from konik.api.auth.certificates import Certificates
-from konik.api.auth.listener import Listener, by_certificate
 from konik.api.cli import check
 from konik.api.cli.check import findings
 from konik.cluster.config import load

@@ -8,7 +8,7 @@ import pytest
 from structlog.testing import CapturingLogger
 
 from konik.api.auth.operators import is_loopback
-from konik.api.grpc import backup
+from konik.api.grpc import admin
 from konik.api.grpc.admin import ADD_MEMBER_PATH, AUDIT_PATH, BACKUP_PATH, REMOVE_MEMBER_PATH, TRANSFER_PATH
 from konik.api.pb.cluster_pb2 import AddMemberRequest, BackupPart, RemoveMemberRequest, TransferLeadershipRequest
 from konik.api.pb.ids_pb2 import PrincipalId
@@ -167,7 +167,7 @@ async def test_a_backup_is_given_no_faster_than_it_is_taken_and_ends_with_its_ca
 
 
 async def test_a_caller_that_takes_nothing_for_long_gets_no_more(serving, client, monkeypatch):
-    monkeypatch.setattr(backup, "STALL_SECONDS_MAX", 0.2)
+    monkeypatch.setattr(admin, "STALL_SECONDS_MAX", 0.2)
     serving.has_backup(endless([]))
     call = client.channel.unary_stream(BACKUP_PATH)(b"")
     await call.read()

@@ -10,7 +10,7 @@ from google.protobuf.empty_pb2 import Empty
 from google.rpc.error_details_pb2 import RetryInfo
 from google.rpc.status_pb2 import Status
 
-from konik.api.auth.listener import Listener
+from konik.api.auth.callers import Listener
 from konik.api.grpc.methods import RPCS
 from konik.api.grpc.unary import Unary
 from konik.api.pb.cluster_pb2 import NodeStatus

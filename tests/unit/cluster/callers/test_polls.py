@@ -10,8 +10,7 @@ from konik.api.pb.internal_pb2 import OfferTickets, ReturnAttempts, WithdrawTick
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, PollTaskResponse
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.cluster.callers import poll_limits
-from konik.cluster.callers.budget import BURST_SECONDS_MAX, Budget
-from konik.cluster.callers.contention import Contention
+from konik.cluster.callers.fairness import BURST_SECONDS_MAX, Budget, Contention
 from konik.cluster.callers.poll_limits import TICKETS_PER_COMMAND_MAX
 from konik.cluster.callers.polls import BATCH_SECONDS, WITHDRAWAL_SECONDS, Polls, PollStream
 from konik.statemachine.entry import Process, Result, ok

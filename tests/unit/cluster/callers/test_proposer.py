@@ -7,7 +7,7 @@ import pytest
 
 from konik.cluster import entries
 from konik.cluster.callers import proposer as proposers
-from konik.cluster.callers.contention import CONTENTION_SECONDS, Contention
+from konik.cluster.callers.fairness import CONTENTION_SECONDS, Contention
 from konik.cluster.callers.proposer import (
     ANSWER_SECONDS_MAX,
     BUSY_PAUSE_SECONDS,

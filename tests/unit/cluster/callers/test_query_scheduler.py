@@ -4,8 +4,7 @@ import asyncio
 
 import pytest
 
-from konik.cluster.callers.budget import Budget
-from konik.cluster.callers.contention import CONTENTION_SECONDS, Contention
+from konik.cluster.callers.fairness import CONTENTION_SECONDS, Budget, Contention
 from konik.cluster.callers.query_scheduler import CONTENDED_RUNNING_MAX, RUNNING_MAX, TURN_SECONDS, QueryScheduler
 from tests.unit.cluster.hand_clock import HandClock
 

@@ -1,6 +1,6 @@
 from konik.api.pb.routing_pb2 import ClusterNode, Placement, RoutingTable
 from konik.cluster.partitions.placement import moves
-from konik.cluster.partitions.placement.leadership import RETURN_SECONDS, STEADY_SECONDS, LeaderHandover
+from konik.cluster.partitions.placement.duties import RETURN_SECONDS, STEADY_SECONDS, LeaderHandover
 from konik.cluster.raft.membership import Member, Membership
 
 

@@ -205,10 +205,10 @@ def test_sets_are_not_walked() -> None:
     """The order of a set changes with the hash seed: no loop, and no call that keeps order, is over one."""
     folder = Path(core_module.__file__).parent
     literals = [
-        (path.name, node.lineno)
+        path.name
         for path in folder.glob("*.py")
         for node in ast.walk(ast.parse(path.read_text()))
-        if isinstance(node, ast.Set | ast.SetComp) and path.name != "outbox.py"
+        if isinstance(node, ast.Set | ast.SetComp)
     ]
-    assert literals == [], "only the table in outbox.py, which is asked and never walked, is a set"
+    assert literals == ["ready.py"], "only BEFORE_SYNC, which is asked and never walked, is a set"
     assert sys.flags.optimize == 0

@@ -20,9 +20,8 @@ from konik.cluster.raft.ready import HardState
 from konik.cluster.recovery.backup_file import BackupRefused
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.store import image
-from konik.cluster.store.image import MEMBERS
+from konik.cluster.store.image import MEMBERS, SEAL_BYTES, seal
 from konik.cluster.store.startup import open_store
-from konik.cluster.store.value_checksums import SEAL_BYTES, seal
 from konik.statemachine.meta import cluster_config
 from konik.statemachine.version import KNOWN, UnknownVersion
 from tests.unit.cluster.recovery.backup_making import INDEX, OLD, TERM, backup_of, configuration, state

@@ -8,12 +8,11 @@ from typing import Any
 import pytest
 
 from konik.cluster.callers import query_scheduler
-from konik.cluster.callers.budget import Budget
-from konik.cluster.callers.contention import Contention
-from konik.cluster.callers.key_waiters import KeyWaiters
+from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.callers.query_scheduler import RUNNING_MAX
 from konik.cluster.callers.reads import Reads
+from konik.cluster.callers.watches import KeyWaiters
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
 from konik.cluster.peers.frames import REQUEST_BYTES_MAX
 from konik.cluster.replica import frontend

@@ -1,16 +1,117 @@
 """The log is kept short by what it holds, even if none of that changes the state."""
 
 from collections.abc import Iterator
+from dataclasses import dataclass, field
 from typing import Any
 
 import pytest
 
 from konik.cluster.raft.log import ENTRY_OVERHEAD_BYTES, Log
 from konik.cluster.raft.messages import Entry
-from konik.cluster.store.fresh_checkpoints import FreshCheckpoints
-from konik.cluster.store.log_compaction import LogCompactor
+from konik.cluster.store.log_compaction import FreshCheckpoints, LogCompactor
 
 LARGE = 1_000 - ENTRY_OVERHEAD_BYTES
+
+
+@dataclass
+class FreshWorld:
+    """Store and applier in all that is asked of them."""
+
+    durable: int = 5
+    applied: int = 5
+    applied_term: int = 2
+    frozen: object = None
+    is_between_entries: bool = True
+    started: list[tuple[int, int]] = field(default_factory=list)
+    heard: list[str] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        fresh_world: Any = self
+        self.fresh = FreshCheckpoints(fresh_world, fresh_world, self.start)
+
+    @property
+    def checkpoint(self) -> Any:
+        @dataclass
+        class Checkpoint:
+            index: int
+
+        return Checkpoint(self.durable)
+
+    def start(self, index: int, term: int) -> None:
+        self.started.append((index, term))
+        self.frozen = index
+
+    def end(self) -> None:
+        assert isinstance(self.frozen, int), "no checkpoint is on its way"
+        self.durable, self.frozen = self.frozen, None
+        self.fresh.poll()
+
+    def ask(self, name: str) -> int:
+        return self.fresh.when_taken(lambda: self.heard.append(name))
+
+
+@pytest.fixture
+def fresh_world() -> FreshWorld:
+    return FreshWorld()
+
+
+def test_nothing_is_done_if_the_last_checkpoint_has_everything(fresh_world: FreshWorld) -> None:
+    fresh_world.ask("a")
+    assert fresh_world.heard == ["a"] and fresh_world.started == []
+
+
+def test_a_checkpoint_of_what_is_applied_is_taken_and_heard_of_when_it_is_durable(fresh_world: FreshWorld) -> None:
+    fresh_world.applied = 9
+    fresh_world.ask("a")
+    assert fresh_world.started == [(9, 2)] and fresh_world.heard == []
+    fresh_world.end()
+    assert fresh_world.heard == ["a"] and fresh_world.started == [(9, 2)]
+
+
+def test_none_begins_in_the_middle_of_an_entry(fresh_world: FreshWorld) -> None:
+    fresh_world.applied, fresh_world.is_between_entries = 9, False
+    fresh_world.ask("a")
+    assert fresh_world.started == []
+    fresh_world.applied, fresh_world.is_between_entries = 10, True
+    fresh_world.fresh.poll()
+    assert fresh_world.started == [(10, 2)]
+
+
+def test_one_that_was_on_its_way_before_is_not_enough(fresh_world: FreshWorld) -> None:
+    fresh_world.applied = 9
+    fresh_world.start(8, 2)
+    fresh_world.ask("a")
+    assert fresh_world.started == [(8, 2)]
+    fresh_world.end()
+    assert fresh_world.heard == [] and fresh_world.started == [(8, 2), (9, 2)]
+    fresh_world.end()
+    assert fresh_world.heard == ["a"]
+
+
+def test_one_that_is_on_its_way_is_shared_by_all_for_whom_it_is_enough(fresh_world: FreshWorld) -> None:
+    fresh_world.applied = 9
+    fresh_world.ask("a")
+    fresh_world.ask("b")
+    fresh_world.applied = 10
+    fresh_world.ask("c")
+    fresh_world.end()
+    assert fresh_world.heard == ["a", "b"] and fresh_world.started == [(9, 2), (10, 2)]
+
+
+def test_a_state_that_was_installed_is_as_good(fresh_world: FreshWorld) -> None:
+    fresh_world.applied, fresh_world.is_between_entries = 9, False
+    fresh_world.ask("a")
+    fresh_world.durable = fresh_world.applied = 20
+    fresh_world.fresh.poll()
+    assert fresh_world.heard == ["a"] and fresh_world.started == []
+
+
+def test_what_is_forgotten_is_neither_heard_of_nor_begun(fresh_world: FreshWorld) -> None:
+    fresh_world.applied, fresh_world.is_between_entries = 9, False
+    fresh_world.fresh.forget(fresh_world.ask("a"))
+    fresh_world.is_between_entries = True
+    fresh_world.fresh.poll()
+    assert fresh_world.heard == [] and fresh_world.started == []
 
 
 class World:

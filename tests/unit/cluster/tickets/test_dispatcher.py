@@ -9,8 +9,7 @@ from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts
 from konik.cluster.callers import poll_limits
-from konik.cluster.callers.budget import Budget
-from konik.cluster.callers.contention import Contention
+from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.callers.poll_limits import PollLimits
 from konik.cluster.callers.polls import BATCH_SECONDS
 from konik.cluster.tickets import protocol
