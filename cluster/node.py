@@ -108,7 +108,7 @@ class Replica:
             shares=TenantShares(config.tenant_query_share, config.tenant_short_streams_per_s),
         )
         self.services.applier.brake = self.checkpointer.brake
-        self.transport.on_applicant = self.services.members.on_applicant
+        self.transport.on_applicant = self.services.maintenance.members.on_applicant
         self.fresh_checkpoints = FreshCheckpoints(self.store, self.services.applier, self._start_checkpoint)
         self.compactor = LogCompactor(
             self.checkpointer,
@@ -277,11 +277,12 @@ class Replica:
         if services.prepare_to_stop():
             await self._until(lambda: services.leader not in (None, self.config.node), TRANSFER_SECONDS_MAX)
         services.draining = True
-        services.key_waiters.wake_all()
-        services.watches.wake_all()
-        services.polls.stop()
+        services.callers.wake_all()
+        services.callers.polls.stop()
         await asyncio.sleep(DRAIN_SECONDS_MIN)
-        await self._until(lambda: services.polls.is_drained and services.proposer.waiting == 0, DRAIN_SECONDS_MAX)
+        await self._until(
+            lambda: services.callers.polls.is_drained and services.callers.proposer.waiting == 0, DRAIN_SECONDS_MAX
+        )
 
     async def close(self) -> None:
         """Closes the data directory and all connections. Changes since the last checkpoint are safe in the log."""
@@ -331,12 +332,12 @@ class Replica:
     def add_member(self, name: str) -> bool:
         """Calls `Members.add`. Also raises Rejection (FAILED_PRECONDITION) if this node is not the leader."""
         self._require_leadership()
-        return self.services.members.add(name)
+        return self.services.maintenance.members.add(name)
 
     def remove_member(self, name: str) -> bool:
         """Calls `Members.remove`. Also raises Rejection (FAILED_PRECONDITION) if this node is not the leader."""
         self._require_leadership()
-        return self.services.members.remove(name)
+        return self.services.maintenance.members.remove(name)
 
     def _require_leadership(self) -> None:
         leader = self.services.leader
@@ -348,7 +349,7 @@ class Replica:
     def status(self) -> NodeStatus:
         """The status that `konik status` shows."""
         core, journal, services = self.driver.core, self.journal.statistics, self.services
-        index, sum = services.checksums.last
+        index, sum = services.maintenance.checksums.last
         disk = shutil.disk_usage(self.config.data_dir)
         status = NodeStatus(
             node=self.config.node,

@@ -103,7 +103,7 @@ class Accepted(NamedTuple):
 Effect = Delivery | Cancellation | QueueChanged | ProcessLost | KeyChanged | Accepted | Forked
 """A consequence of a transaction outside the state.
 
-Every node sees every effect, and acts on those that concern it. `cluster/replica/services.py` has the handlers.
+Every node sees every effect, and acts on those that concern it. `cluster/replica/services.py` dispatches them.
 """
 
 

@@ -70,7 +70,7 @@ class LocalPartition:
             return DRAINING
         if not self._is_ready():
             return refused(Code.UNAVAILABLE, f"partition {self.number} is starting; try again")
-        return self._services.reader.authorise(call.method, call.tenant, call.principal, request)
+        return self._services.callers.reader.authorise(call.method, call.tenant, call.principal, request)
 
     def _named(self, result: Result) -> Result:
         """Adds the partition's number to a refusal for lack of a leader, if the cluster has several partitions."""
@@ -133,7 +133,7 @@ class LocalPartition:
             done(refusal)
 
     def submit_internal(self, method: str, request: bytes, done: Done) -> None:
-        self._services.proposer.submit_own(method, request, done)
+        self._services.callers.proposer.submit_own(method, request, done)
 
     async def operate(self, name: str, request: bytes) -> Result:
         operation = self.operations.get(name)

@@ -87,7 +87,7 @@ class QuotaCharges:
 async def on_charge(services: Services, request: bytes) -> Result:
     """Partition 0's side: the `Operation` that counts one command."""
     method, tenant, principal = msgpack.unpackb(request)
-    reader = services.reader
+    reader = services.callers.reader
     if not reader.has_quota(tenant):
         return _NO_QUOTA
     # A caller without permission must not use up the tenant's quota. The command's partition will refuse it.

@@ -55,7 +55,7 @@ class Frontend:
 
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._reader = services.reader
+        self._reader = services.callers.reader
         self._held_bytes = 0
         self._queries = 0
         """The sequence number of the latest query."""
@@ -66,15 +66,17 @@ class Frontend:
         therefore holds everything that was acknowledged before their arrival.
         """
         self._waiting = Capacity(WAITING_MAX)
-        self._query_scheduler = QueryScheduler(services.contention, services.query_time, services.scheduler)
+        self._query_scheduler = QueryScheduler(
+            services.callers.contention, services.callers.query_time, services.scheduler
+        )
 
     @property
     def polls(self) -> Polls:
-        return self._services.polls
+        return self._services.callers.polls
 
     @property
     def cancellations(self) -> Cancellations:
-        return self._services.cancellations
+        return self._services.callers.cancellations
 
     @property
     def now_ms(self) -> int:
@@ -134,7 +136,7 @@ class Frontend:
         try:
             return await answer
         except asyncio.CancelledError:
-            self._services.proposer.abandon(number)
+            self._services.callers.proposer.abandon(number)
             raise
 
     def submit(self, call: Call, request: bytes, done: Done, deadline_s: float | None = None) -> int:
@@ -148,8 +150,8 @@ class Frontend:
             done(refusal)
             return 0
         hold = HOLD_SECONDS_MAX if deadline_s is None else deadline_s
-        done = self._services.barrier.guard(call.method, done)
-        return self._services.proposer.submit(
+        done = self._services.callers.barrier.guard(call.method, done)
+        return self._services.callers.proposer.submit(
             call.method, call.tenant, call.principal, call.client_id, request, done, hold
         )
 
@@ -190,7 +192,7 @@ class Frontend:
         The stream ends with the first refusal. The pause between answers grows with the number of watches, so that all
         of them together take at most a tenth of the node's time.
         """
-        watches, is_current = self._services.watches, call.stale
+        watches, is_current = self._services.callers.watches, call.stale
         while True:
             changed = asyncio.get_running_loop().create_future()
             async with self._query_scheduler.turn(self._reader.payer(call.method, call.tenant)):
@@ -241,11 +243,11 @@ class Frontend:
     async def _change_at(self, place: bytes) -> None:
         """Waits for the next change of that key."""
         changed: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-        number = self._services.key_waiters.wait(place, partial(resolve, changed, True))
+        number = self._services.callers.key_waiters.wait(place, partial(resolve, changed, True))
         try:
             await changed
         finally:
-            self._services.key_waiters.forget(place, number)
+            self._services.callers.key_waiters.forget(place, number)
 
     async def catch_up(self, tenant: str) -> Result | None:
         """Waits until this node has applied everything that was acknowledged before the call.
@@ -268,7 +270,7 @@ class Frontend:
         Returns False after `seconds`. That happens while no leader has a majority, or while this node lags.
         """
         current: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-        reads = self._services.reads
+        reads = self._services.callers.reads
         number = reads.when_current(partial(resolve, current, True))
         try:
             async with asyncio.timeout(seconds):

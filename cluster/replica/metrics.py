@@ -54,7 +54,7 @@ class ReplicaMetrics:
     def __call__(self) -> dict[str, float | Histogram]:
         """Returns the current value of each metric: seconds, bytes, or a count since the process started."""
         services = self.services
-        core, applier, proposer = services.driver.core, services.applier, services.proposer
+        core, applier, proposer = services.driver.core, services.applier, services.callers.proposer
         occupancy, journal = self.store.occupancy(), self.journal.statistics
         checkpoints, data = self.checkpointer.statistics, self.config.data_dir
         waiting, updates = outbox.SPOOL.summary(self.store), definitions.LOG.summary(self.store)
@@ -79,9 +79,9 @@ class ReplicaMetrics:
             "memory_limit_bytes": self.config.memory_bytes,
             "commands_waiting": proposer.waiting,
             "leader_queue": proposer.inbox,
-            "reads_waiting": services.reads.waiting,
-            "polls_waiting": services.polls.waiting,
-            "poll_streams": services.polls.streams,
+            "reads_waiting": services.callers.reads.waiting,
+            "polls_waiting": services.callers.polls.waiting,
+            "poll_streams": services.callers.polls.streams,
             "outbox_messages": waiting.records,
             "outbox_bytes": waiting.size_bytes,
             "definition_updates_waiting": updates.records if sends_updates else 0,
@@ -98,10 +98,10 @@ class ReplicaMetrics:
             "log_cuts_total": self.compactor.cuts,
             "sync_seconds": journal.sync_seconds,
             "defects_total": services.machine.internal_errors,
-            "marks_compared_total": services.checksums.compared,
+            "marks_compared_total": services.maintenance.checksums.compared,
             "leader_known": float(services.leader is not None),
             "members": len(core.membership.names),
-            "members_in_reach": services.nodes_in_reach(),
+            "members_in_reach": services.member_view.nodes_in_reach(),
             "checkpoint_behind_seconds": self.checkpointer.behind_seconds,
             "disk_bytes": disk.total,
             "disk_free_bytes": disk.free,

@@ -65,7 +65,7 @@ class Relay:
     """Serves one channel. Its owner calls `on_message` with each message, and `on_close` once at the end."""
 
     def __init__(self, services: Services, clock: Clock, send: Callable[[Message], None]) -> None:
-        self._services, self._polls, self._clock, self._send = services, services.polls, clock, send
+        self._services, self._polls, self._clock, self._send = services, services.callers.polls, clock, send
         self._backlogs: dict[int, Backlog] = {}
         """By pool."""
         self._nonempty: dict[int, None] = {}
@@ -105,7 +105,7 @@ class Relay:
         for stream in self._streams.values():
             stream.end()
         for backlog in self._backlogs.values():
-            self._services.backlogs.forget(backlog)
+            self._services.callers.backlogs.forget(backlog)
         for unsubscribe in self._followers.values():
             unsubscribe()
         self._polls.abandon(self._unconfirmed.values())
@@ -141,11 +141,11 @@ class Relay:
 
     def _on_watch(self, pool: int, tenant: str, task_def: str, revision: int) -> None:
         self._backlogs[pool] = backlog = Backlog(tenant, task_def, revision, partial(self._report, pool))
-        self._services.backlogs.watch(backlog)
+        self._services.callers.backlogs.watch(backlog)
 
     def _on_unwatch(self, pool: int) -> None:
         self._nonempty.pop(pool, None)
-        self._services.backlogs.forget(self._backlogs.pop(pool))
+        self._services.callers.backlogs.forget(self._backlogs.pop(pool))
 
     def _report(self, pool: int, tasks: int) -> None:
         self._nonempty.pop(pool, None)
@@ -159,7 +159,7 @@ class Relay:
         def notify(attempt: HeldAttempt) -> None:
             self._send((protocol.CANCELLED, follower, attempt.SerializeToString()))
 
-        self._followers[follower] = self._services.cancellations.follow(
+        self._followers[follower] = self._services.callers.cancellations.follow(
             tenant, task_def, worker_id, lambda: HeldAttempts.FromString(held).attempts, notify
         )
 
@@ -168,7 +168,7 @@ class Relay:
     def _on_timer(self) -> None:
         self._timer = self._services.scheduler.call_at(self._clock.monotonic() + HEARTBEAT_SECONDS, self._on_timer)
         for pool in list(islice(self._nonempty, RECOUNTED_PER_HEARTBEAT)):
-            self._services.backlogs.count(self._backlogs[pool])
+            self._services.callers.backlogs.count(self._backlogs[pool])
         self._send_heartbeat(self._can_serve())
 
     def _on_state_change(self) -> None:
@@ -182,7 +182,7 @@ class Relay:
     def _can_serve(self) -> bool:
         """Whether a ticket would get a waiting task now. A leader is not enough: its disk may be full, for example."""
         services, now = self._services, self._clock.monotonic()
-        if services.applier.applied != self._applied or not services.proposer.waiting:
+        if services.applier.applied != self._applied or not services.callers.proposer.waiting:
             self._applied, self._progressed_at = services.applier.applied, now
         is_stalled = now - self._progressed_at > SILENT_SECONDS_MAX
         return services.leader is not None and not is_stalled and not self._polls.is_stopping

@@ -80,14 +80,14 @@ class TaskSources:
             self.contention.note(tenant)
             return self._dispatcher.open(tenant, ready)
         assert self._services is not None
-        return self._services.polls.open(tenant, ready)
+        return self._services.callers.polls.open(tenant, ready)
 
     def follow(self, tenant: str, task_def: str, worker_id: str, held: Held, notify: Notify) -> Callable[[], None]:
         """See `Cancellations.follow`."""
         if self._dispatcher is not None:
             return self._dispatcher.follow(tenant, task_def, worker_id, held, notify)
         assert self._services is not None
-        return self._services.cancellations.follow(tenant, task_def, worker_id, held, notify)
+        return self._services.callers.cancellations.follow(tenant, task_def, worker_id, held, notify)
 
     def stop(self) -> None:
         """Ends the dispatcher's streams. A node ends its own when it stops."""
@@ -105,12 +105,12 @@ class TaskSources:
             scheduler = LoopScheduler(asyncio.get_running_loop(), self._clock)
             self._dispatcher = Dispatcher(self._connect, self._clock, scheduler, self._limits())
             if self._services is not None:
-                self._services.polls.supersede()
+                self._services.callers.polls.supersede()
         self._dispatcher.set_partitions(len(routing.partitions))
 
     def _limits(self) -> PollLimits:
         if self._services is not None:
-            return self._services.polls.limits
+            return self._services.callers.polls.limits
         per_second = self._partitions.config.tenant_short_streams_per_s
         return PollLimits(self._clock, Budget(per_second, self.contention, self._clock))
 

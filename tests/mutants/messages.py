@@ -140,7 +140,7 @@ _DEFINITIONS = (
     Mutant(
         "a change of definitions is answered only when every partition has it",
         "konik.cluster.replica.frontend",
-        "done = self._services.barrier.guard(call.method, done)",
+        "done = self._services.callers.barrier.guard(call.method, done)",
         "pass",
         SIMULATION,
     ),

@@ -135,7 +135,7 @@ class CallAttempt:
             self.is_over = True
             if world.now - self.sent_at >= ANSWER_SECONDS_MAX and self.node.is_awake:
                 raise Violation(f"{self.node.name} does not answer {self.call.method}")
-            services.proposer.abandon(self.number)
+            services.callers.proposer.abandon(self.number)
             self.call.send()
         else:
             world.after(0.05, self._check)
@@ -210,7 +210,7 @@ class Worker:
         services = self.node.services
         assert services is not None
         self.process = services.process
-        self.stream = stream = services.polls.open(FIRST, self._wake)
+        self.stream = stream = services.callers.polls.open(FIRST, self._wake)
         for _ in range(self.cluster.world.random.randint(1, 3)):
             self._ask(stream)
 

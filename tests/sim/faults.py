@@ -162,7 +162,7 @@ def stop(cluster: "Nodes", node: "Node", seconds: float) -> None:
     """Stops the node gracefully, and restarts it after `seconds`."""
     assert node.services is not None
     node.services.prepare_to_stop()
-    node.services.polls.stop()
+    node.services.callers.polls.stop()
     cluster.world.after(0.3, partial(_end, cluster, node, node.process.nonce, seconds))
 
 

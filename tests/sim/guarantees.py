@@ -127,7 +127,12 @@ class Guarantees:
     def _check_nothing_is_pending(self, node: "Node") -> None:
         services = node.services
         assert services is not None
-        left = services.proposer.waiting, services.proposer.inbox, services.reads.waiting, services.polls.unsettled
+        left = (
+            services.callers.proposer.waiting,
+            services.callers.proposer.inbox,
+            services.callers.reads.waiting,
+            services.callers.polls.unsettled,
+        )
         if any(left):
             raise Violation(f"{node.name} still has {left} calls, forwarded commands, reads and deliveries")
 

@@ -198,7 +198,7 @@ class Node:
         )
         cluster.corruption.on_accepted(self.disk)
         self.services.applier.slice_seconds = cluster.slice_seconds
-        self.services.duties.node_loss_seconds = cluster.node_loss_seconds
+        self.services.maintenance.duties.node_loss_seconds = cluster.node_loss_seconds
         world.note(self.name, "start", self.process.nonce.hex()[:4], "state", found.index, "log", self.disk.last[:2])
         self.services.start()
         cluster.network.join(self.name)
@@ -262,9 +262,9 @@ class Node:
 
         def current() -> None:
             with suppress(StoreError):  # The node has died of this error.
-                then(self, services.reader.query(method, "default", "anonymous", request.SerializeToString()))
+                then(self, services.callers.reader.query(method, "default", "anonymous", request.SerializeToString()))
 
-        services.reads.when_current(current)
+        services.callers.reads.when_current(current)
 
     def scrub(self) -> None:
         """Reads the whole state, as a server does in the background."""
@@ -332,7 +332,7 @@ class Node:
         try:
             found = admit(hello, core.membership, core.membership_since, self.met.get(peer))
         except NotAMember:
-            self.services.members.on_applicant(hello)
+            self.services.maintenance.members.on_applicant(hello)
             return False
         self.admissions[peer] = found
         if found is Admission.MEMBER and hello.founder:

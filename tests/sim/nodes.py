@@ -251,7 +251,9 @@ class Nodes:
     def _is_quiet(self) -> bool:
         """Returns whether all nodes have applied the same entries, and none has pending work."""
         services = [node.services for node in self.nodes if node.services is not None]
-        waiting = any(it.proposer.waiting or it.reads.waiting or it.polls.has_pending for it in services)
+        waiting = any(
+            it.callers.proposer.waiting or it.callers.reads.waiting or it.callers.polls.has_pending for it in services
+        )
         return len(services) == len(self.nodes) and len({it.applier.applied for it in services}) == 1 and not waiting
 
     def _unfinished(self) -> str:
@@ -326,7 +328,7 @@ class Nodes:
             for leader in self.leaders():
                 assert leader.services is not None
                 try:
-                    done = leader.services.members.remove(node.name)
+                    done = leader.services.maintenance.members.remove(node.name)
                 except Rejection as rejection:
                     self.world.note(leader.name, "cannot remove", node.name, rejection.message)
                     if leader is node:
@@ -357,7 +359,7 @@ class Nodes:
         for leader in self.leaders():
             assert leader.services is not None
             try:
-                done = leader.services.members.add(newcomer.name)
+                done = leader.services.maintenance.members.add(newcomer.name)
             except Rejection as rejection:
                 self.world.note(leader.name, "cannot add", newcomer.name, rejection.message)
                 self.on_add_refused(newcomer, rejection)
@@ -406,5 +408,5 @@ def _describe(node: Node) -> str:
     core, services = node.services.driver.core, node.services
     return (
         f"{node.name} {core.role.value} term {core.term} leader {core.leader} log {core.log.base}..{core.log.last} "
-        f"commit {core.commit} applied {services.applier.applied} waiting {services.proposer.waiting}"
+        f"commit {core.commit} applied {services.applier.applied} waiting {services.callers.proposer.waiting}"
     )

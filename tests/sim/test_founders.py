@@ -104,7 +104,7 @@ def test_the_last_intact_node_does_not_follow_nodes_that_were_bootstrapped_again
         node.start()
     cluster.make_leader(b)
     cluster.let_time_pass()
-    cluster.wait(lambda: b.services is not None and b.services.members.remove("C"), "C is removed")
+    cluster.wait(lambda: b.services is not None and b.services.maintenance.members.remove("C"), "C is removed")
     c.crash()
     cluster.agree(a, b)
     b.crash()

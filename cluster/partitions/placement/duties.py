@@ -122,7 +122,7 @@ class PlacementDuties:
     @property
     def _leads(self) -> bool:
         """Whether this replica leads and has applied all entries of earlier terms."""
-        return self._services.proposer.leader_clock is not None and not self._services.stopping
+        return self._services.callers.proposer.leader_clock is not None and not self._services.stopping
 
     def _change(self, request: Message, partition: int = DEFINITIONS) -> None:
         """Submits a command, unless one is in flight. A later check repeats it if it fails."""
@@ -138,7 +138,7 @@ class PlacementDuties:
     # -- partition 0 ------------------------------------------------------------------------------------------------
 
     def _plan(self, table: RoutingTable) -> None:
-        if not self._services.members.is_settled():
+        if not self._services.maintenance.members.is_settled():
             return
         members = self._members(table)
         if routing.with_members(table, members) != table:
@@ -185,7 +185,7 @@ class PlacementDuties:
 
     def _follow(self, table: RoutingTable) -> None:
         """Takes the next step towards the placement. A replica that has lost its directory is replaced here too."""
-        members, driver = self._services.members, self._services.driver
+        members, driver = self._services.maintenance.members, self._services.driver
         placement, membership = table.placements[self._number], driver.core.membership
         if members.is_settled() and (after := moves.advanced(placement, membership)) is not None:
             self._change(PlacePartition(partition=self._number, before=placement, after=after))
@@ -202,7 +202,7 @@ class PlacementDuties:
                     self._change(PlacePartition(partition=self._number, before=placement, after=after))
 
     def _is_healthy(self, name: str) -> bool:
-        return name == self._config.node or self._services.members.is_up_to_date(name)
+        return name == self._config.node or self._services.maintenance.members.is_up_to_date(name)
 
     # -- leadership -------------------------------------------------------------------------------------------------
 
@@ -220,4 +220,6 @@ class PlacementDuties:
 
     def _can_lead(self, name: str) -> bool:
         """The leader's clock gives the entries their time, so a node whose clock differs is not chosen."""
-        return self._services.members.is_up_to_date(name) and not self._services.clock_offsets.differs(name)
+        return self._services.maintenance.members.is_up_to_date(
+            name
+        ) and not self._services.maintenance.clock_offsets.differs(name)

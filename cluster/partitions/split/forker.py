@@ -162,7 +162,7 @@ class Forker:
         request = self._report.SerializeToString()
         if request != self._reported or self._clock.monotonic() >= self._report_due:
             self._reported, self._report_due = request, inf
-            self._services.proposer.submit_own("konik.ReportCopy", request, self._on_reported)
+            self._services.callers.proposer.submit_own("konik.ReportCopy", request, self._on_reported)
 
     def _on_reported(self, result: Result) -> None:
         self._report_due = self._clock.monotonic() + REPORT_SECONDS

@@ -115,7 +115,7 @@ class Group(Nodes):
     def submit_internal(self, method: str, request: bytes, done: Callable[[Result], None]) -> None:
         """Hands the command to any replica that runs. `done` is never called if there is none, or if it dies."""
         if (node := self.any_node()) is not None and (services := node.services) is not None:
-            node.time.call_soon(lambda: services.proposer.submit_own(method, request, done))
+            node.time.call_soon(lambda: services.callers.proposer.submit_own(method, request, done))
 
     def start(self) -> None:
         for node in self.nodes:

@@ -213,7 +213,7 @@ class Moving(Partitioned):
             self.committed[group.number] = max((self.committed[group.number], *commits))
         for node in self.groups[DEFINITIONS].nodes:
             if node.is_awake and node.services is not None and self._misplaced(node.name):
-                node.services.reads.when_current(partial(self._match_table, node.name))
+                node.services.callers.reads.when_current(partial(self._match_table, node.name))
 
     def _misplaced(self, name: str) -> list[MovingGroup]:
         placements = self.seen_by(name).table.placements

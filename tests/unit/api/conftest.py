@@ -130,7 +130,7 @@ class FakeServing:
         self.streams: list[FakeStream] = []
         self.opened = asyncio.Event()
         self.state = MemoryView()
-        self.machine = SimpleNamespace(routing=SINGLE)
+        self.machine, self.callers = SimpleNamespace(routing=SINGLE), self
         self.cancellations = Cancellations(self.state)
         self.transfers: list[str | None] = []
         self.backup: FakeBackup | None = None

@@ -32,7 +32,7 @@ def tickets(store: Store) -> int:
 async def test_a_node_that_stops_waits_for_its_streams_to_end_and_their_tickets_to_be_withdrawn(config: Config) -> None:
     node = Replica(config, fatal=pytest.fail)
     stirred = asyncio.Event()
-    stream = node.services.polls.open("default", stirred.set)
+    stream = node.services.callers.polls.open("default", stirred.set)
 
     async def door() -> None:
         while not stream.ended:

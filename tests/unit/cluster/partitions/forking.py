@@ -70,7 +70,7 @@ class Parent:
 
     async def internal(self, method: str, request: Message) -> None:
         answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-        self.node.services.proposer.submit_own(method, request.SerializeToString(), answer.set_result)
+        self.node.services.callers.proposer.submit_own(method, request.SerializeToString(), answer.set_result)
         assert (await answer).code is Code.OK, answer
 
     async def begin(self) -> None:

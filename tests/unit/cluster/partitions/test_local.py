@@ -24,7 +24,7 @@ async def test_a_missing_leader_is_reported_with_its_partition_if_there_are_seve
     refuse, node = AsyncMock(return_value=refused(Code.UNAVAILABLE, NO_LEADER)), Mock()
     monkeypatch.setattr(local, "Frontend", lambda _: Mock(command=refuse, query=refuse))
     node.services.machine.routing, node.services.draining = table, False
-    node.services.reader.authorise.return_value = None
+    node.services.callers.reader.authorise.return_value = None
     replica, call = local.LocalPartition(node), Call("GetWfRun", "t", "ada")
     replica.operations["any"] = refuse
     for asking in (replica.command(call, b"", None), replica.query(call, b"", None), replica.operate("any", b"")):

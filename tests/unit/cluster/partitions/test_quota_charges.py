@@ -30,7 +30,7 @@ class World:
 
     async def operate(self, name, request):
         self.asked += 1
-        return await quota_charges.on_charge(SimpleNamespace(reader=self), request)
+        return await quota_charges.on_charge(SimpleNamespace(callers=SimpleNamespace(reader=self)), request)
 
     def has_quota(self, tenant):
         return self.left is not None

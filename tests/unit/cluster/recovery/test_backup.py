@@ -105,7 +105,7 @@ async def test_it_begins_only_when_the_node_has_what_was_acknowledged_elsewhere(
         asked.set()
         return 0
 
-    monkeypatch.setattr(node.services.reads, "when_current", when_current)
+    monkeypatch.setattr(node.services.callers.reads, "when_current", when_current)
     taking = asyncio.create_task(taken(node, tmp_path / "backup"))
     async with asyncio.timeout(SECONDS_MAX):
         await asked.wait()
@@ -172,7 +172,7 @@ async def test_a_copy_for_which_nobody_waits_any_more_is_closed(node: Replica, m
 
 async def test_a_node_that_sees_no_leader_gives_none(node: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "HOLD_SECONDS_MAX", 0.05)
-    monkeypatch.setattr(node.services.reads, "when_current", lambda then: 0)
+    monkeypatch.setattr(node.services.callers.reads, "when_current", lambda then: 0)
     with pytest.raises(Rejection, match="no leader") as refusal:
         async with Backups(node).take():
             pass
@@ -211,7 +211,7 @@ def has_a_task(wf: ThreadBuilder) -> None:
 def worker(node: Replica) -> tuple[PollStream, asyncio.Event]:
     """A stream of a worker who asks for one task; the event says that it has come."""
     arrived = asyncio.Event()
-    stream = node.services.polls.open("default", arrived.set)
+    stream = node.services.callers.polls.open("default", arrived.set)
     stream.ask(PollTaskRequest(client_id="w", task_def_id=TaskDefId(name="work")))
     return stream, arrived
 

@@ -51,7 +51,7 @@ class World:
         self.over_quota: Callable[..., Result | None] = lambda *caller: None
         self.over_backlog: Callable[[str], Result | None] = lambda method: None
         self.barrier = SimpleNamespace(guard=lambda method, done: done)
-        self.reader = self
+        self.callers = self.reader = self
         self.serving = Frontend(self)
 
     def apply(self, number: int) -> None:

@@ -17,12 +17,13 @@ from konik.cluster import entries
 from konik.cluster.callers.state_reader import QUERY_SECONDS
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Peer
+from konik.cluster.maintenance.member_view import SILENT_SECONDS_MAX
 from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
-from konik.cluster.replica.services import SILENT_SECONDS_MAX, Services, SessionEnded
+from konik.cluster.replica.services import Services, SessionEnded
 from konik.cluster.store.errors import CorruptState, StoreError
 from konik.statemachine.entry import Batch, Command, CommandId, Process, Result
 from konik.statemachine.registry import METHODS
@@ -175,12 +176,12 @@ def heard(clock: HandClock, match: int = 1) -> Any:
 def ask(world: World) -> None:
     request = PollTaskRequest(client_id="w")
     request.task_def_id.name = "work"
-    world.services.polls.open("default", lambda: None).ask(request)
+    world.services.callers.polls.open("default", lambda: None).ask(request)
 
 
 def test_a_leader_begins_its_duties_once_its_own_first_entry_is_applied(world: World) -> None:
     world.become(Role.LEADER, "a")
-    world.services.proposer.submit_own("konik.M", b"")
+    world.services.callers.proposer.submit_own("konik.M", b"")
     world.clock.advance()
     assert world.log == []
     world.log.append(b"")
@@ -193,7 +194,7 @@ def test_a_term_that_is_over_before_its_first_entry_is_applied_begins_nothing(wo
     world.become(Role.FOLLOWER, None, TERM + 1)
     world.log.append(b"")
     world.commit()
-    assert len(world.log) == 1 and world.services.proposer.leader_clock is None
+    assert len(world.log) == 1 and world.services.callers.proposer.leader_clock is None
 
 
 def test_clients_are_told_where_another_node_leads_and_of_no_leader_else(world: World) -> None:
@@ -208,7 +209,7 @@ def test_clients_are_told_where_another_node_leads_and_of_no_leader_else(world: 
 
 def test_commands_go_out_again_when_the_connection_to_the_leader_is_new(world: World) -> None:
     world.follow()
-    world.services.proposer.submit_own("konik.M", b"")
+    world.services.callers.proposer.submit_own("konik.M", b"")
     world.clock.advance()
     world.services.on_connection("b", False)
     world.services.on_connection("b", True)
@@ -237,7 +238,7 @@ def test_a_peer_whose_connection_stands_and_that_is_silent_is_lost(world: World)
         world.clock.advance(SILENT_SECONDS_MAX)
         world.commit()
     assert "konik.LoseNode" not in world.methods()
-    world.clock.advance(SILENT_SECONDS_MAX + world.services.duties.node_loss_seconds + 1.0)
+    world.clock.advance(SILENT_SECONDS_MAX + world.services.maintenance.duties.node_loss_seconds + 1.0)
     world.commit()
     assert "konik.LoseNode" in world.methods()
 
@@ -283,7 +284,9 @@ def test_a_caller_whose_permissions_are_for_one_name_may_call_what_is_about_that
     world.view.put(principal_key("anonymous"), anonymous.SerializeToString())
 
     def is_allowed(method: str, request: Message) -> bool:
-        return world.services.reader.authorise(method, "default", "anonymous", request.SerializeToString()) is None
+        return (
+            world.services.callers.reader.authorise(method, "default", "anonymous", request.SerializeToString()) is None
+        )
 
     assert is_allowed("RunWf", RunWfRequest(wf_spec_name="order"))
     assert not is_allowed("RunWf", RunWfRequest(wf_spec_name="refund"))
@@ -297,8 +300,8 @@ def test_a_replica_whose_damage_is_met_by_a_reader_stops(world: World, monkeypat
 
     monkeypatch.setattr(world.view, "get", get)
     reads = {
-        "authorise": lambda: world.services.reader.authorise("GetWfRun", "default", "anonymous"),
-        "query": lambda: world.services.reader.query(
+        "authorise": lambda: world.services.callers.reader.authorise("GetWfRun", "default", "anonymous"),
+        "query": lambda: world.services.callers.reader.query(
             "GetWfRun", "default", "anonymous", WfRunId(id="r").SerializeToString()
         ),
     }
@@ -316,7 +319,7 @@ def test_a_defect_is_logged_with_its_entry_and_answered_when_another_node_has_me
     monkeypatch.setitem(METHODS, "konik.LoseNode", replace(METHODS["konik.LoseNode"], run=planted))
     world.lead()
     answers: list[Result] = []
-    world.services.proposer.submit_own("konik.LoseNode", b"", answers.append)
+    world.services.callers.proposer.submit_own("konik.LoseNode", b"", answers.append)
     world.clock.advance()
     entry = len(world.log)
     with capture_logs() as lines:
@@ -340,24 +343,24 @@ def test_a_node_that_is_to_stop_stands_back(world: World) -> None:
 def test_a_stranger_cannot_make_a_node_hold_its_only_tenant_back(world: World) -> None:
     world.lead()
     world.view.put(tenant_key("other"), Tenant().SerializeToString())
-    world.services.reader.authorise("GetWfRun", "default", "anonymous")
-    assert world.services.reader.authorise("GetWfRun", "unheard-of", "anonymous") is not None
-    assert world.services.reader.authorise("Whoami", "other", "anonymous") is None
-    assert not world.services.contention.is_shared
-    world.services.reader.authorise("GetWfRun", "other", "anonymous")
-    assert world.services.contention.is_shared
+    world.services.callers.reader.authorise("GetWfRun", "default", "anonymous")
+    assert world.services.callers.reader.authorise("GetWfRun", "unheard-of", "anonymous") is not None
+    assert world.services.callers.reader.authorise("Whoami", "other", "anonymous") is None
+    assert not world.services.callers.contention.is_shared
+    world.services.callers.reader.authorise("GetWfRun", "other", "anonymous")
+    assert world.services.callers.contention.is_shared
 
 
 @pytest.mark.parametrize(("method", "is_charged"), [("SearchWfRun", True), ("Whoami", False)])
 def test_a_tenant_pays_for_the_time_of_queries_that_need_a_permission(
     world: World, monkeypatch: Any, method: str, is_charged: bool
 ) -> None:
-    world.services.query_time.spend("default", 1_000)
+    world.services.callers.query_time.spend("default", 1_000)
     for tenant in ("default", "other"):
-        world.services.contention.note(tenant)
+        world.services.callers.contention.note(tenant)
     monkeypatch.setattr(world.services.machine, "query", lambda *call, **order: world.clock.advance(0.01))
-    world.services.reader.query(method, "default", "anonymous", b"")
-    assert (world.services.query_time.held_until("default") is not None) == is_charged
+    world.services.callers.reader.query(method, "default", "anonymous", b"")
+    assert (world.services.callers.query_time.held_until("default") is not None) == is_charged
 
 
 def test_a_query_is_overdue_after_some_milliseconds(world: World, monkeypatch: Any) -> None:
@@ -369,5 +372,5 @@ def test_a_query_is_overdue_after_some_milliseconds(world: World, monkeypatch: A
             told.append(is_overdue())
 
     monkeypatch.setattr(world.services.machine, "query", slow)
-    world.services.reader.query("SearchWfRun", "default", "anonymous", b"")
+    world.services.callers.reader.query("SearchWfRun", "default", "anonymous", b"")
     assert told == [False, True]
