@@ -110,7 +110,7 @@ class WorkerStream(ABC):
     async def _write(self) -> None:
         try:
             await self.write_all()
-            if (unanswered := self.polls.hand_over()) is not None:
+            if (unanswered := self.polls.close_if_superseded()) is not None:
                 self.reopen(unanswered)
                 await self.write_all()
             if self.polls.ended:

@@ -30,28 +30,28 @@ class HostedReplica:
     def __init__(self, config: Config, number: int) -> None:
         """Opens the partition's data directory. `config` has the settings of the node. Raises what `Replica` raises."""
         self._config = config
-        self.node = Replica(layout.partition_config(config, number), fatal=runtime.fatal)
+        self.replica = Replica(layout.partition_config(config, number), fatal=runtime.fatal)
         if number != DEFINITIONS:
-            self.node.transport.connection_errors.expects_new_nodes = True  # Its leader admits replicas by itself.
-        self.local = LocalPartition(self.node, number)
+            self.replica.transport.connection_errors.expects_new_nodes = True  # Its leader admits replicas by itself.
+        self.local = LocalPartition(self.replica, number)
         self.partitions = ClusterPartitions(config, self.local)
         self._links = LinkServer(self.local, self.partitions)
         self._tasks: list[asyncio.Task[None]] = []
         operations.register(self.local)
         serve_tickets(self.local)
-        self._forker = Forker(self.node, config, number, runtime.fatal)
-        self.node.services.courier.connect(self._send)
+        self._forker = Forker(self.replica, config, number, runtime.fatal)
+        self.replica.services.courier.connect(self._send)
 
     async def start(self) -> None:
         """Starts taking part in the partition. Raises OSError if its peer address is in use."""
         is_founder = self.local.number == DEFINITIONS and founding.is_founding(self._config)
         founder = founding.Founder(self.local) if is_founder else None
         self._links.attach()
-        await self.node.start()
+        await self.replica.start()
         self._forker.start()
         self.partitions.start()
         if self.local.number == DEFINITIONS:
-            coordinator = Coordinator(self.node, self.partitions, self.local.frontend.is_current)
+            coordinator = Coordinator(self.replica, self.partitions, self.local.frontend.is_current)
             self.local.operations.update(coordinator.operations)
             self._in_background(coordinator.run())
         if founder is not None:
@@ -64,7 +64,7 @@ class HostedReplica:
 
     async def stop(self) -> None:
         """See `Replica.stop`."""
-        await self.node.stop()
+        await self.replica.stop()
 
     async def close(self) -> None:
         for task in self._tasks:
@@ -73,7 +73,7 @@ class HostedReplica:
         self._forker.close()
         self._links.close()
         self.partitions.close()
-        await self.node.close()
+        await self.replica.close()
 
     def _send(self, partition: int, method: str, request: bytes, done: Done) -> None:
         self.partitions[partition].submit_internal(method, request, done)
@@ -84,11 +84,11 @@ class HostedReplica:
         placing = duties.PlacementDuties(
             self._config,
             self.local.number,
-            self.node.services,
+            self.replica.services,
             SystemClock(),
             send=self._send,
             latest=lambda: self.partitions.routing,
-            member=self.node.transport.member,
+            member=self.replica.transport.member,
         )
         while True:
             placing.check()

@@ -140,11 +140,11 @@ class PollStream:
         self._polls.give_back([delivery])
 
     def supersede(self) -> None:
-        """Asks the stream's handler to call `hand_over`, because the cluster now has several partitions."""
+        """Asks the stream's handler to call `close_if_superseded`, because the cluster now has several partitions."""
         self._is_superseded = True
         self._ready()
 
-    def hand_over(self) -> list[PollTaskRequest] | None:
+    def close_if_superseded(self) -> list[PollTaskRequest] | None:
         """If the stream is superseded, closes it and returns its polls. Call it when `take` has no task left."""
         if not self._is_superseded:
             return None
@@ -279,7 +279,7 @@ class Polls:
         self._notify()
 
     def supersede(self) -> None:
-        """Makes the streams of this process move to a dispatcher; see `PollStream.hand_over`."""
+        """Makes the streams of this process move to a dispatcher; see `PollStream.close_if_superseded`."""
         for stream in self._streams.values():
             if isinstance(stream, PollStream):
                 stream.supersede()

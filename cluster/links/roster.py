@@ -26,11 +26,11 @@ class Roster(NamedTuple):
     """The peer address of partition 0 on each other node."""
 
     @classmethod
-    def of(cls, node: Replica) -> "Roster":
+    def of(cls, replica: Replica) -> "Roster":
         """Reads the roster from a replica of partition 0."""
-        transport = node.transport
+        transport = replica.transport
         peers = {name: peer.address for name, peer in transport.nodes.items() if hasattr(peer, "address")}
-        return cls(transport.hello, node.driver.core.membership, dict(node.journal.directories), peers)
+        return cls(transport.hello, replica.driver.core.membership, dict(replica.journal.directories), peers)
 
     def pack(self) -> tuple[Any, ...]:
         return self.hello, self.membership.pack(), self.directories, tuple(self.peers.items())

@@ -53,31 +53,31 @@ def register(local: LocalPartition) -> None:
 
 class _Operations:
     def __init__(self, local: LocalPartition) -> None:
-        self._node, self._frontend = local.replica, local.frontend
+        self._replica, self._frontend = local.replica, local.frontend
         self._local = local
-        self._backups = Backups(self._node)
+        self._backups = Backups(self._replica)
 
     async def status(self, _: bytes) -> Result:
-        status, record = self._node.status(), plans.latest(self._node.store)
+        status, record = self._replica.status(), plans.latest(self._replica.store)
         if record is not None and record.progress.phase != Split.DONE:
             status.split.CopyFrom(record.progress)
         return ok(status.SerializeToString())
 
     async def transfer_leadership(self, raw: bytes) -> Result:
         request = cluster_pb2.TransferLeadershipRequest.FromString(raw)
-        self._node.transfer_leadership(request.node if request.HasField("node") else None)
+        self._replica.transfer_leadership(request.node if request.HasField("node") else None)
         return ok()
 
     async def add_member(self, raw: bytes) -> Result:
         name = cluster_pb2.AddMemberRequest.FromString(raw).node
-        done = self._node.add_member(name)
+        done = self._replica.add_member(name)
         await placements.cancel_drain(self._local, name)
         return ok(cluster_pb2.ChangeOfMembers(done=done).SerializeToString())
 
     async def remove_member(self, raw: bytes) -> Result:
         name = cluster_pb2.RemoveMemberRequest.FromString(raw).node
         await placements.require_drained(self._local, name)
-        return ok(cluster_pb2.ChangeOfMembers(done=self._node.remove_member(name)).SerializeToString())
+        return ok(cluster_pb2.ChangeOfMembers(done=self._replica.remove_member(name)).SerializeToString())
 
     async def rebalance(self, raw: bytes) -> Result:
         plan = await placements.rebalance(self._local, cluster_pb2.RebalanceRequest.FromString(raw))
@@ -87,12 +87,12 @@ class _Operations:
         return ok((await placements.current_table(self._local)).SerializeToString())
 
     async def measurements(self, _: bytes) -> Result:
-        metrics = self._node.metrics
+        metrics = self._replica.metrics
         return ok(Measurements(metrics(), metrics.labelled()).pack())
 
     async def trouble(self, _: bytes) -> Result:
         """Answers with a description of the replica's disk problem, or with nothing."""
-        trouble, data = self._node.trouble, self._node.config.data_dir
+        trouble, data = self._replica.trouble, self._replica.config.data_dir
         if trouble is None and (free := shutil.disk_usage(data).free) < DISK_FREE_BYTES_MIN:
             trouble = f"{free} bytes are left on the disk of {data}"
         return ok((trouble or "").encode())
@@ -103,7 +103,7 @@ class _Operations:
             return ok(b"stopping")
         if not await self._frontend.is_current(READY_SECONDS_MAX):
             return ok(b"no leader, or behind it")
-        if not definitions.is_ready(self._node.store, self._local.number):
+        if not definitions.is_ready(self._replica.store, self._local.number):
             return ok(b"waiting for the definitions of partition 0")
         return ok()
 
@@ -111,14 +111,14 @@ class _Operations:
         """Writes `AuditPart`s."""
         # Include commands that another node has just acknowledged. Without a leader, serve what this replica has.
         await self._frontend.is_current(CATCH_UP_SECONDS_MAX)
-        async with aclosing(self._node.audit.find(cluster_pb2.AuditRequest.FromString(raw))) as parts:
+        async with aclosing(self._replica.audit.find(cluster_pb2.AuditRequest.FromString(raw))) as parts:
             async for part in parts:
                 await stream.write(part.SerializeToString())
 
     async def backup_number(self, _: bytes) -> Result:
         if not await self._frontend.is_current(HOLD_SECONDS_MAX):
             return refused(Code.UNAVAILABLE, NO_LEADER)
-        return ok(keys.long(backups.number(self._node.store)))
+        return ok(keys.long(backups.number(self._replica.store)))
 
     async def backup_given(self, _: bytes) -> Result:
         self._backups.given()

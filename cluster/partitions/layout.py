@@ -91,7 +91,7 @@ def known_nodes(config: Config, routing: Routing) -> dict[str, MemberConfig]:
 
 
 def partition_config(config: Config, number: int, routing: Routing = SINGLE) -> Config:
-    """Returns the settings with which a `Node` runs one partition of the node that has the settings `config`.
+    """Returns the settings with which a `Replica` runs one partition of the node that has the settings `config`.
 
     Each partition has its own cluster id, so a directory or a connection of another partition is refused. `members`
     has the nodes that `routing` places the partition on, or all known nodes if it does not list the partition.

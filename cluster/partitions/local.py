@@ -33,18 +33,18 @@ DRAINING: Final = refused(Code.UNAVAILABLE, STOPPING)
 class LocalPartition:
     """A `Partition` in front of a `Replica`. It authorises each call, and passes it to the node's `Frontend`."""
 
-    def __init__(self, node: Replica, number: int = routing.DEFINITIONS) -> None:
+    def __init__(self, replica: Replica, number: int = routing.DEFINITIONS) -> None:
         self.number = number
-        self.node = node.config.node
-        self.replica = node
-        self.frontend = Frontend(node.services)
+        self.node = replica.config.node
+        self.replica = replica
+        self.frontend = Frontend(replica.services)
         self.operations: dict[str, Operation] = {
-            quota_charges.OPERATION: partial(quota_charges.on_charge, node.services)
+            quota_charges.OPERATION: partial(quota_charges.on_charge, replica.services)
         }
         """What `operate` runs, by name. An operation does its own authorisation."""
         self.streams: dict[str, Handler] = {}
         """What `open` starts, by name. A handler does its own authorisation."""
-        self._services, self._state = node.services, node.store
+        self._services, self._state = replica.services, replica.store
         self._unrestricted: tuple[Call, int] | None = None
         """The last submitted call that is allowed whatever its request, and the applied index at which it was."""
         self._admitting: set[asyncio.Task[None]] = set()

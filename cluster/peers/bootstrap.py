@@ -15,7 +15,7 @@ import structlog
 from konik.cluster.config import Config
 from konik.cluster.consensus.network import Frame, Hello, LinkHello
 from konik.cluster.peers import frames
-from konik.cluster.peers.connection import HELLO_SECONDS_MAX, Link
+from konik.cluster.peers.connection import HELLO_SECONDS_MAX, PeerConnection
 from konik.cluster.peers.tls import TlsFiles
 from konik.cluster.peers.wire import Wire
 
@@ -53,7 +53,7 @@ class ClusterDiscovery:
         address, tls = config.peer_listen or config.me.peer, TlsFiles.of(config.tls)
         address.require_free("other nodes")
         server = await asyncio.get_running_loop().create_server(
-            lambda: Link(self, Wire(frames.FIELDS), None),
+            lambda: PeerConnection(self, Wire(frames.FIELDS), None),
             address.interface,
             address.port,
             ssl=tls.server_context() if tls else None,
@@ -86,13 +86,13 @@ class ClusterDiscovery:
         if not self._exists.done():
             self._exists.set_result(exists)
 
-    # link.Owner
+    # connection.Owner
 
-    def on_open(self, link: Link) -> None:
-        """Does nothing: a link that sends no Hello closes itself."""
+    def on_open(self, connection: PeerConnection) -> None:
+        """Does nothing: a connection that sends no Hello closes itself."""
 
-    def on_hello(self, link: Link, hello: Hello) -> None:
-        is_certified = link.names is None or hello.node in link.names
+    def on_hello(self, connection: PeerConnection, hello: Hello) -> None:
+        is_certified = connection.names is None or hello.node in connection.names
         if is_certified and hello.cluster == self._config.cluster_bytes:
             if hello.founder or hello.members_since > 0:
                 self._decide(True)
@@ -100,13 +100,13 @@ class ClusterDiscovery:
                 self._silent.discard(hello.node)
                 if not self._silent:
                     self._start_quiet_period()
-        link.close("this node has no data yet")
+        connection.close("this node has no data yet")
 
-    def on_link_hello(self, link: Link, hello: LinkHello) -> None:
-        link.close("this node has no data yet")
+    def on_link_hello(self, connection: PeerConnection, hello: LinkHello) -> None:
+        connection.close("this node has no data yet")
 
-    def on_frame(self, link: Link, frame: Frame) -> None:
-        raise AssertionError("a link must not deliver frames before its peer is accepted")
+    def on_frame(self, connection: PeerConnection, frame: Frame) -> None:
+        raise AssertionError("a connection must not deliver frames before its peer is accepted")
 
-    def on_close(self, link: Link, reason: str) -> None:
+    def on_close(self, connection: PeerConnection, reason: str) -> None:
         """Does nothing: the other node will reconnect."""

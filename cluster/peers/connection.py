@@ -40,25 +40,25 @@ SOCKET_OPTIONS = (
 
 
 class Owner(Protocol):
-    """The receiver of a link's events."""
+    """The receiver of a connection's events."""
 
-    def on_open(self, link: "Link") -> None:
+    def on_open(self, connection: "PeerConnection") -> None:
         """The connection is up. Nothing was sent yet."""
 
-    def on_hello(self, link: "Link", hello: Hello) -> None:
-        """The peer's Hello has arrived. Accept it by setting `link.peer`, or close the link."""
+    def on_hello(self, connection: "PeerConnection", hello: Hello) -> None:
+        """The peer's Hello has arrived. Accept it by setting `connection.peer`, or close the connection."""
 
-    def on_link_hello(self, link: "Link", hello: LinkHello) -> None:
-        """The client wants to call this replica's partition. Hand the connection over, or close it."""
+    def on_link_hello(self, connection: "PeerConnection", hello: LinkHello) -> None:
+        """The client wants to call this replica's partition. Switch the protocol, or close the connection."""
 
-    def on_frame(self, link: "Link", frame: Frame) -> None:
-        """A frame has arrived from `link.peer`."""
+    def on_frame(self, connection: "PeerConnection", frame: Frame) -> None:
+        """A frame has arrived from `connection.peer`."""
 
-    def on_close(self, link: "Link", reason: str) -> None:
+    def on_close(self, connection: "PeerConnection", reason: str) -> None:
         """The connection is closed, for that reason."""
 
 
-class Link(asyncio.Protocol):
+class PeerConnection(asyncio.Protocol):
     """One connection. Used only on the event loop."""
 
     def __init__(self, owner: Owner, wire: Wire, hello: Hello | None, dialled: str | None = None) -> None:
@@ -75,17 +75,17 @@ class Link(asyncio.Protocol):
         """Set when the connection is closed."""
         self._owner, self._wire, self._hello = owner, wire, hello
         self._splitter = Splitter()
-        self._is_handed_over = False
+        self._has_switched = False
         self._reason = "closed by the other side"
         self._deadline: asyncio.TimerHandle | None = None
 
     def send_hello(self) -> None:
         """Send this node's Hello. The dialling side does so at once, and the other side after accepting the peer."""
-        assert self._hello is not None, "a link that accepts no peers has no Hello to send"
+        assert self._hello is not None, "a connection that accepts no peers has no Hello to send"
         self._transport.write(self._wire.encode(self._hello))
 
     def send(self, frame: Frame) -> None:
-        """Send a frame without waiting. Closes the link if too much is waiting to be sent."""
+        """Send a frame without waiting. Closes the connection if too much is waiting to be sent."""
         self._transport.write(self._wire.encode(frame))
         if self._transport.get_write_buffer_size() > WRITE_BYTES_MAX:
             self.close(f"more than {WRITE_BYTES_MAX} bytes are waiting for the peer to read them")
@@ -96,10 +96,10 @@ class Link(asyncio.Protocol):
             self._reason = reason
             self._transport.abort()
 
-    def hand_over(self, protocol: asyncio.Protocol) -> None:
+    def switch_protocol(self, protocol: asyncio.Protocol) -> None:
         """Give the connection to another protocol. The peer must send nothing until that protocol has answered."""
         self._cancel_deadline()
-        self._is_handed_over = True
+        self._has_switched = True
         self._transport.set_protocol(protocol)
         protocol.connection_made(self._transport)
 
@@ -142,7 +142,7 @@ class Link(asyncio.Protocol):
         self._owner.on_close(self, self._reason if error is None else str(error))
 
     def _dispatch(self, frame: Frame | Hello) -> None:
-        if self._is_handed_over:
+        if self._has_switched:
             raise WireError("a frame has followed the LinkHello before its answer")
         if isinstance(frame, LinkHello):
             if self.peer is not None or self.dialled is not None:
@@ -158,7 +158,7 @@ class Link(asyncio.Protocol):
             self._owner.on_frame(self, frame)
 
     def _set_deadline(self, reason: str, seconds: float) -> None:
-        """Close the link after `seconds`, unless `_cancel_deadline` is called first."""
+        """Close the connection after `seconds`, unless `_cancel_deadline` is called first."""
         self._cancel_deadline()
         close: Callable[[str], None] = self.close
         self._deadline = asyncio.get_running_loop().call_later(seconds, close, f"{reason} for {seconds} s")

@@ -28,7 +28,7 @@ from konik.cluster.peers.admission import (
     counts,
     may_store_format_0,
 )
-from konik.cluster.peers.connection import HELLO_SECONDS_MAX, Link
+from konik.cluster.peers.connection import HELLO_SECONDS_MAX, PeerConnection
 from konik.cluster.peers.connection_errors import ConnectionErrors
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
 from konik.cluster.peers.wire import Wire
@@ -109,11 +109,11 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         self._membership = Membership.of(hello.node, *peers)
         self._hello, self._listen, self._wire = hello, listen, wire
         self._founders, self._tls = founders, tls
-        self._links: dict[str, Link] = {}
+        self._connections: dict[str, PeerConnection] = {}
         """The newest connection of each accepted peer."""
-        self._greeting: dict[Link, None] = {}
+        self._greeting: dict[PeerConnection, None] = {}
         """Connections whose peers were not accepted yet, the oldest first."""
-        self._probations: dict[Link, _Probation] = {}
+        self._probations: dict[PeerConnection, _Probation] = {}
         """The subset of `_greeting` that was sent the format probe."""
         self.connection_errors = ConnectionErrors()
         self._dialling: dict[str, asyncio.Task[None]] = {}
@@ -125,7 +125,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         loop = asyncio.get_running_loop()
         context = self._tls.server_context() if self._tls else None
         self._server = await loop.create_server(
-            lambda: Link(self, self._wire, self._hello),
+            lambda: PeerConnection(self, self._wire, self._hello),
             self._listen.interface,
             self._listen.port,
             ssl=context,
@@ -144,10 +144,10 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         for task in self._dialling.values():
             task.cancel()
         await asyncio.gather(*self._dialling.values(), return_exceptions=True)
-        links = [*self._links.values(), *self._greeting]
-        for link in links:
-            link.close("this node is stopping")
-        await asyncio.gather(*(link.closed.wait() for link in links))
+        connections = [*self._connections.values(), *self._greeting]
+        for connection in connections:
+            connection.close("this node is stopping")
+        await asyncio.gather(*(connection.closed.wait() for connection in connections))
         if self._server is not None:
             await self._server.wait_closed()
 
@@ -160,13 +160,13 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         for name in [*self._dialling]:
             if peers.get(name) != self.nodes[name].address:
                 self._dialling.pop(name).cancel()
-        for name, link in self._links.items():
+        for name, connection in self._connections.items():
             try:
-                link.admission = self._admission(self.hellos[name])
-                self._remember(self.hellos[name], link.admission)
+                connection.admission = self._admission(self.hellos[name])
+                self._remember(self.hellos[name], connection.admission)
             except NotAMember as refusal:
-                link.close(str(refusal))
-        for name in [name for name in self.nodes if name not in peers and name not in self._links]:
+                connection.close(str(refusal))
+        for name in [name for name in self.nodes if name not in peers and name not in self._connections]:
             del self.nodes[name]
         for name, address in peers.items():
             self.nodes.setdefault(name, Node(name)).address = address
@@ -194,22 +194,22 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         return self._connected_as(Admission.AHEAD, name)
 
     def _connected_as(self, admission: Admission, name: str) -> Hello | None:
-        link = self._links.get(name)
-        return self.hellos[name] if link is not None and link.admission is admission else None
+        connection = self._connections.get(name)
+        return self.hellos[name] if connection is not None and connection.admission is admission else None
 
     def disconnect(self, peer: str, reason: str) -> None:
         """Close the connection to `peer`, if there is one."""
-        if (link := self._links.get(peer)) is not None:
-            link.close(reason)
+        if (connection := self._connections.get(peer)) is not None:
+            connection.close(reason)
 
     # pysyncobj's contract
 
     def send(self, node: Node, message: Frame) -> bool:
         """As `Network.send`, to a node of `nodes`."""
-        link = self._links.get(node.id)
-        if link is None:
+        connection = self._connections.get(node.id)
+        if connection is None:
             return False
-        link.send(message)
+        connection.send(message)
         return True
 
     addNode = disabled("addNode", "members change by log entries")
@@ -228,19 +228,19 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         while True:
             if self._hello.node < peer:
                 await asyncio.sleep(DIAL_BACK_SECONDS)
-                if peer in self._links:
+                if peer in self._connections:
                     continue
-            link = await self._dial(peer)
-            if link is not None:
-                await link.closed.wait()
+            connection = await self._dial(peer)
+            if connection is not None:
+                await connection.closed.wait()
             pause = (
                 REDIAL_SECONDS_MIN
-                if link is not None and link.peer in self.hellos
+                if connection is not None and connection.peer in self.hellos
                 else min(2 * pause, REDIAL_SECONDS_MAX)
             )
             await asyncio.sleep(pause)
 
-    async def _dial(self, peer: str) -> Link | None:
+    async def _dial(self, peer: str) -> PeerConnection | None:
         address: Address = self.nodes[peer].address
         if self._tls is None:
             try:
@@ -252,15 +252,15 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         try:
             context = self._tls.client_context() if self._tls else None
             async with asyncio.timeout(DIAL_SECONDS_MAX):
-                _, link = await loop.create_connection(
-                    lambda: Link(self, self._wire, self._hello, peer),
+                _, connection = await loop.create_connection(
+                    lambda: PeerConnection(self, self._wire, self._hello, peer),
                     *address,
                     ssl=context,
                     server_hostname=peer if context else None,
                 )
-            return link
+            return connection
         except ConnectionRefusedError:
-            if peer not in self._links:
+            if peer not in self._connections:
                 self._onNodeDisconnected(self.nodes[peer])  # the port is closed, so the peer's process has died
         except ssl.SSLError as error:
             self.connection_errors.warn(peer, f"TLS with {peer} at {address} failed: {error}")
@@ -268,101 +268,101 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             self.connection_errors.warn(peer, f"{peer} at {address} cannot be reached: {str(error) or 'no answer'}")
         return None
 
-    # link.Owner
+    # connection.Owner
 
-    def on_open(self, link: Link) -> None:
-        self._greeting[link] = None
+    def on_open(self, connection: PeerConnection) -> None:
+        self._greeting[connection] = None
         unidentified = [each for each in self._greeting if each.dialled is None]
         if len(unidentified) > UNIDENTIFIED_MAX:
             del self._greeting[unidentified[0]]
             unidentified[0].close("too many connections have not sent a Hello")
 
-    def on_hello(self, link: Link, hello: Hello) -> None:
-        if not self._admits(link, hello):
+    def on_hello(self, connection: PeerConnection, hello: Hello) -> None:
+        if not self._admits(connection, hello):
             return
-        link.peer = hello.node
-        if link.dialled is None:
-            link.send_hello()
+        connection.peer = hello.node
+        if connection.dialled is None:
+            connection.send_hello()
         if may_store_format_0(hello):
-            deadline = asyncio.get_running_loop().call_later(PROBE_SECONDS_MAX, link.close, "no answer")
-            self._probations[link] = _Probation(hello, [], deadline)
-            link.send(FORMAT_PROBE)
+            deadline = asyncio.get_running_loop().call_later(PROBE_SECONDS_MAX, connection.close, "no answer")
+            self._probations[connection] = _Probation(hello, [], deadline)
+            connection.send(FORMAT_PROBE)
         else:
-            self._accept(link, hello)
+            self._accept(connection, hello)
 
-    def on_link_hello(self, link: Link, hello: LinkHello) -> None:
-        taker = self.on_link(hello, link.names) if self.on_link else None
+    def on_link_hello(self, connection: PeerConnection, hello: LinkHello) -> None:
+        taker = self.on_link(hello, connection.names) if self.on_link else None
         if taker is None:  # The other end dials again, and warns if this lasts.
             log.debug("a link was refused, because this process is starting or stopping", peer=hello.hello.node)
-            link.close("this node accepts no links now")
+            connection.close("this node accepts no links now")
         elif isinstance(taker, str):
             self.connection_errors.warn(hello.hello.node if hello.hello.node in self.nodes else "a link", taker)
-            link.close("this node has refused it")
+            connection.close("this node has refused it")
         else:
-            del self._greeting[link]
-            link.hand_over(taker)
+            del self._greeting[connection]
+            connection.switch_protocol(taker)
 
-    def _admits(self, link: Link, hello: Hello) -> bool:
-        """Sets the link's admission, or closes the link and returns False."""
+    def _admits(self, connection: PeerConnection, hello: Hello) -> bool:
+        """Sets the connection's admission, or closes it and returns False."""
         try:
-            link.admission = self._check(link, hello)
+            connection.admission = self._check(connection, hello)
         except (Refused, NotAMember) as refusal:
             report = (
                 self.connection_errors.on_refusal if isinstance(refusal, NotAMember) else self.connection_errors.warn
             )
             report(hello.node if hello.node in self.nodes else "an unknown node", str(refusal))
-            link.close("this node has refused it")
+            connection.close("this node has refused it")
             return False
         return True
 
-    def _on_probe_answered(self, link: Link) -> None:
-        hello, held, deadline = self._probations.pop(link)
+    def _on_probe_answered(self, connection: PeerConnection) -> None:
+        hello, held, deadline = self._probations.pop(connection)
         deadline.cancel()
-        if self._admits(link, hello):  # The membership may have changed meanwhile.
-            self._accept(link, hello)
+        if self._admits(connection, hello):  # The membership may have changed meanwhile.
+            self._accept(connection, hello)
             for frame in held:
-                self.on_frame(link, frame)
+                self.on_frame(connection, frame)
 
-    def _accept(self, link: Link, hello: Hello) -> None:
+    def _accept(self, connection: PeerConnection, hello: Hello) -> None:
         peer = hello.node
         self.connection_errors.on_connected(peer)
-        self._greeting.pop(link, None)
-        self._remember(hello, link.admission)
+        self._greeting.pop(connection, None)
+        self._remember(hello, connection.admission)
         self.nodes.setdefault(peer, Node(peer))
-        if (older := self._links.pop(peer, None)) is not None:
+        if (older := self._connections.pop(peer, None)) is not None:
             older.close("replaced by a newer connection")
             self._onNodeDisconnected(self.nodes[peer])
-        self._links[peer], self.hellos[peer] = link, hello
+        self._connections[peer], self.hellos[peer] = connection, hello
         self._onNodeConnected(self.nodes[peer])
 
-    def on_frame(self, link: Link, frame: Frame) -> None:
-        assert link.peer is not None
-        if link in self._probations:
+    def on_frame(self, connection: PeerConnection, frame: Frame) -> None:
+        assert connection.peer is not None
+        if connection in self._probations:
             if answers_format_probe(frame):
-                self._on_probe_answered(link)
+                self._on_probe_answered(connection)
             else:
-                self._probations[link].held.append(frame)
-        elif self._links.get(link.peer) is link and counts(frame, link.admission):
-            self._onMessageReceived(self.nodes[link.peer], frame)
+                self._probations[connection].held.append(frame)
+        elif self._connections.get(connection.peer) is connection and counts(frame, connection.admission):
+            self._onMessageReceived(self.nodes[connection.peer], frame)
 
-    def on_close(self, link: Link, reason: str) -> None:
-        self._greeting.pop(link, None)
-        if (probation := self._probations.pop(link, None)) is not None:
+    def on_close(self, connection: PeerConnection, reason: str) -> None:
+        self._greeting.pop(connection, None)
+        if (probation := self._probations.pop(connection, None)) is not None:
             probation.deadline.cancel()
             self.connection_errors.warn(
                 probation.hello.node,
-                f"{link.peer} did not answer the format probe. If this repeats, it runs release 6bd31b8 (format 0), "
-                "which cannot form a cluster with this release. See docs/operations/upgrading.md",
+                f"{connection.peer} did not answer the format probe. If this repeats, it runs release 6bd31b8 "
+                "(format 0), which cannot form a cluster with this release. See docs/operations/upgrading.md",
             )
-        elif link.peer is not None and self._links.get(link.peer) is link:
-            del self._links[link.peer]
-            log.info("connection lost", peer=link.peer, reason=reason)
-            self._onNodeDisconnected(self.nodes[link.peer])
-            if link.peer not in self._membership.names and link.peer not in self._dialling:
-                del self.nodes[link.peer]
-        elif link.peer is None and link.dialled is not None:
-            message = f"{link.dialled} does not accept this node: {reason}; its log says why"
-            self.connection_errors.on_refusal(link.dialled, message)
+        elif connection.peer is not None and self._connections.get(connection.peer) is connection:
+            del self._connections[connection.peer]
+            log.info("connection lost", peer=connection.peer, reason=reason)
+            self._onNodeDisconnected(self.nodes[connection.peer])
+            if connection.peer not in self._membership.names and connection.peer not in self._dialling:
+                del self.nodes[connection.peer]
+        elif connection.peer is None and connection.dialled is not None:
+            message = f"{connection.dialled} does not accept this node: {reason}; its log says why"
+            self.connection_errors.on_refusal(connection.dialled, message)
 
     def _admission(self, hello: Hello) -> Admission:
         recorded = self._founders.directories.get(hello.node)
@@ -372,9 +372,9 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         if admission is Admission.MEMBER and hello.founder and hello.node not in self._founders.directories:
             self._founders.record_directory(hello.node, hello.directory)
 
-    def _check(self, link: Link, hello: Hello) -> Admission:
+    def _check(self, connection: PeerConnection, hello: Hello) -> Admission:
         """The peer's admission. Raises Refused for an incompatible Hello, and NotAMember for a non-member."""
-        ours, peer, names = self._hello, hello.node, link.names
+        ours, peer, names = self._hello, hello.node, connection.names
         if min(hello.version, ours.version) < max(hello.oldest_version, ours.oldest_version):
             raise Refused(
                 f"{peer} speaks protocols {hello.oldest_version} to {hello.version}, this node "
@@ -385,8 +385,10 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
                 f"{peer} belongs to cluster {hello.cluster.hex()}, this node to {ours.cluster.hex()}: "
                 "one of them has the address or the data directory of another cluster"
             )
-        if peer == ours.node or link.dialled not in (None, peer):
-            raise Refused(f"{peer!r} answers where {link.dialled or 'a peer'} should: check the members' addresses")
+        if peer == ours.node or connection.dialled not in (None, peer):
+            raise Refused(
+                f"{peer!r} answers where {connection.dialled or 'a peer'} should: check the members' addresses"
+            )
         if names is not None and peer not in names:
             raise Refused(f"{peer}'s certificate is for {', '.join(sorted(names))}; it must name the node's id, {peer}")
         try:

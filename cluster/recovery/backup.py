@@ -43,9 +43,9 @@ class CutCheckpoint:
     until both are durable. Otherwise the replica continues at once.
     """
 
-    def __init__(self, node: Replica, number: int, taken: Callable[[], None], failed: Callable[[str], None]) -> None:
+    def __init__(self, replica: Replica, number: int, taken: Callable[[], None], failed: Callable[[str], None]) -> None:
         """Calls one callback once, unless `close` comes first. `taken` runs before a later checkpoint starts."""
-        self._node, self._applier, self._number = node, node.services.applier, number
+        self._replica, self._applier, self._number = replica, replica.services.applier, number
         self._taken, self._failed = taken, failed
         self._request = 0
         self._is_closed = self._has_paused = False
@@ -57,17 +57,17 @@ class CutCheckpoint:
     def _on_entry(self) -> None:
         if self._is_closed:
             return
-        cut = backups.latest(self._node.store)
+        cut = backups.latest(self._replica.store)
         if cut.number < self._number:
             self._on_entry_later()
         elif cut != (self._number, self._applier.applied):
             self._fail("another backup has overtaken this one, or a snapshot has replaced the state; try again")
         else:
-            if self._node.store.frozen is not None:
+            if self._replica.store.frozen is not None:
                 self._has_paused = True
                 self._applier.pause()
                 asyncio.get_running_loop().call_later(PAUSE_SECONDS_MAX, self._on_pause_timeout)
-            self._request = self._node.fresh_checkpoints.when_taken(self._on_checkpoint)
+            self._request = self._replica.fresh_checkpoints.when_taken(self._on_checkpoint)
 
     def _on_checkpoint(self) -> None:
         self._taken()
@@ -75,7 +75,7 @@ class CutCheckpoint:
 
     def _on_pause_timeout(self) -> None:
         if not self._is_closed:
-            self._fail(self._node.checkpointer.trouble or "an earlier checkpoint is still being written; try again")
+            self._fail(self._replica.checkpointer.trouble or "an earlier checkpoint is still being written; try again")
 
     def _fail(self, reason: str) -> None:
         self._failed(reason)
@@ -84,10 +84,10 @@ class CutCheckpoint:
     def close(self) -> None:
         """Stops waiting, and lets the applier continue."""
         self._is_closed = True
-        self._node.fresh_checkpoints.forget(self._request)
+        self._replica.fresh_checkpoints.forget(self._request)
         if self._has_paused:
             self._has_paused = False
-            self._node.services.scheduler.call_soon(self._applier.resume)
+            self._replica.services.scheduler.call_soon(self._applier.resume)
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,8 +113,8 @@ class Backup:
 class Backups:
     """Takes backups from one node, one at a time, because each needs as much disk space as the state."""
 
-    def __init__(self, node: Replica) -> None:
-        self._node = node
+    def __init__(self, replica: Replica) -> None:
+        self._replica = replica
         self._in_progress = False
 
     @asynccontextmanager
@@ -127,7 +127,7 @@ class Backups:
         async with self._turn():
             await self._checkpoint()
             copied = _Copy(self._describe_only_partition)
-            self._node.copies.take(copied.on_taken)
+            self._replica.copies.take(copied.on_taken)
             with closing(await self._result(copied)) as backup:
                 yield backup
 
@@ -137,13 +137,13 @@ class Backups:
 
         The backup must not begin in any partition before `waiting` has been called.
         """
-        node = self._node
+        replica = self._replica
         async with self._turn():
             await self._verify()
-            if backups.number(node.store) >= number:
+            if backups.number(replica.store) >= number:
                 raise _unavailable("another backup has overtaken this one; try again")
             copied = _Copy(partial(self._describe_cut, number))
-            with closing(CutCheckpoint(node, number, partial(node.copies.copy, copied.on_taken), copied.refuse)):
+            with closing(CutCheckpoint(replica, number, partial(replica.copies.copy, copied.on_taken), copied.refuse)):
                 waiting()
                 backup = await self._result(copied)
             with closing(backup):
@@ -153,10 +153,12 @@ class Backups:
     async def _turn(self) -> AsyncIterator[None]:
         """Excludes other backups, and waits until the node has applied everything that was acknowledged."""
         if self._in_progress:
-            raise _unavailable(f"another backup is being taken from {self._node.config.node}; wait until it finishes")
+            raise _unavailable(
+                f"another backup is being taken from {self._replica.config.node}; wait until it finishes"
+            )
         self._in_progress = True
         try:
-            if not await Frontend(self._node.services).is_current(HOLD_SECONDS_MAX):
+            if not await Frontend(self._replica.services).is_current(HOLD_SECONDS_MAX):
                 raise _unavailable(NO_LEADER)
             yield
         finally:
@@ -164,48 +166,48 @@ class Backups:
 
     def given(self) -> None:
         """Records that a client has received a complete backup."""
-        (self._node.config.data_dir / LAST_BACKUP).touch()
+        (self._replica.config.data_dir / LAST_BACKUP).touch()
 
     async def _checkpoint(self) -> None:
         """Waits until a checkpoint holds everything that is applied now."""
-        node, taken = self._node, asyncio.Event()
-        number = node.fresh_checkpoints.when_taken(taken.set)
+        replica, taken = self._replica, asyncio.Event()
+        number = replica.fresh_checkpoints.when_taken(taken.set)
         try:
             async with asyncio.timeout(CHECKPOINT_SECONDS_MAX):
                 await taken.wait()
         except TimeoutError:
-            why = node.checkpointer.trouble or f"no checkpoint within {CHECKPOINT_SECONDS_MAX:.0f} s"
-            raise _unavailable(f"{node.config.node}: {why}") from None
+            why = replica.checkpointer.trouble or f"no checkpoint within {CHECKPOINT_SECONDS_MAX:.0f} s"
+            raise _unavailable(f"{replica.config.node}: {why}") from None
         finally:
-            node.fresh_checkpoints.forget(number)
+            replica.fresh_checkpoints.forget(number)
 
     async def _verify(self) -> None:
         """Verifies the stored records. That takes long, so it cannot wait until the checkpoint is at the cut."""
         verified: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-        self._node.copies.verify(verified.set_result)
+        self._replica.copies.verify(verified.set_result)
         if not await asyncio.shield(verified):
-            raise _unavailable(f"{self._node.config.node} could not read its state; see its log")
+            raise _unavailable(f"{self._replica.config.node} could not read its state; see its log")
 
     async def _result(self, copied: "_Copy") -> Backup:
         backup = await copied.result()
         if backup is None:
             raise _unavailable(
-                f"{self._node.config.node} could not create a snapshot; see its log, and check that its data_dir has "
-                "as much free space as the state takes"
+                f"{self._replica.config.node} could not create a snapshot; see its log, and check that its data_dir "
+                "has as much free space as the state takes"
             )
         return backup
 
     def _describe_only_partition(self, snapshot: Snapshot) -> Backup:
         """The snapshot itself is checked, because the cluster may have split since the backup was requested."""
-        if len(routing.current(self._node.store.image).partitions) > 1:
+        if len(routing.current(self._replica.store.image).partitions) > 1:
             raise _unavailable("the cluster got another partition while the backup was taken; try again")
         return self._describe(snapshot)
 
     def _describe_cut(self, number: int, snapshot: Snapshot) -> Backup:
-        image = self._node.store.image
+        image = self._replica.store.image
         if backups.latest(image) != (number, snapshot.index):
             raise _unavailable(
-                f"a snapshot replaced the state of {self._node.config.node} during the backup; try again"
+                f"a snapshot replaced the state of {self._replica.config.node} during the backup; try again"
             )
         if (split := records.load(image)) is not None and split.phase == Split.STARTING:
             # The command that ends this phase carries no backup number, so the cut could lose it.
@@ -217,12 +219,12 @@ class Backups:
 
     def _describe(self, snapshot: Snapshot) -> Backup:
         """Describes the snapshot. Must be called as soon as it is made, before another checkpoint finishes."""
-        node = self._node
-        store = node.store
+        replica = self._replica
+        store = replica.store
         assert store.checkpoint.index == snapshot.index, "a checkpoint finished before the snapshot was described"
         description = BackupDescription(
-            cluster_id=node.config.cluster_id,
-            node=node.config.node,
+            cluster_id=replica.config.cluster_id,
+            node=replica.config.node,
             index=snapshot.index,
             term=snapshot.term,
             time_ms=entry_time.now_ms(store.image),

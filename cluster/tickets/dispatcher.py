@@ -73,7 +73,7 @@ class DispatchedStream:
     def give_back(self, task: RelayedTask) -> None:
         task.session.on_unwritten(task.ticket)
 
-    def hand_over(self) -> None:
+    def close_if_superseded(self) -> None:
         """A dispatcher's stream is never superseded."""
 
     def close(self) -> None:

@@ -192,7 +192,7 @@ _DIRECTORY = (
     Mutant(
         "a founder is remembered also when the list names it",
         "konik.cluster.peers.transport",
-        "                self._remember(self.hellos[name], link.admission)\n",
+        "                self._remember(self.hellos[name], connection.admission)\n",
         "",
         TRANSPORT + "test_a_founder_that_comes_to_be_a_member_while_it_is_heard_is_remembered",
     ),
@@ -574,7 +574,7 @@ _WIRE = (
     Mutant(
         "only the newest connection of a peer is heard",
         "konik.cluster.peers.transport",
-        "if self._links.get(link.peer) is link and counts(",
+        "if self._connections.get(connection.peer) is connection and counts(",
         "if counts(",
         TRANSPORT + "test_a_newer_connection_replaces_the_older_which_is_heard_no_more",
     ),
@@ -635,7 +635,7 @@ _BACKUP = (
     Mutant(
         "a backup has what was acknowledged anywhere",
         "konik.cluster.recovery.backup",
-        "            if not await Frontend(self._node.services).is_current(HOLD_SECONDS_MAX):\n",
+        "            if not await Frontend(self._replica.services).is_current(HOLD_SECONDS_MAX):\n",
         "            if False:\n",
         BACKUP + "test_it_begins_only_when_the_node_has_what_was_acknowledged_elsewhere",
     ),
@@ -742,14 +742,14 @@ _RECOVERY = (
     Mutant(
         "a partition's snapshot ends at the cut",
         "konik.cluster.recovery.backup",
-        "if self._node.store.frozen is not None:",
+        "if self._replica.store.frozen is not None:",
         "if False:",
         PARTITIONS + "test_a_snapshot_ends_at_the_cut_although_an_earlier_checkpoint_delays_it",
     ),
     Mutant(
         "one of several partitions is not a backup",
         "konik.cluster.recovery.backup",
-        "len(routing.current(self._node.store.image).partitions) > 1",
+        "len(routing.current(self._replica.store.image).partitions) > 1",
         "False",
         PARTITIONS + "test_no_backup_holds_fewer_partitions_or_mixes_cuts",
     ),

@@ -348,7 +348,7 @@ _DISASTERS = (
     Mutant(
         "a backup has what was acknowledged elsewhere",
         BACKUP,
-        "if not await Frontend(self._node.services).is_current(HOLD_SECONDS_MAX):",
+        "if not await Frontend(self._replica.services).is_current(HOLD_SECONDS_MAX):",
         "if False:",
         RESTORATIONS,
     ),

@@ -1,7 +1,7 @@
 """The placement work of a partition's leader.
 
 The leader of partition 0 keeps the table's list of nodes current and starts moves. The leader of any other partition
-initialises it, and makes its Raft membership follow its placement. Both hand over to the preferred leader.
+initialises it, and makes its Raft membership follow its placement. Both transfer leadership to the preferred node.
 
 The simulation runs this module too, so it must not use files, sockets or asyncio.
 """
@@ -50,7 +50,7 @@ ANSWER_SECONDS_MAX: Final = 5.0
 log = structlog.get_logger()
 
 
-class LeaderHandover:
+class TransferTimer:
     """Decides when one replica gives up its leadership. Followers observe too, since they may lead later."""
 
     def __init__(self) -> None:
@@ -98,7 +98,7 @@ class PlacementDuties:
         """
         self._config, self._number, self._services, self._clock = config, number, services, clock
         self._send, self._latest, self._member = send, latest, member
-        self._handover = LeaderHandover()
+        self._transfer_timer = TransferTimer()
         self._preferred: tuple[Routing, str] = SINGLE, ""
         """The last table that was looked at, and this partition's preferred leader in it."""
         self._sent_at = -inf
@@ -109,7 +109,7 @@ class PlacementDuties:
         # The replica's own copy of the table is never older than one that an earlier leader acted on.
         own = self._services.machine.routing
         if own is not SINGLE:
-            self._hand_over(own)
+            self._transfer_to_preferred(own)
         if not self._leads:
             return
         if own is SINGLE:
@@ -206,16 +206,16 @@ class PlacementDuties:
 
     # -- leadership -------------------------------------------------------------------------------------------------
 
-    def _hand_over(self, own: Routing) -> None:
+    def _transfer_to_preferred(self, own: Routing) -> None:
         if self._preferred[0] is not own:
             self._preferred = own, planner.preferred_leaders(own.table)[self._number]
         preferred = self._preferred[1]
         hello = self._member(preferred)
         if hello is not None and self._services.leader == preferred:
-            self._handover.on_preferred_leading(hello.process)
+            self._transfer_timer.on_preferred_leading(hello.process)
         successor = hello.process if hello is not None and self._leads and self._can_lead(preferred) else None
-        if self._handover.is_due(successor, self._clock.monotonic()):
-            log.info("handing over to the preferred leader", to=preferred)
+        if self._transfer_timer.is_due(successor, self._clock.monotonic()):
+            log.info("transferring leadership to the preferred node", to=preferred)
             self._services.driver.transfer(preferred)
 
     def _can_lead(self, name: str) -> bool:

@@ -50,17 +50,19 @@ def one_round(record: SplitRecord) -> Generator[tuple[int, str, Message], bytes,
 class Coordinator:
     """Runs in every process of partition 0, and acts while that is the leader."""
 
-    def __init__(self, node: Replica, partitions: Partitions, is_current: Callable[[float], Awaitable[bool]]) -> None:
+    def __init__(
+        self, replica: Replica, partitions: Partitions, is_current: Callable[[float], Awaitable[bool]]
+    ) -> None:
         """`is_current` is that of the node's `Frontend`."""
-        self._node, self._partitions, self._is_current = node, partitions, is_current
+        self._replica, self._partitions, self._is_current = replica, partitions, is_current
         self.operations = {BEGIN_OPERATION: self._begin, GET_OPERATION: self._get}
 
     async def run(self) -> None:
         """Runs until it is cancelled."""
-        services = self._node.services
+        services = self._replica.services
         while True:
             await asyncio.sleep(POLL_SECONDS)
-            record = plans.latest(self._node.store) if services.is_leader and services.applier.is_sound else None
+            record = plans.latest(self._replica.store) if services.is_leader and services.applier.is_sound else None
             if record is not None and record.progress.phase not in plans.FINISHED:
                 await self._advance(record)
 
@@ -86,7 +88,7 @@ class Coordinator:
             return refused(Code.INVALID_ARGUMENT, "partition is missing; name the partition to split")
         if not await self._is_current(HOLD_SECONDS_MAX):
             return refused(Code.UNAVAILABLE, NO_LEADER)
-        membership = self._node.driver.core.membership
+        membership = self._replica.driver.core.membership
         if membership.voters != membership.names:
             return refused(Code.FAILED_PRECONDITION, "a node is joining the cluster; wait until it has a vote")
         begin = BeginSplit(parent=wanted.partition, voters=membership.voters)
@@ -99,7 +101,7 @@ class Coordinator:
         """Returns the latest Split."""
         if not await self._is_current(HOLD_SECONDS_MAX):
             return refused(Code.UNAVAILABLE, NO_LEADER)
-        record = plans.latest(self._node.store)
+        record = plans.latest(self._replica.store)
         if record is None:
             return refused(Code.NOT_FOUND, "no partition of this cluster has been split")
         return ok(record.progress.SerializeToString())

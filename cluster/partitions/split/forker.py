@@ -58,7 +58,7 @@ log = structlog.get_logger()
 
 
 class Host(Protocol):
-    """The parts of a `Node` that a fork needs. The simulation has them too."""
+    """The parts of a `Replica` that a fork needs. The simulation has them too."""
 
     services: Services
     store: Store
@@ -83,7 +83,7 @@ class Forker:
 
     def __init__(
         self,
-        node: Host,
+        replica: Host,
         config: Config,
         number: int,
         fatal: Callable[[BaseException], None],
@@ -97,9 +97,9 @@ class Forker:
         """
         self._unreachable = unreachable or Probe().unreachable
         self._standby_deadline = inf
-        self._node, self._config, self._number, self._fatal = node, config, number, fatal
+        self._replica, self._config, self._number, self._fatal = replica, config, number, fatal
         self._clock, self._random_bytes = clock or SystemClock(), random_bytes
-        self._store, self._services = node.store, node.services
+        self._store, self._services = replica.store, replica.services
         self._directory = ForkDirectory.find(config, number)
         self._pending: _PendingFork | None = None
         """Set on the event loop, and cleared on the state thread together with `_directory`."""
@@ -111,8 +111,8 @@ class Forker:
         self._last_at_start = 0
         """The index of the last entry that was in the log when this process started."""
         self._is_closed = False
-        node.services.on_forked = self._on_forked
-        node.checkpointer.mirror = self._on_checkpoint
+        replica.services.on_forked = self._on_forked
+        replica.checkpointer.mirror = self._on_checkpoint
 
     def start(self) -> None:
         self._last_at_start = self._services.driver.core.log.last
@@ -145,7 +145,7 @@ class Forker:
         elif split is not None and split.cursor == census.END and not self._report.error and not self._is_replaying():
             self._is_busy = True
             # The checkpoint also keeps a restart from replaying the end of an earlier split, and discarding this copy.
-            self._node.fresh_checkpoints.when_taken(partial(self._copy, split.plan.child, self._report))
+            self._replica.fresh_checkpoints.when_taken(partial(self._copy, split.plan.child, self._report))
 
     def _is_replaying(self) -> bool:
         """Whether entries from before the restart are not applied yet. They may hold the fork, or a rollback."""
@@ -208,7 +208,7 @@ class Forker:
         index, founders = services.applier.applied + 1, self._founders(fork, forked.child)
         self._pending = _PendingFork(index, services.machine.term, changes, founders)
         log.info("forking the state", new_partition=forked.child, index=index, keys=len(changes))
-        self._node.thread.submit(Job(self._publish, lambda _: None, self._on_publish_failed))
+        self._replica.thread.submit(Job(self._publish, lambda _: None, self._on_publish_failed))
 
     def _on_publish_failed(self, error: BaseException) -> None:
         if is_out_of_space(error, self._store.image.path, SPARE_BYTES):
@@ -246,18 +246,18 @@ class Forker:
             on_failed(error)
 
         self._is_busy = True
-        self._node.thread.submit(Job(run, done, failed))
+        self._replica.thread.submit(Job(run, done, failed))
 
     def _founders(self, fork: Fork, child: int) -> Membership:
         """Returns the child's first membership."""
         members = []
         for founder in fork.founders:
-            peer, client = self._peer_address(founder.node, child), self._node.addresses_of(founder.node)[1]
+            peer, client = self._peer_address(founder.node, child), self._replica.addresses_of(founder.node)[1]
             members.append(Member(founder.node, True, founder.directory.hex(), str(peer or ""), str(client or "")))
         return Membership(tuple(sorted(members)))
 
     def _peer_address(self, node: str, child: int) -> Address | None:
-        of_parent = self._node.addresses_of(node)[0]
+        of_parent = self._replica.addresses_of(node)[0]
         return None if of_parent is None else layout.peer_address(of_parent, child - self._number)
 
     # -- on the state thread ----------------------------------------------------------------------------------------

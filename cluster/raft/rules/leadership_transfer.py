@@ -25,7 +25,7 @@ def expire(state: State, leader: Leader) -> None:
         leader.transfer = None
 
 
-def hand_over(state: State, leader: Leader) -> None:
+def send_timeout_now(state: State, leader: Leader) -> None:
     """Send TimeoutNow, once, if everything is committed and a successor has all of it."""
     transfer = leader.transfer
     if not transfer or transfer.told or state.commit != state.log.last:

@@ -25,7 +25,7 @@ def send_all(state: State, leader: Leader) -> None:
         while progress.may_send(state.log.last, window):
             send_append(state, leader, peer, progress)
         announce(state, peer, progress)
-    leadership_transfer.hand_over(state, leader)
+    leadership_transfer.send_timeout_now(state, leader)
 
 
 def send_heartbeats(state: State, leader: Leader) -> None:

@@ -73,7 +73,7 @@ class FakeStream:
     def give_back(self, delivery: Delivery) -> None:
         self.given_back.append(delivery)
 
-    def hand_over(self) -> list[PollTaskRequest] | None:
+    def close_if_superseded(self) -> list[PollTaskRequest] | None:
         return self.asked[len(self.was_written) :] if self.is_superseded else None
 
     def close(self) -> None:

@@ -417,14 +417,14 @@ def test_a_fleet_of_workers_is_replaced_by_another_without_a_refusal(world: Worl
     assert world.polls.streams == len(fleet)
 
 
-def test_a_superseded_stream_hands_over_its_unanswered_polls(world: World) -> None:
+def test_a_superseded_stream_returns_its_unanswered_polls(world: World) -> None:
     stream = world.stream(2)
     world.apply()
     world.polls.on_assignment(delivery(stream.id))
-    assert stream.take() is not None and stream.hand_over() is None
+    assert stream.take() is not None and stream.close_if_superseded() is None
     world.polls.supersede()
-    (request,) = stream.hand_over()
+    (request,) = stream.close_if_superseded()
     assert (request.task_def_id.name, request.client_id, request.task_worker_version) == ("greet", "w", "v")
     world.clock.advance(WITHDRAWAL_SECONDS)
     assert [ticket.number for ticket in world.submitted[-1].tickets] == [2]
-    assert stream.hand_over() is None and world.polls.streams == 0
+    assert stream.close_if_superseded() is None and world.polls.streams == 0

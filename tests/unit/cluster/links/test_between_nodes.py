@@ -105,9 +105,9 @@ async def test_a_command_runs_once_although_its_replica_is_lost_before_it_answer
 
 
 async def test_a_link_leaves_the_connections_between_replicas_alone(nodes, gateway):
-    before = dict(nodes["b"].local.replica.transport._links)
+    before = dict(nodes["b"].local.replica.transport._connections)
     assert (await gateway.replica(0, "b").query(WHOAMI, b"", None)).code is Code.OK
-    assert nodes["b"].local.replica.transport._links == before
+    assert nodes["b"].local.replica.transport._connections == before
 
 
 async def test_a_fallback_link_closes_when_it_is_unused_and_opens_again_on_demand(nodes, gateway, monkeypatch):
@@ -177,13 +177,13 @@ async def test_only_a_member_with_its_own_certificate_gets_a_link(
 
 async def test_a_connection_is_a_link_or_a_peers_but_never_both(authority, nodes):
     hello, transport = nodes["a"].partitions.roster.hello, nodes["b"].local.replica.transport
-    before, context = dict(transport._links), TlsFiles(**files(authority, "a")).client_context()
+    before, context = dict(transport._connections), TlsFiles(**files(authority, "a")).client_context()
     reader, writer = await asyncio.open_connection(*nodes["b"].config.me.peer, ssl=context)
     writer.write(Wire().encode(LinkHello(messages.VERSION, 0, hello)) + Wire().encode(hello))
     with suppress(ConnectionError):
         await reader.read()
     writer.close()
-    assert transport._links == before
+    assert transport._connections == before
 
 
 async def test_a_server_whose_certificate_names_another_node_is_not_used(authority, nodes):

@@ -17,7 +17,7 @@ from konik.testing.engine import MemoryView
 
 
 class FakeReplica:
-    """The `Node` and the `Frontend` of one replica."""
+    """The `Replica` and the `Frontend` of one replica."""
 
     stopping = False
     current = True

@@ -1,6 +1,6 @@
 from konik.api.pb.routing_pb2 import ClusterNode, Placement, RoutingTable
 from konik.cluster.partitions.placement import moves
-from konik.cluster.partitions.placement.duties import RETURN_SECONDS, STEADY_SECONDS, LeaderHandover
+from konik.cluster.partitions.placement.duties import RETURN_SECONDS, STEADY_SECONDS, TransferTimer
 from konik.cluster.raft.membership import Member, Membership
 
 
@@ -42,21 +42,21 @@ def test_a_move_to_a_node_that_is_being_removed_is_reversed():
 
 
 def test_leadership_goes_to_a_process_that_has_been_ready_without_a_break():
-    handover = LeaderHandover()
-    assert not handover.is_due(b"first", 0)
-    assert not handover.is_due(None, 1)
-    assert not handover.is_due(b"first", STEADY_SECONDS)
-    assert not handover.is_due(b"second", 2 * STEADY_SECONDS)
-    assert handover.is_due(b"second", 3 * STEADY_SECONDS)
-    assert not handover.is_due(b"second", 3 * STEADY_SECONDS + 1)
+    timer = TransferTimer()
+    assert not timer.is_due(b"first", 0)
+    assert not timer.is_due(None, 1)
+    assert not timer.is_due(b"first", STEADY_SECONDS)
+    assert not timer.is_due(b"second", 2 * STEADY_SECONDS)
+    assert timer.is_due(b"second", 3 * STEADY_SECONDS)
+    assert not timer.is_due(b"second", 3 * STEADY_SECONDS + 1)
 
 
 def test_leadership_that_was_moved_away_from_a_running_process_returns_only_much_later():
-    handover = LeaderHandover()
-    handover.on_preferred_leading(b"process")
-    assert not handover.is_due(b"process", 0)
-    assert not handover.is_due(b"process", RETURN_SECONDS - 1)
-    assert handover.is_due(b"process", RETURN_SECONDS)
+    timer = TransferTimer()
+    timer.on_preferred_leading(b"process")
+    assert not timer.is_due(b"process", 0)
+    assert not timer.is_due(b"process", RETURN_SECONDS - 1)
+    assert timer.is_due(b"process", RETURN_SECONDS)
 
 
 def test_only_an_unhealthy_draining_replica_takes_the_turn_of_a_healthy_one():

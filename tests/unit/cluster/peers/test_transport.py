@@ -14,8 +14,7 @@ from structlog.testing import capture_logs
 
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, SnapshotChunk
-from konik.cluster.peers import connection as links
-from konik.cluster.peers import frames
+from konik.cluster.peers import connection, frames
 from konik.cluster.peers import transport as transports
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
 from konik.cluster.peers.transport import TcpTransport
@@ -235,7 +234,7 @@ async def test_a_newer_connection_replaces_the_older_which_is_heard_no_more() ->
         async with running(first):
             await a.until(("b", "up"))
             await first.until(("a", "up"))
-            older = a.transport._links["b"]
+            older = a.transport._connections["b"]
             async with running(second):
                 assert [await a.report(), await a.report()] == [("b", "down"), ("b", "up")]
                 assert a.transport.hellos["b"].process == b"2" * 16
@@ -246,11 +245,11 @@ async def test_a_newer_connection_replaces_the_older_which_is_heard_no_more() ->
 
 
 async def test_a_peer_that_does_not_read_loses_the_connection(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(links, "WRITE_BYTES_MAX", 1 << 20)
+    monkeypatch.setattr(connection, "WRITE_BYTES_MAX", 1 << 20)
     async with pair() as (a, b):
         await a.until(("b", "up"))
         await b.until(("a", "up"))
-        b.transport._links["a"]._transport.pause_reading()
+        b.transport._connections["a"]._transport.pause_reading()
         chunk = SnapshotChunk((1, 1), 0, bytes(1 << 20))
         for _ in range(200):
             a.send("b", chunk)
@@ -261,18 +260,18 @@ async def test_a_peer_that_does_not_read_loses_the_connection(monkeypatch: pytes
 
 
 async def test_a_peer_that_takes_nothing_for_too_long_loses_the_connection(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(links, "UNREAD_SECONDS_MAX", 0.05)
+    monkeypatch.setattr(connection, "UNREAD_SECONDS_MAX", 0.05)
     async with pair() as (a, b):
         await a.until(("b", "up"))
         await b.until(("a", "up"))
-        b.transport._links["a"]._transport.pause_reading()
+        b.transport._connections["a"]._transport.pause_reading()
         for _ in range(20):
             a.send("b", SnapshotChunk((1, 1), 0, bytes(1 << 20)))
         assert await a.report() == ("b", "down")
 
 
 async def test_who_connects_and_says_nothing_is_sent_away(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(links, "HELLO_SECONDS_MAX", 0.05)
+    monkeypatch.setattr(connection, "HELLO_SECONDS_MAX", 0.05)
     a = Member("a", {"b": NOWHERE})
     async with running(a):
         reader, writer = await asyncio.open_connection(*a.address)
@@ -363,20 +362,20 @@ async def test_who_is_refused_is_told_to_look_there_once_and_never_believes_to_b
         async with pair(memory_of_a=memory) as (_, b):
             dials = 0
             while dials < 3:
-                link = await anew(b, "a")
-                await link.closed.wait()
+                opened = await anew(b, "a")
+                await opened.closed.wait()
                 dials += 1
             assert b.reports.empty()
     for words in ("another data directory", "a does not accept this node"):
         assert sum(words in entry["event"] for entry in logs) == 1
 
 
-async def anew(member: Member, peer: str) -> links.Link:
+async def anew(member: Member, peer: str) -> connection.PeerConnection:
     """The next connection that `member` opens."""
     async with asyncio.timeout(SECONDS_MAX):
         while not member.transport._greeting:
             await asyncio.sleep(0)
-        return next(link for link in member.transport._greeting if link.dialled == peer)
+        return next(opened for opened in member.transport._greeting if opened.dialled == peer)
 
 
 async def test_a_member_that_answers_at_the_address_of_another_is_refused() -> None:
@@ -409,7 +408,7 @@ async def test_a_second_hello_closes_the_connection() -> None:
     async with pair() as (a, b):
         await a.until(("b", "up"))
         await b.until(("a", "up"))
-        b.transport._links["a"].send(b.transport._hello)
+        b.transport._connections["a"].send(b.transport._hello)
         assert await a.report() == ("b", "down")
 
 
