@@ -6,7 +6,7 @@ They run outside the nodes. When a node dies, they notice it and turn to another
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING
 
 from google.protobuf.message import Message
 
@@ -113,7 +113,7 @@ class CallAttempt:
         self.number = 0
         with suppress(StoreError):  # The node has died of this error.
             called = frontend.Call(call.method, call.tenant, "anonymous", call.client_id)
-            server = frontend.Frontend(cast(Any, node))
+            server = frontend.Frontend(services)
             self.number = server.submit(called, call.request, self._answered, timeout)
         self._gives_up_at = world.now + timeout
         world.after(0.05, self._check)
