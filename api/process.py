@@ -27,7 +27,7 @@ from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.operations.monitoring import Monitoring
 from konik.cluster.partitions.placement import founding
 from konik.cluster.peers.bootstrap import ClusterDiscovery
-from konik.statemachine.partitions.routing import DEFINITIONS
+from konik.statemachine.topology.routing import DEFINITIONS
 
 GRACE_SECONDS = 0.2
 """How long a stopping node waits for its last responses to be sent."""

@@ -19,9 +19,10 @@ from konik.cluster.applier import Applier
 from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import Clock, Scheduler, Timer
 from konik.statemachine.entry import Result
-from konik.statemachine.partitions import definitions, inbox, outbox, routing
+from konik.statemachine.partitions import definitions, inbox, outbox
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.transaction import View
+from konik.statemachine.topology import routing
 
 BATCH_RECORDS_MAX: Final = 200
 """The most messages in one batch, and the most definition updates."""

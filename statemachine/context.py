@@ -14,15 +14,14 @@ from konik.api.pb.struct_def_pb2 import StructDef
 from konik.statemachine import limits
 from konik.statemachine.budget import FuelBudget
 from konik.statemachine.entry import Command, Effect
+from konik.statemachine.indexing import index_entries
 from konik.statemachine.meta import term
-from konik.statemachine.partitions import routing
-from konik.statemachine.partitions.routing import Routing
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import Permission
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS, Release
 from konik.statemachine.security import access
-from konik.statemachine.storage import counts, index_entries, keys
+from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.tables import (
     DEFINITIONS,
     STRUCT_DEFS,
@@ -33,6 +32,8 @@ from konik.statemachine.storage.tables import (
     struct_def_prefix,
 )
 from konik.statemachine.storage.transaction import Readable, Transaction, View
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.routing import Routing
 from konik.statemachine.values.struct_defs import LATEST
 
 M = TypeVar("M", bound=Message)

@@ -18,11 +18,12 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.entry import DONE, ClientId, Command, CommandId, Process, Result, refused
-from konik.statemachine.partitions import ownership, surveys
+from konik.statemachine.partitions import surveys
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import View
 from konik.statemachine.timing import background, timers
+from konik.statemachine.topology import ownership
 
 NONCE_BYTES = 16
 

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.tasks.delivery import Cancellation, Delivery, QueueChanged
+from konik.statemachine.runs.tasks.delivery import Cancellation, Delivery, QueueChanged
 
 
 class CommandId(NamedTuple):

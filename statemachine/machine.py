@@ -17,37 +17,50 @@ from typing import TypeVar
 from google.protobuf.message import Message
 
 from konik.api.pb.internal_pb2 import Timer
-from konik.statemachine import commands, dedup, limits, messages, metrics, nodes, queries, tenant_activity, version
+from konik.statemachine import (
+    commands,
+    dedup,
+    engines,
+    internal_errors,
+    limits,
+    messages,
+    metrics,
+    queries,
+    runs,
+    tenant_activity,
+    version,
+)
 from konik.statemachine.budget import FuelBudget
 from konik.statemachine.context import Context, Counted, Plans, Reader, Sent
 from konik.statemachine.entry import Accepted, Batch, Command, Effect, Process, Result, TransactionOutput, ok, rejected
-from konik.statemachine.meta import genesis, internal_errors, term
+from konik.statemachine.meta import genesis, term
 from konik.statemachine.metrics import counters
-from konik.statemachine.partitions import definitions, homes, outbox, ownership, routes, routing
-from konik.statemachine.partitions.split import phases
-from konik.statemachine.partitions.split.views import SplitViews
+from konik.statemachine.partitions import definitions, homes, outbox
 from konik.statemachine.queries.merging import merges
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import SURVEYS, Kind, Method, StoredAnswer
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS, Release
 from konik.statemachine.requests import Requests
-from konik.statemachine.run import dispatch
+from konik.statemachine.runs import dispatch
+from konik.statemachine.runs.tasks import queue
+from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.statemachine.security import access, audit
 from konik.statemachine.security.subject import name_of
+from konik.statemachine.splits import phases
+from konik.statemachine.splits.views import SplitViews
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFERRED
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.tasks import queue
-from konik.statemachine.tasks.delivery import Delivery
 from konik.statemachine.timing import entry_time, timers
+from konik.statemachine.topology import ownership, routes, routing
 
 _INTERNAL = "An unexpected internal error occurred; the log of the server has the details."
 
 _PROCESS_ERRORS = (MemoryError, OSError, version.UnknownVersion)
 """Errors of the process, not of one transaction. The node must stop before the entry counts as applied."""
 
-for _package in (commands, queries, nodes, metrics):
+for _package in (commands, queries, engines, runs, metrics):
     for _module in sorted(module.name for module in pkgutil.walk_packages(_package.__path__, f"{_package.__name__}.")):
         importlib.import_module(_module)
 timers.require_all()

@@ -2,7 +2,7 @@
 
 Each RPC is a function that is registered with its name, its request type, the permission that it needs, the field that
 names its subject, and its traits. To add an RPC, add a function in `commands/` or `queries/`, and its route in
-`partitions/routes.py`.
+`topology/routes.py`.
 """
 
 from collections.abc import Callable

@@ -17,8 +17,8 @@ from konik.statemachine.meta import term
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS, Release
+from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.statemachine.storage import keys
-from konik.statemachine.tasks.delivery import Delivery
 from konik.statemachine.timing import timers
 from konik.statemachine.version import KNOWN
 

@@ -34,7 +34,7 @@ from konik.cluster.journal.records import CorruptLog
 from konik.cluster.partitions import layout
 from konik.cluster.peers.pem import PemError, parse_certificates
 from konik.cluster.peers.tls import TlsFiles, certified_names
-from konik.statemachine.partitions.routing import DEFINITIONS
+from konik.statemachine.topology.routing import DEFINITIONS
 
 DISK_FREE_BYTES_MIN = 5 << 30
 SYNCS, SYNC_BYTES = 200, 4096

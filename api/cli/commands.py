@@ -23,7 +23,7 @@ from konik.cluster.recovery.partitions import surviving_node
 from konik.cluster.recovery.recover import RecoveryRefused
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.store.errors import StoreError
-from konik.statemachine.partitions.routing import PARTITIONS_MAX
+from konik.statemachine.topology.routing import PARTITIONS_MAX
 from konik.statemachine.version import UnknownVersion
 
 _USER_ERRORS = (

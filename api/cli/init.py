@@ -11,7 +11,7 @@ from konik.api.pki.ca import issue_for_client, issue_for_node
 from konik.cluster.config import node_id
 from konik.cluster.config.address import Address
 from konik.cluster.partitions.layout import PORT_STEP
-from konik.statemachine.partitions.routing import PARTITIONS_MAX
+from konik.statemachine.topology.routing import PARTITIONS_MAX
 
 CLIENTS, PEERS = 2023, 2011
 """The ports for clients and for other nodes."""

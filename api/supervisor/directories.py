@@ -13,7 +13,7 @@ from konik.cluster.data_directory import AUDIT_DIRECTORY, BootstrapMode, make_da
 from konik.cluster.files import sync_directory
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.split.directory import is_pending
-from konik.statemachine.partitions.routing import Routing, holders
+from konik.statemachine.topology.routing import Routing, holders
 
 SCRATCH: Final = ".scratch"
 """The suffix of a directory that is being created or deleted."""

@@ -21,7 +21,7 @@ from konik.cluster.partitions.placement import duties, founding
 from konik.cluster.partitions.split.coordinator import Coordinator
 from konik.cluster.partitions.split.forker import Forker
 from konik.cluster.tickets.channels import serve_tickets
-from konik.statemachine.partitions.routing import DEFINITIONS, SINGLE
+from konik.statemachine.topology.routing import DEFINITIONS, SINGLE
 
 
 class HostedReplica:

@@ -25,9 +25,9 @@ from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.operations.requests import CURRENT_TABLE
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement import founding
-from konik.statemachine.partitions import routing
-from konik.statemachine.partitions.routing import DEFINITIONS
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.routing import DEFINITIONS
 
 CHECK_SECONDS: Final = 0.5
 """How often the directories are listed. A new routing table is acted on at once."""

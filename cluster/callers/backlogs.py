@@ -4,9 +4,9 @@ from collections.abc import Callable
 from itertools import islice
 from typing import Final
 
+from konik.statemachine.runs.tasks import queue
+from konik.statemachine.runs.tasks.delivery import QueueChanged
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.tasks import queue
-from konik.statemachine.tasks.delivery import QueueChanged
 
 COUNTED_MAX: Final = 100
 """A longer queue is reported with this length, so that the cost of counting does not grow with it."""

@@ -9,10 +9,11 @@ from konik.cluster.applier import Applier
 from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import Clock, Scheduler, Timer
 from konik.statemachine.entry import Result, refused
-from konik.statemachine.partitions import definitions, outbox, routes, routing
+from konik.statemachine.partitions import definitions, outbox
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.transaction import View
+from konik.statemachine.topology import routes, routing
 
 COPY_SECONDS_MAX: Final = 15.0
 """How long a result is withheld. A partition elects a leader in far less."""

@@ -37,7 +37,7 @@ from konik.cluster.callers.poll_limits import TICKETS_PER_COMMAND_MAX, Allowance
 from konik.cluster.clock import Clock, Scheduler
 from konik.statemachine.entry import Process, Result
 from konik.statemachine.rejection import Code
-from konik.statemachine.tasks.delivery import Delivery
+from konik.statemachine.runs.tasks.delivery import Delivery
 
 BATCH_SECONDS = 0.005
 """How long tickets and delivery reports may wait, so that one command carries several."""

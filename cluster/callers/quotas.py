@@ -20,12 +20,12 @@ from konik.api.pb.internal_pb2 import CountQuotaUse
 from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import Clock, Scheduler
 from konik.statemachine.entry import Result, refused
-from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code
 from konik.statemachine.security import access
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import QUOTAS, quota_key
 from konik.statemachine.storage.transaction import View
+from konik.statemachine.topology import routing
 
 WINDOW_SECONDS: Final = 0.5
 DEBT_WINDOWS_MAX: Final = 60

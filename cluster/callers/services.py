@@ -26,8 +26,8 @@ from konik.statemachine.entry import (
     Process,
 )
 from konik.statemachine.release import Release
+from konik.statemachine.runs.tasks.delivery import Cancellation, Delivery, QueueChanged
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.tasks.delivery import Cancellation, Delivery, QueueChanged
 
 
 class WatchableState(View, Protocol):

@@ -34,7 +34,7 @@ from konik.cluster.config.address import Address
 from konik.cluster.config.errors import explained, misspelt_variables
 from konik.cluster.config.resources import DEFAULT_BYTES, DEFAULT_SHARES, MINIMUM_BYTES
 from konik.cluster.config.types import ANY_CASE, Bytes, Count, Directory, ExistingFile, Flag, HostPort, Number, Seconds
-from konik.statemachine.partitions.routing import PARTITIONS_MAX
+from konik.statemachine.topology.routing import PARTITIONS_MAX
 
 
 class ConfigurationError(Exception):

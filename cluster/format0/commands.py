@@ -25,10 +25,10 @@ from konik.statemachine.entry import Process
 from konik.statemachine.meta import term
 from konik.statemachine.registry import METHODS, Method
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.run import wf_runs
-from konik.statemachine.run.failure import NodeFailure
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs.tasks import attempts, queue, task_runs
 from konik.statemachine.storage import keys, tables
-from konik.statemachine.tasks import attempts, queue, task_runs
 from konik.statemachine.timing.timestamps import set_timestamp
 
 _UNCHANGED: Final = (

@@ -24,8 +24,8 @@ from konik.statemachine.entry import Batch, Command, Result
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS
+from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.statemachine.storage import keys, tables
-from konik.statemachine.tasks.delivery import Delivery
 from konik.statemachine.timing import entry_time, timers
 from konik.statemachine.timing.timestamps import milliseconds
 

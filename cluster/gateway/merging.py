@@ -15,11 +15,11 @@ from konik.cluster.partitions.interface import Partition, Partitions
 from konik.cluster.replica.frontend import FOLLOW_SECONDS_MIN, Call
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.partitions import surveys
-from konik.statemachine.partitions.routing import Routing
 from konik.statemachine.queries.merging import merges
 from konik.statemachine.queries.merging.merge import DifferentIndexes, Unsettled
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology.routing import Routing
 
 RETRY_SECONDS_MIN: Final = 0.02
 RETRY_SECONDS_MAX: Final = 0.25

@@ -27,12 +27,12 @@ from konik.cluster.partitions.quota_charges import QuotaCharges
 from konik.cluster.replica.frontend import HELD_CALL_BYTES, Call
 from konik.cluster.tickets.sources import TaskSources
 from konik.statemachine.entry import ClientId, Result, refused
-from konik.statemachine.partitions import routes
-from konik.statemachine.partitions.ownership import refused_slot
-from konik.statemachine.partitions.routes import Reach, Route
-from konik.statemachine.partitions.routing import DEFINITIONS, Routing
 from konik.statemachine.registry import METHODS, SURVEYS, traits_of
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routes
+from konik.statemachine.topology.ownership import refused_slot
+from konik.statemachine.topology.routes import Reach, Route
+from konik.statemachine.topology.routing import DEFINITIONS, Routing
 
 STARTING: Final = refused(Code.UNAVAILABLE, "this node has not heard from any partition yet; try again")
 

@@ -24,9 +24,9 @@ from konik.cluster.peers import wire
 from konik.cluster.peers.connection_errors import ConnectionErrors
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE, Result, refused
-from konik.statemachine.partitions import routing
-from konik.statemachine.partitions.routing import Routing
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.routing import Routing
 
 REDIAL_SECONDS_MIN: Final = 0.05
 

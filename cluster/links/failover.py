@@ -21,9 +21,9 @@ from konik.cluster.partitions.local import DRAINING, LocalPartition
 from konik.cluster.partitions.streams import Stream
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE, Result, refused
-from konik.statemachine.partitions.ownership import refused_slot
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology.ownership import refused_slot
 
 RETRY_SECONDS: Final = 0.05
 """The pause after a replica has refused a request because it is stopping. Its status may not say so yet."""

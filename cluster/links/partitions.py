@@ -17,7 +17,7 @@ from konik.cluster.partitions import layout
 from konik.cluster.partitions.interface import Partition
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.peers.tls import TlsFiles
-from konik.statemachine.partitions.routing import DEFINITIONS, SINGLE, Routing
+from konik.statemachine.topology.routing import DEFINITIONS, SINGLE, Routing
 
 POLL_SECONDS: Final = 0.1
 """How often the table and the time of a replica in this process are read. A watch would slow down every write."""

@@ -27,8 +27,8 @@ from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.streams import Message, Stream
 from konik.cluster.peers.wire import WireError
 from konik.statemachine.entry import DONE, Result, refused
-from konik.statemachine.partitions.routing import SINGLE
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology.routing import SINGLE
 
 HEARTBEAT_SECONDS: Final = 0.1
 """How often a client on another node gets the replica's status, and the longest delay of any change."""

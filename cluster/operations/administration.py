@@ -18,9 +18,9 @@ from konik.cluster.partitions.interface import Partitions
 from konik.cluster.partitions.layout import PARTITIONS_DIRECTORY
 from konik.cluster.partitions.split.coordinator import BEGIN_OPERATION, GET_OPERATION
 from konik.statemachine.entry import Result, ok
-from konik.statemachine.partitions import slots
-from konik.statemachine.partitions.routing import DEFINITIONS
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
+from konik.statemachine.topology import slots
+from konik.statemachine.topology.routing import DEFINITIONS
 
 STATUS_SECONDS_MAX: Final = 1.0
 """How long the status waits for a replica's process. It is less than the timeout of `konik status`."""

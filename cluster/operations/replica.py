@@ -15,8 +15,8 @@ from konik.cluster.recovery.backup import Backup, Backups
 from konik.cluster.replica.metrics import Measurements
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.partitions import backups, definitions
-from konik.statemachine.partitions.split import plans
 from konik.statemachine.rejection import Code
+from konik.statemachine.splits import plans
 from konik.statemachine.storage import keys
 
 DISK_FREE_BYTES_MIN: Final = 64 << 20

@@ -5,8 +5,8 @@ from collections.abc import AsyncGenerator
 from typing import Final
 
 from konik.cluster.partitions.interface import Partition, Partitions
-from konik.statemachine.partitions.routing import DEFINITIONS
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.topology.routing import DEFINITIONS
 
 STATUS: Final = "status"
 TRANSFER_LEADERSHIP: Final = "transfer_leadership"

@@ -12,7 +12,7 @@ from konik.cluster.futures import resolve
 from konik.cluster.partitions.streams import Stream
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result
-from konik.statemachine.partitions.routing import Routing
+from konik.statemachine.topology.routing import Routing
 
 Operation = Callable[[bytes], Awaitable[Result]]
 """An action of a partition's process that is neither a command nor a query, such as reporting its status."""

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from konik.cluster.config import Config, ConfigurationError, MemberConfig
 from konik.cluster.config.address import PORT_MAX, Address
-from konik.statemachine.partitions.routing import DEFINITIONS, SINGLE, Routing, holders
+from konik.statemachine.topology.routing import DEFINITIONS, SINGLE, Routing, holders
 
 PARTITIONS_DIRECTORY = "partitions"
 SOCKETS_DIRECTORY = "sockets"

@@ -13,11 +13,12 @@ from konik.cluster.partitions.interface import Operation, ReplicaStatus
 from konik.cluster.partitions.streams import Handler, Stream
 from konik.cluster.replica.frontend import STOPPING, Call, Frontend
 from konik.statemachine.entry import Result, refused
-from konik.statemachine.partitions import definitions, routing
-from konik.statemachine.partitions.ownership import refused_slot
-from konik.statemachine.partitions.routing import Routing
+from konik.statemachine.partitions import definitions
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.ownership import refused_slot
+from konik.statemachine.topology.routing import Routing
 
 START_SECONDS_MAX: Final = 15.0
 START_POLL_SECONDS: Final = 0.05

@@ -16,9 +16,9 @@ from konik.cluster.partitions.interface import Partitions
 from konik.cluster.replica.frontend import Call, quota_wait_seconds
 from konik.cluster.replica.services import Services
 from konik.statemachine.entry import DONE, Result, ok
-from konik.statemachine.partitions import routing
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routing
 
 OPERATION: Final = "charge-quota"
 

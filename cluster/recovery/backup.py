@@ -24,10 +24,11 @@ from konik.cluster.recovery import backup_file
 from konik.cluster.replica.frontend import Frontend
 from konik.cluster.replica.metrics import LAST_BACKUP
 from konik.statemachine import version
-from konik.statemachine.partitions import backups, routing
-from konik.statemachine.partitions.split import records
+from konik.statemachine.partitions import backups
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.splits import records
 from konik.statemachine.timing import entry_time
+from konik.statemachine.topology import routing
 
 PAUSE_SECONDS_MAX: Final = 5.0
 """How long the replica may stop applying entries for a backup. After that, the backup fails instead."""

@@ -18,7 +18,7 @@ from konik.cluster.config import Config
 from konik.cluster.partitions import layout
 from konik.cluster.raft.messages import Entry
 from konik.cluster.recovery.recover import RecoveryRefused, Survivor, survivor
-from konik.statemachine.partitions.routing import DEFINITIONS, SINGLE
+from konik.statemachine.topology.routing import DEFINITIONS, SINGLE
 
 
 @contextmanager

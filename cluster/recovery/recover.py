@@ -42,11 +42,12 @@ from konik.cluster.store.store import Store
 from konik.statemachine import version
 from konik.statemachine.entry import Accepted
 from konik.statemachine.machine import Machine
-from konik.statemachine.partitions import definitions, routing
-from konik.statemachine.partitions.routing import Routing
-from konik.statemachine.partitions.split import plans, records
+from konik.statemachine.partitions import definitions
 from konik.statemachine.release import THIS
+from konik.statemachine.splits import plans, records
 from konik.statemachine.timing import entry_time
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.routing import Routing
 
 _LEADING_TO_A_TABLE = ("konik.InitialisePartition", "konik.BeginSplit")
 

@@ -45,9 +45,10 @@ from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.cluster.store.store import Store
 from konik.statemachine import version
 from konik.statemachine.meta import cluster_config
-from konik.statemachine.partitions import backups, routing
-from konik.statemachine.partitions.routing import DEFINITIONS, SINGLE, Routing
+from konik.statemachine.partitions import backups
 from konik.statemachine.release import THIS
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.routing import DEFINITIONS, SINGLE, Routing
 
 UNFINISHED = ".restored"
 """The suffix of a partition's directory until it is complete. The supervisor ignores such a directory."""

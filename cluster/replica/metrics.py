@@ -19,9 +19,10 @@ from konik.cluster.replica.syncobj_adapter import STATES
 from konik.cluster.store.checkpoint import Checkpointer
 from konik.cluster.store.log_compaction import LogCompactor
 from konik.cluster.store.store import Store
-from konik.statemachine.partitions import definitions, outbox, routing
-from konik.statemachine.partitions.split import plans
+from konik.statemachine.partitions import definitions, outbox
+from konik.statemachine.splits import plans
 from konik.statemachine.storage import counts
+from konik.statemachine.topology import routing
 
 LAST_BACKUP = "last-backup"
 """An empty file in the data directory. Its modification time is that of the last backup that this node served."""

@@ -13,7 +13,7 @@ from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.tickets.channels import LinkChannel
 from konik.cluster.tickets.dispatcher import Dispatcher
 from konik.cluster.tickets.protocol import Channel, Message
-from konik.statemachine.partitions.routing import Routing
+from konik.statemachine.topology.routing import Routing
 
 
 class AssignedTask(Protocol):

@@ -25,18 +25,20 @@ from konik.api.pb.internal_pb2 import BulkBatch, BulkBatchResult, BulkDeletion, 
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
-from konik.statemachine.incidents import resolution
+from konik.statemachine.indexing import indexes
 from konik.statemachine.names import is_name
-from konik.statemachine.partitions import outbox, routing
+from konik.statemachine.partitions import outbox
 from konik.statemachine.queries.shared.pagination import created
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.run import deletion
+from konik.statemachine.runs import deletion
+from konik.statemachine.runs.incidents import resolution
 from konik.statemachine.security.subject import wf_spec_of_job
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import BULK_JOBS, WF_RUNS, bulk_job_key, wf_run_key
 from konik.statemachine.timing import background, timers
 from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+from konik.statemachine.topology import routing
 
 _STATUSES: Final = (COMPLETED, HALTED, ERROR, EXCEPTION)
 

@@ -23,10 +23,11 @@ from konik.statemachine.commands.migrations import (
     put_workflow_migration_plan,
 )
 from konik.statemachine.context import Context
+from konik.statemachine.indexing import indexes
 from konik.statemachine.partitions import outbox
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import MIGRATION_PLANS, WF_SPECS, migration_plan_key, wf_spec_key
 from konik.statemachine.timing import background, timers
 from konik.statemachine.timing.timestamps import milliseconds

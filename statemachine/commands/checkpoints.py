@@ -6,7 +6,7 @@ from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import invalid
-from konik.statemachine.tasks import task_runs
+from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.timing.timestamps import set_timestamp
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest

@@ -19,8 +19,8 @@ from konik.statemachine.context import Context
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import already_exists, invalid
-from konik.statemachine.run import dispatch
-from konik.statemachine.run.events import correlation, external_events, queues
+from konik.statemachine.runs import dispatch
+from konik.statemachine.runs.events import correlation, external_events, queues
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,

@@ -7,12 +7,12 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
 from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.incidents import records
-from konik.statemachine.partitions import ownership, slots
-from konik.statemachine.python.failures import cut
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
+from konik.statemachine.runs.failures import cut
+from konik.statemachine.runs.incidents import records
 from konik.statemachine.storage.tables import INCIDENTS
+from konik.statemachine.topology import ownership, slots
 
 _ACTIONS = (ResolveIncidentRequest.RESCUE, ResolveIncidentRequest.SKIP, ResolveIncidentRequest.ABORT)
 

@@ -13,13 +13,13 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN, WRITE_METADATA
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine.context import Context
+from konik.statemachine.engines.python import migration
 from konik.statemachine.plan import migrations
 from konik.statemachine.plan.checks.extensions import refuse_extensions
-from konik.statemachine.python import migration
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import already_exists, failed_precondition, invalid, not_found
-from konik.statemachine.run import wf_runs
-from konik.statemachine.run.wf_runs import TERMINAL
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage.canonical import same
 from konik.statemachine.storage.tables import (
     MIGRATION_PLANS,

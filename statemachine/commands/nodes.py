@@ -1,6 +1,6 @@
 """Internal commands that cluster nodes send: configuration, workers' tickets, and the loss of a node.
 
-`tasks/queue.py` explains tickets.
+`runs/tasks/queue.py` explains tickets.
 """
 
 from collections.abc import Collection
@@ -22,17 +22,17 @@ from konik.api.pb.internal_pb2 import (
     Timer,
     WithdrawTickets,
 )
-from konik.statemachine import dedup, messages, version
+from konik.statemachine import dedup, index_backfill, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Process, ProcessLost
-from konik.statemachine.incidents import backfill as incident_backfill
 from konik.statemachine.limits import ENDED_PROCESS_KEPT_MS
 from konik.statemachine.meta import cluster_config, randomness, term
 from konik.statemachine.metrics import counters
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
-from konik.statemachine.storage import index_backfill, keys
-from konik.statemachine.tasks import attempts, queue
+from konik.statemachine.runs.incidents import backfill as incident_backfill
+from konik.statemachine.runs.tasks import attempts, queue
+from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
 
 

@@ -9,8 +9,8 @@ from konik.statemachine.commands.events import put_external_event
 from konik.statemachine.context import Context
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import Code, Rejection, failed_precondition
-from konik.statemachine.run import wf_runs
-from konik.statemachine.run.wf_runs import TERMINAL, Run
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key
 

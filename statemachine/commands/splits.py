@@ -6,8 +6,8 @@ from konik.api.pb.forks_pb2 import AdvanceSplit, BeginSplit, ReportCopy, SplitSt
 from konik.api.pb.splits_pb2 import Split
 from konik.statemachine import version
 from konik.statemachine.context import Context
-from konik.statemachine.partitions.split import phases, plans
 from konik.statemachine.registry import internal
+from konik.statemachine.splits import phases, plans
 
 
 @internal("konik.BeginSplit", BeginSplit, since=version.PARTITIONS)

@@ -7,7 +7,7 @@ from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
 from konik.statemachine.commands.events import put_external_event
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.run.wf_runs import TERMINAL, Run
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key
 

@@ -1,4 +1,4 @@
-"""ReportTask, and the timers for an attempt's timeout and backoff. `tasks/attempts.py` schedules the retries."""
+"""ReportTask, and the timers for an attempt's timeout and backoff. `runs/tasks/attempts.py` schedules the retries."""
 
 from operator import attrgetter
 
@@ -26,10 +26,10 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.run import wf_runs
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.tasks import attempts, history, revisions, task_runs
+from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
-from konik.statemachine.tasks import attempts, history, revisions, task_runs
-from konik.statemachine.tasks.task_runs import FINAL, OPEN, Task
 from konik.statemachine.timing import timers
 from konik.statemachine.timing.timestamps import milliseconds
 from konik.statemachine.values.errors import InvalidValue, MalformedJson

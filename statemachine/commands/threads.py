@@ -8,12 +8,12 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import version
 from konik.statemachine.context import Context
-from konik.statemachine.python import failures
-from konik.statemachine.python.control import abort, pause, rescue, termination
+from konik.statemachine.engines.littlehorse import stop_resume
+from konik.statemachine.engines.python.control import abort, pause, rescue, termination
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.run import stop_resume, wf_runs
-from konik.statemachine.run.wf_runs import Run
+from konik.statemachine.runs import failures, wf_runs
+from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 
 

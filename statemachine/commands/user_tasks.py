@@ -21,14 +21,14 @@ from konik.api.pb.user_task_pb2 import (
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.nodes.user_task import cancellation_name
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.run import wf_runs
-from konik.statemachine.run.node_type import At, at_node
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.node_type import At, at_node
+from konik.statemachine.runs.nodes.user_task import cancellation_name
+from konik.statemachine.runs.user_tasks import actions, user_task
+from konik.statemachine.runs.user_tasks.user_task import OPEN, require, save
 from konik.statemachine.storage.tables import USER_TASK_DEFS, USER_TASK_RUNS, user_task_def_key
-from konik.statemachine.user_tasks import actions, user_task
-from konik.statemachine.user_tasks.user_task import OPEN, require, save
 from konik.statemachine.values.errors import EvaluationError, InvalidValue
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.value import is_null, kind

@@ -22,14 +22,14 @@ from konik.statemachine import limits, version
 from konik.statemachine.commands import start_events
 from konik.statemachine.context import Context
 from konik.statemachine.names import is_name
-from konik.statemachine.partitions import ownership, slots
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.definitions import latest_key
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
-from konik.statemachine.run import deletion, ids, replacement, threads, variables, wf_runs
+from konik.statemachine.runs import deletion, ids, replacement, threads, variables, wf_runs
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
+from konik.statemachine.topology import ownership, slots
 from konik.statemachine.values.wf_run_ids import ancestors
 
 _TRACE_PARENT: Final = re.compile(r"00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}")

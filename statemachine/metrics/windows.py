@@ -7,10 +7,11 @@ from konik.api.pb.ids_pb2 import MetricWindowId
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.metrics_pb2 import MetricWindow
 from konik.statemachine.context import Context
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import METRIC_MINUTE_MS, METRIC_WINDOWS_KEPT_MS, METRIC_WINDOWS_PER_TRANSACTION_MAX
 from konik.statemachine.metrics import counters, subject
 from konik.statemachine.metrics.subject import Subject
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import METRIC_WINDOWS, metric_window_key
 from konik.statemachine.timing import timers
 

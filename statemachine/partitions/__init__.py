@@ -1,1 +1,1 @@
-"""The state machine's side of partitions: slots, the routing table, and messages to other partitions."""
+"""What partitions exchange: messages, definitions, the cuts of backups, and the answers to surveys."""

@@ -12,11 +12,11 @@ from typing import Final
 from konik.api.pb.courier_pb2 import DefinitionChange, DefinitionUpdate
 from konik.api.pb.routing_pb2 import RoutingTable
 from konik.statemachine.context import Context
-from konik.statemachine.partitions import routing
 from konik.statemachine.partitions.spool import Spool
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFINITIONS, TENANTS
 from konik.statemachine.storage.transaction import Readable, Transaction, View
+from konik.statemachine.topology import routing
 
 LOG: Final = Spool(keys.DEFINITION_UPDATE, DefinitionUpdate)
 

@@ -15,7 +15,7 @@ from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.statemachine import messages
-from konik.statemachine.partitions import slots
+from konik.statemachine.topology import slots
 
 Home = Callable[[str, Any], int]
 """Returns the slot of a message, given its tenant and its payload."""

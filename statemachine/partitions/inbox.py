@@ -8,10 +8,11 @@ watermarks, so the invariant holds in both halves.
 from konik.api.pb.courier_pb2 import MessageBatch, OutgoingMessage, PartitionProgress
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context, Sent
-from konik.statemachine.partitions import backups, definitions, outbox, routing
+from konik.statemachine.partitions import backups, definitions, outbox
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Readable
+from konik.statemachine.topology import routing
 
 
 def progress(state: Readable) -> PartitionProgress:

@@ -13,10 +13,11 @@ from google.protobuf.message import Message
 
 from konik.api.pb.courier_pb2 import OutgoingMessage
 from konik.statemachine.context import Context, Sendable, Sent
-from konik.statemachine.partitions import homes, routing
-from konik.statemachine.partitions.routing import Routing
+from konik.statemachine.partitions import homes
 from konik.statemachine.partitions.spool import Spool
 from konik.statemachine.storage import keys
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.routing import Routing
 
 M = TypeVar("M", bound=Message)
 

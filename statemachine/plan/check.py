@@ -8,7 +8,6 @@ can be compiled.
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
 from konik.statemachine import limits
-from konik.statemachine.commands.definitions.intake import admitted
 from konik.statemachine.names import require_name
 from konik.statemachine.plan.checks.edges import check_edges
 from konik.statemachine.plan.checks.exits import check_exits
@@ -19,6 +18,7 @@ from konik.statemachine.plan.checks.interrupts import check_each_event_has_one_u
 from konik.statemachine.plan.checks.python import check_python
 from konik.statemachine.plan.checks.variables import check_struct_defs, check_variables, convert_defaults
 from konik.statemachine.plan.definitions import Definitions
+from konik.statemachine.plan.intake import admitted
 from konik.statemachine.plan.nodes import RULES
 from konik.statemachine.plan.nodes.child_wf import pin_revision
 from konik.statemachine.plan.places import within

@@ -90,7 +90,7 @@ class Plan:
         self.has_indexed_documents = any(thread.indexed_documents for thread in self.threads.values())
         self.steps_kept = spec.retention_policy.steps_kept
         self.is_python = bool(spec.module)
-        """Whether its runs have Python's semantics, which `statemachine/python/` implements."""
+        """Whether its runs have Python's semantics, which `statemachine/engines/python/` implements."""
         self.programs = Programs(spec)
 
 

@@ -11,8 +11,9 @@ from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.wf_spec_pb2 import RunChildWfNode, WfSpec
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     EXTERNAL_EVENT_DEFS,
     TASK_DEFS,

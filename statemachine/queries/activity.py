@@ -17,11 +17,12 @@ from konik.api.pb.overview_pb2 import (
 from konik.api.pb.security_pb2 import ACL_TASK, ACL_TASK_WORKER_GROUP, ACL_WORKFLOW, READ
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.metrics import subject
 from konik.statemachine.metrics.subject import Subject
 from konik.statemachine.queries.shared.pagination import everything, fill
 from konik.statemachine.registry import query
-from konik.statemachine.storage import counts, indexes, keys
+from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.tables import (
     METRIC_WINDOWS,
     TASK_DEFS,

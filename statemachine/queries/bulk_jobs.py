@@ -3,10 +3,11 @@
 from konik.api.pb.bulk_job_pb2 import BulkJob, BulkJobIdList, GetBulkJobRequest, SearchBulkJobRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.pagination import everything, fill, in_key
 from konik.statemachine.registry import query
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import BULK_JOBS, bulk_job_key
 
 

@@ -5,12 +5,12 @@ from konik.api.pb.ids_pb2 import CorrelatedEventId
 from konik.api.pb.queries_pb2 import CorrelatedEventIdList, SearchCorrelatedEventRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, READ
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import created, fill
 from konik.statemachine.registry import query
-from konik.statemachine.storage import indexes
 from konik.statemachine.storage.tables import CORRELATED_EVENTS, correlated_event_key
 
 

@@ -10,13 +10,14 @@ from konik.api.pb.queries_pb2 import (
 )
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, READ
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import created, everything, fill, is_empty
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_def_key, external_event_key
 
 

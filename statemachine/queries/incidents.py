@@ -10,11 +10,11 @@ from konik.api.pb.incidents_pb2 import (
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine import version
 from konik.statemachine.context import Reader
-from konik.statemachine.incidents import backfill, records
 from konik.statemachine.limits import PAGE_LOOKUPS_MIN
 from konik.statemachine.queries.shared.pagination import everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import Code, Rejection, invalid
+from konik.statemachine.runs.incidents import backfill, records
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import INCIDENTS
 

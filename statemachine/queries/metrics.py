@@ -15,6 +15,7 @@ from konik.api.pb.metrics_pb2 import (
 )
 from konik.api.pb.security_pb2 import ACL_QUOTA, ACL_WORKFLOW, READ
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import METRIC_WINDOWS_LISTED_MAX, TIME_MS_MAX
 from konik.statemachine.metrics import subject
 from konik.statemachine.metrics.subject import Subject
@@ -22,7 +23,7 @@ from konik.statemachine.queries.shared.lookups import MISSING, get, require_natu
 from konik.statemachine.queries.shared.pagination import between, created, fill, in_key
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid, not_found
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import METRIC_WINDOWS, metric_window_key, metric_windows_prefix
 from konik.statemachine.timing.timestamps import milliseconds
 

@@ -5,10 +5,11 @@ from konik.api.pb.queries_pb2 import SearchWorkflowMigrationPlanRequest, Workflo
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.pagination import beginning_with, everything, fill
 from konik.statemachine.registry import query
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import MIGRATION_PLANS, migration_plan_key
 
 

@@ -6,12 +6,13 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunIdList, NodeRunList, SearchNodeRunRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import UNCOUNTED, created, everything, fill, in_key
 from konik.statemachine.registry import query
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import NODE_RUNS, node_run_key
 
 

@@ -10,7 +10,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.wf_runs import get_wf_run
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import failed_precondition, not_found, not_yet
-from konik.statemachine.run.wf_runs import TERMINAL
+from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     EXTERNAL_EVENTS,

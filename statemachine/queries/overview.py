@@ -15,6 +15,7 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.security_pb2 import ACL_TASK, ACL_WORKFLOW, READ
 from konik.api.pb.shares_pb2 import TaskTime
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_BYTES_MAX, RUNS_LISTED_MAX, TASK_RUNS_TIMED_MAX
 from konik.statemachine.queries.schedules import shown
 from konik.statemachine.queries.shared.lookups import get
@@ -22,7 +23,7 @@ from konik.statemachine.queries.shared.pagination import everything, fill, limit
 from konik.statemachine.queries.steps import current_steps
 from konik.statemachine.queries.wf_runs import find
 from konik.statemachine.registry import query
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     SCHEDULED_WF_RUNS,
     TASK_DEFS,

@@ -10,8 +10,9 @@ from konik.api.pb.queries_pb2 import ScheduledWfRunIdList, SearchScheduledWfRunR
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import Firing, ScheduleState
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
-from konik.statemachine import version
+from konik.statemachine import index_backfill, version
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_RESULTS_MAX
 from konik.statemachine.plan.definitions import latest_key
 from konik.statemachine.queries.shared.lookups import get
@@ -19,7 +20,7 @@ from konik.statemachine.queries.shared.masks import MASK, hide_declared, hide_in
 from konik.statemachine.queries.shared.pagination import Pair, in_key
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
-from konik.statemachine.storage import index_backfill, indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     SCHEDULE_STATES,
     SCHEDULED_WF_RUNS,

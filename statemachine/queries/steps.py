@@ -16,12 +16,13 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
-from konik.statemachine.incidents import patterns, steps
+from konik.statemachine.indexing import indexes
 from konik.statemachine.queries.shared.pagination import Pair, in_key
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid, not_found
-from konik.statemachine.run.wf_runs import FAILED, TERMINAL
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.runs.incidents import patterns, steps
+from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key, wf_spec_key
 
 _STATUSES: Final = (RUNNING, HALTING, HALTED, ERROR)

@@ -5,12 +5,13 @@ from konik.api.pb.queries_pb2 import ListTaskRunsRequest, SearchTaskRunRequest, 
 from konik.api.pb.security_pb2 import ACL_TASK, ACL_WORKFLOW, READ
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import created, everything, fill, in_key
 from konik.statemachine.registry import query
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_RUNS, task_run_key
 
 

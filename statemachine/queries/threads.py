@@ -10,8 +10,8 @@ from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.wf_run_pb2 import InactiveThreadRun, ThreadRun, WfRun
 from konik.statemachine.context import Reader
+from konik.statemachine.engines.python import wakeups
 from konik.statemachine.limits import PAGE_BYTES_MAX, THREADS_SHOWN_MAX
-from konik.statemachine.python import wakeups
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.masks import hide_inputs, visible
 from konik.statemachine.queries.shared.pagination import Pair, everything, fill

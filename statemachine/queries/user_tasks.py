@@ -13,13 +13,14 @@ from konik.api.pb.security_pb2 import ACL_USER_TASK, READ
 from konik.api.pb.user_task_pb2 import UserTaskDef, UserTaskRun
 from konik.api.pb.user_task_requests_pb2 import GetLatestUserTaskDefRequest
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.plan.definitions import StoredDefinitions
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.pagination import beginning_with, created, everything, fill, in_key
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid, not_found
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import USER_TASK_DEFS, USER_TASK_RUNS, user_task_def_key, user_task_run_key
 
 

@@ -8,16 +8,17 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef
 from konik.statemachine.context import Reader
+from konik.statemachine.engines.python import mirror
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.python import mirror
 from konik.statemachine.queries.definitions.wf_specs import require_version
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import UNCOUNTED, everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import VARIABLES, WF_RUNS, variable_key, wf_run_key, wf_spec_key
 from konik.statemachine.values import casts, types
 from konik.statemachine.values.errors import InvalidValue

@@ -10,6 +10,7 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN, PAGE_LOOKUPS_MIN, PAGE_MISSES_MAX, PAGE_SKIPPED_IDS_MAX
 from konik.statemachine.queries.shared.input_filters import groups_of
 from konik.statemachine.queries.shared.intersections import Condition, intersection
@@ -32,7 +33,7 @@ from konik.statemachine.queries.shared.variable_filters import VariableFilter, f
 from konik.statemachine.queries.threads import add_threads
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 
 Show = Callable[[WfRunId], Message]

@@ -18,14 +18,15 @@ from konik.api.pb.runs_pb2 import AwaitWorkflowEventsRequest, WorkflowEventBatch
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, ACL_WORKFLOW_EVENT, READ
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_BYTES_MAX, PAGE_ENTRIES_MIN, PAGE_RESULTS_DEFAULT
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import created, everything, fill, is_empty
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, not_yet
-from konik.statemachine.run.wf_runs import TERMINAL
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, WORKFLOW_EVENTS, workflow_event_def_key, workflow_event_key
 from konik.statemachine.timing.timestamps import milliseconds
 

@@ -4,7 +4,7 @@ A timer never fires early. One that is started with a due time in the past fires
 never runs backwards for its handler, and timers that start timers cannot keep an entry from finishing.
 
 Most obsolete timers are not deleted; their handlers ignore them. A timer carries the creation time of its subject, so
-that the handler can tell the subject from a newer object with the same id. `run/node_timers.py` does this check for all
+that the handler can tell the subject from a newer object with the same id. `runs/node_timers.py` does this check for all
 timers of NodeRuns. Timers that are due far ahead would waste space for long, so a WfRun keeps a pointer to each of
 those and deletes them with itself.
 """

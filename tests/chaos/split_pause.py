@@ -19,8 +19,8 @@ from konik.api.pb.splits_pb2 import Split
 from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.sdk import Client
 from konik.sdk.admin.partitions import follow_split, start_split
-from konik.statemachine.partitions import slots
 from konik.statemachine.storage import counts, keys
+from konik.statemachine.topology import slots
 from tests.engine.workshop import Cluster as Engine
 from tests.processes import many_runs
 from tests.processes.callers import GO, waits_for_go

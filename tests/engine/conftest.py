@@ -4,11 +4,11 @@ import pytest
 
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Command
+from konik.statemachine.indexing import index_entries
+from konik.statemachine.indexing.indexes import INDEXED
 from konik.statemachine.machine import Machine
-from konik.statemachine.partitions.split import records
 from konik.statemachine.registry import StoredAnswer
-from konik.statemachine.storage import index_entries
-from konik.statemachine.storage.indexes import INDEXED
+from konik.statemachine.splits import records
 from konik.statemachine.storage.tables import Table
 from tests.engine.homes import homes_of
 from tests.engine.workshop import Cluster

@@ -24,10 +24,13 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine.context import Context, Plans
-from konik.statemachine.incidents import records
-from konik.statemachine.run import advance, halts, wf_runs
-from konik.statemachine.run.wf_runs import TERMINAL
-from konik.statemachine.storage import counts, index_entries, indexes, keys, tables
+from konik.statemachine.engines.littlehorse import advance, halts
+from konik.statemachine.indexing import index_entries, indexes
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.incidents import records
+from konik.statemachine.runs.user_tasks.user_task import OPEN
+from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.storage import counts, keys, tables
 from konik.statemachine.storage.tables import (
     EXTERNAL_EVENTS,
     NODE_RUNS,
@@ -36,7 +39,6 @@ from konik.statemachine.storage.tables import (
     Table,
 )
 from konik.statemachine.timing import entry_time, timers
-from konik.statemachine.user_tasks.user_task import OPEN
 from konik.testing.engine import MemoryView
 
 TENANT = "default"

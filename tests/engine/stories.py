@@ -45,7 +45,7 @@ from konik.statemachine.machine import Machine
 from konik.statemachine.meta import term
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code
-from konik.statemachine.tasks.delivery import Delivery
+from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.statemachine.version import FIRST, KNOWN
 from konik.testing.engine import NONCE, MemoryView
 from tests.engine import operators

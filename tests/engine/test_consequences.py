@@ -7,7 +7,7 @@ from littlehorse.workflow import WorkflowThread
 from konik.api.pb.enums_pb2 import COMPLETED, TASK_SUCCESS
 from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
 from konik.statemachine import limits
-from konik.statemachine.run import advance
+from konik.statemachine.engines.littlehorse import advance
 from konik.statemachine.storage import keys
 from tests.engine.reading import last_failure, node_run, run_of, status_of, task_run, thread, thread_status, variable
 from tests.engine.workshop import Cluster, value

@@ -28,9 +28,10 @@ from konik.api.pb.security_pb2 import (
 )
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.statemachine.entry import ClientId, CommandId
+from konik.statemachine.indexing import indexes
 from konik.statemachine.registry import METHODS
 from konik.statemachine.security.access import ANONYMOUS
-from konik.statemachine.storage import indexes, keys, tables
+from konik.statemachine.storage import keys, tables
 from konik.statemachine.values.wf_run_ids import parse_wf_run_id
 from konik.testing.engine import NODE, NONCE
 from tests.engine.invariants import OWN_TABLES

@@ -20,9 +20,10 @@ from konik.api.pb.wf_run_pb2 import (
     ThreadHaltReason,
 )
 from konik.statemachine.context import Context, Plans
+from konik.statemachine.engines.littlehorse import advance, halts
 from konik.statemachine.plan.compiled import ThreadPlan
-from konik.statemachine.run import advance, dispatch, halts, threads, wf_runs
-from konik.statemachine.run.wf_runs import Run
+from konik.statemachine.runs import dispatch, threads, wf_runs
+from konik.statemachine.runs.wf_runs import Run
 from tests.engine.reading import history, node_status, status_of, thread, thread_status
 from tests.engine.workshop import Cluster
 

@@ -10,9 +10,10 @@ from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.security_pb2 import DeletePrincipalRequest, PutPrincipalRequest, PutTenantRequest
 from konik.statemachine import limits
+from konik.statemachine.indexing import index_keys, indexes
 from konik.statemachine.rejection import Code
 from konik.statemachine.release import THIS, NewIndex
-from konik.statemachine.storage import index_keys, indexes, keys, tables
+from konik.statemachine.storage import keys, tables
 from konik.statemachine.version import KNOWN, Change
 from konik.testing.engine import Refused
 from tests.engine.workshop import Cluster

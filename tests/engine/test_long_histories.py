@@ -13,9 +13,9 @@ from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.task_run_pb2 import LHTaskError, TaskRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Plans
+from konik.statemachine.runs.tasks import attempts
+from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.storage.tables import task_run_key
-from konik.statemachine.tasks import attempts
-from konik.statemachine.tasks.task_runs import Task
 from konik.testing.engine import NODE, NONCE
 from tests.engine.reading import status_of, task_run, variable
 from tests.engine.workshop import Cluster, value

@@ -20,7 +20,7 @@ from konik.api.pb.task_requests_pb2 import (
     PollTaskResponse,
 )
 from konik.statemachine.rejection import Code
-from konik.statemachine.tasks.delivery import Delivery
+from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.testing.engine import NODE, NONCE
 from tests.engine.reading import attempts, status_of, task_run
 from tests.engine.workshop import Cluster

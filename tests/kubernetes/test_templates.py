@@ -10,7 +10,7 @@ import yaml
 
 from konik.cluster.config.address import Address
 from konik.cluster.partitions.layout import peer_address
-from konik.statemachine.partitions.routing import PARTITIONS_MAX
+from konik.statemachine.topology.routing import PARTITIONS_MAX
 from tests.releases.history import RELEASES, release
 
 CHART = Path(__file__).parents[2] / "deploy" / "helm" / "konik"

@@ -2,7 +2,7 @@
 
 from tests.mutants.mutant import Mutant
 
-ROUTES = "unit/statemachine/partitions/test_routes.py::"
+ROUTES = "unit/statemachine/topology/test_routes.py::"
 COMMANDS = "engine/partitions/test_cluster_wide_commands.py::"
 
 MUTANTS = (

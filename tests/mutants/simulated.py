@@ -250,7 +250,7 @@ _WORKERS = (
     ),
     Mutant(
         "requests of workers of an earlier term are void",
-        "konik.statemachine.tasks.queue",
+        "konik.statemachine.runs.tasks.queue",
         "    for table in (keys.TICKET, keys.TICKET_PLACE):\n",
         "    for table in ():\n",
         NODES,
@@ -371,7 +371,7 @@ _TENANTS_AND_SUMS = (
     ),
     Mutant(
         "workers get the tasks of their own tenant",
-        "konik.statemachine.tasks.queue",
+        "konik.statemachine.runs.tasks.queue",
         "    return table + keys.text(tenant) + keys.text(task_def)\n",
         '    return table + keys.text("default") + keys.text(task_def)\n',
         NODES,
@@ -406,7 +406,7 @@ _TENANTS_AND_SUMS = (
     ),
     Mutant(
         "a new index is filled with all that is there",
-        "konik.statemachine.storage.index_backfill",
+        "konik.statemachine.index_backfill",
         "    if len(batch) == limits.INDEXED_PER_BATCH:\n",
         "    if False:\n",
         UPGRADES,

@@ -2,7 +2,7 @@
 
 from tests.mutants.mutant import Mutant
 
-PURE = "konik.statemachine.partitions.split."
+PURE = "konik.statemachine.splits."
 STORE = "konik.cluster.partitions.split."
 SPLITS = "engine/partitions/test_splits.py::"
 STORIES = "engine/partitions/test_split_stories.py::test_a_split_divides_a_random_state"
@@ -67,7 +67,7 @@ MUTANTS = (
     ),
     Mutant(
         "the parent tells the child of an attempt that no worker got",
-        "konik.statemachine.tasks.queue",
+        "konik.statemachine.runs.tasks.queue",
         "            moved.append(assigned)\n",
         "",
         SPLITS + "test_the_child_repeats_a_task_that_the_parent_never_delivered",

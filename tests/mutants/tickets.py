@@ -76,7 +76,7 @@ MUTANTS = (
     ),
     Mutant(
         "a partition reports the tasks that start to wait",
-        "konik.statemachine.tasks.queue",
+        "konik.statemachine.runs.tasks.queue",
         "        context.txn.put(_pointer_key(task), key)\n        _signal_change(task)\n",
         "        context.txn.put(_pointer_key(task), key)\n",
         SIMULATION,

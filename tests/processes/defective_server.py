@@ -10,7 +10,7 @@ from typing import Never
 
 from konik.sdk.cli.main import main
 from konik.statemachine import machine  # noqa: F401  # registers all types of nodes
-from konik.statemachine.run.node_type import NODE_TYPES, At
+from konik.statemachine.runs.node_type import NODE_TYPES, At
 
 COMMAND = (sys.executable, __file__)
 """To be followed by the flags of `konik server`."""

@@ -17,7 +17,7 @@ from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutTaskDefRe
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest
 from konik.api.pb.security_pb2 import PutQuotaRequest, PutTenantRequest
 from konik.cluster.callers.quotas import WINDOW_SECONDS
-from konik.statemachine.partitions import routing, slots
+from konik.statemachine.topology import routing, slots
 from tests.engine.workshop import compiled, works
 from tests.processes.partitioned import PartitionedCluster
 from tests.processes.published_client import PublishedClient

@@ -21,7 +21,7 @@ from konik.cluster.replica import frontend
 from konik.cluster.store.errors import StoreError
 from konik.statemachine.entry import ClientId, Process, Result
 from konik.statemachine.rejection import Code
-from konik.statemachine.tasks.delivery import Delivery
+from konik.statemachine.runs.tasks.delivery import Delivery
 from tests.sim.workload import ABORTED, FIRST, TASK_TIMEOUT_SECONDS, WAITING, WF_SPECS
 from tests.sim.world import Violation
 

@@ -19,10 +19,11 @@ from google.protobuf.message import Message
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.statemachine import version
+from konik.statemachine.indexing import index_keys, indexes
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS, NewIndex, Release
-from konik.statemachine.storage import index_keys, indexes, keys, tables
+from konik.statemachine.storage import keys, tables
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.version import KNOWN, Change, UnknownVersion
 from tests.contract.later_contract import with_field

@@ -8,7 +8,7 @@ from konik.api.pb.enums_pb2 import TASK_PENDING
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.sdk import TaskSignatureError, WorkflowSyntaxError, task, task_context, timeout, undo, workflow
 from konik.sdk.language.rehearsal import EndlessRetries
-from konik.statemachine.tasks.history import latest_number
+from konik.statemachine.runs.tasks.history import latest_number
 from konik.testing import Cluster, rehearse
 from konik.testing.engine import Refused
 

@@ -31,9 +31,9 @@ from konik.cluster.partitions.interface import method_of
 from konik.cluster.partitions.placement import moves, planner
 from konik.cluster.replica.services import Services
 from konik.statemachine.entry import Result
-from konik.statemachine.partitions import routing
-from konik.statemachine.partitions.routing import DEFINITIONS, SINGLE, Routing
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.routing import DEFINITIONS, SINGLE, Routing
 
 STEADY_SECONDS: Final = 5.0
 """How long the preferred node must have been up to date. A node that restarts in a loop never becomes the leader."""

@@ -20,8 +20,8 @@ from konik.cluster.partitions import layout
 from konik.cluster.partitions.interface import submit
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import planner
-from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routing
 
 MARKER: Final = "founding"
 

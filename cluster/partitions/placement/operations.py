@@ -14,9 +14,9 @@ from konik.cluster.callers.proposer import NO_LEADER
 from konik.cluster.partitions.interface import submit
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import planner
-from konik.statemachine.partitions.routing import SINGLE, holders
-from konik.statemachine.partitions.split import plans
 from konik.statemachine.rejection import Code, Rejection, failed_precondition
+from konik.statemachine.splits import plans
+from konik.statemachine.topology.routing import SINGLE, holders
 
 CURRENT_SECONDS_MAX: Final = 1.0
 

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from konik.api.pb.routing_pb2 import Placement, RoutingTable
-from konik.statemachine.partitions.routing import holders
+from konik.statemachine.topology.routing import holders
 
 REPLICAS: Final = 3
 

@@ -18,9 +18,9 @@ from konik.cluster.futures import resolve
 from konik.cluster.node import Replica
 from konik.cluster.partitions.interface import Partitions
 from konik.statemachine.entry import Result, ok, refused
-from konik.statemachine.partitions.routing import DEFINITIONS
-from konik.statemachine.partitions.split import plans, progress
 from konik.statemachine.rejection import Code
+from konik.statemachine.splits import plans, progress
+from konik.statemachine.topology.routing import DEFINITIONS
 
 BEGIN_OPERATION, GET_OPERATION = "begin_split", "get_split"
 

@@ -39,7 +39,7 @@ from konik.cluster.store.log_compaction import FreshCheckpoints
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
 from konik.statemachine.entry import Forked, Result
-from konik.statemachine.partitions.split import census, records
+from konik.statemachine.splits import census, records
 
 CHECK_SECONDS = 0.25
 """How often the replica looks at the split's phase. While it is ready, it takes a checkpoint as often."""

@@ -5,11 +5,11 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.event_requests_pb2 import DeleteExternalEventDefRequest, PutExternalEventDefRequest
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, WRITE_METADATA
-from konik.statemachine.commands.definitions.intake import admitted
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.limits import EVENTS_QUEUED_MAX
 from konik.statemachine.names import require_name
+from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import invalid, not_found
 from konik.statemachine.storage.canonical import same

@@ -15,10 +15,10 @@ from konik.api.pb.security_pb2 import ACL_STRUCT, WRITE_METADATA
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import InlineStructDef
 from konik.statemachine import limits
-from konik.statemachine.commands.definitions.intake import admitted_schema
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.names import require_name
+from konik.statemachine.plan.intake import admitted_schema
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import invalid, not_found
 from konik.statemachine.storage import keys

@@ -5,11 +5,11 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, PutTaskDefRequest
 from konik.api.pb.security_pb2 import ACL_TASK, WRITE_METADATA
 from konik.api.pb.task_def_pb2 import TaskDef
-from konik.statemachine.commands.definitions.intake import admitted
 from konik.statemachine.commands.definitions.task_def_revisions import merge_masks, revise
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.names import require_name
+from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import already_exists, not_found
 from konik.statemachine.storage import keys

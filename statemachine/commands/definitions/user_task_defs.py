@@ -6,11 +6,11 @@ from konik.api.pb.ids_pb2 import UserTaskDefId
 from konik.api.pb.security_pb2 import ACL_USER_TASK, WRITE_METADATA
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.user_task_requests_pb2 import DeleteUserTaskDefRequest, PutUserTaskDefRequest
-from konik.statemachine.commands.definitions.intake import admitted
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.names import require_name
 from konik.statemachine.plan.definitions import StoredDefinitions
+from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import invalid, not_found
 from konik.statemachine.storage.canonical import same

@@ -5,10 +5,10 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.event_requests_pb2 import DeleteWorkflowEventDefRequest, PutWorkflowEventDefRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW_EVENT, WRITE_METADATA
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
-from konik.statemachine.commands.definitions.intake import admitted
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.names import require_workflow_event_name
+from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import already_exists, not_found
 from konik.statemachine.storage.canonical import same

@@ -7,9 +7,10 @@ from konik.api.pb.courier_pb2 import Acknowledgement, BatchReceipt, MessageBatch
 from konik.statemachine import version
 from konik.statemachine.commands.partitions import copies
 from konik.statemachine.context import Context
-from konik.statemachine.partitions import backups, definitions, inbox, outbox, routing
+from konik.statemachine.partitions import backups, definitions, inbox, outbox
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import Code, Rejection, invalid
+from konik.statemachine.topology import routing
 
 
 @internal("konik.ReceiveBatch", MessageBatch, since=version.PARTITIONS)

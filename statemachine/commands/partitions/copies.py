@@ -9,10 +9,11 @@ from konik.api.pb.routing_pb2 import RoutingTable
 from konik.statemachine import version
 from konik.statemachine.commands.definitions import task_defs, wf_specs
 from konik.statemachine.context import Context
-from konik.statemachine.partitions import definitions, routing
+from konik.statemachine.partitions import definitions
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage.tables import DEFINITIONS, TASK_DEFS, WF_SPECS
+from konik.statemachine.topology import routing
 
 
 @internal("konik.CopyAllDefinitions", CopyAllDefinitions, since=version.PARTITIONS)

@@ -5,10 +5,11 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.routing_pb2 import InitialisePartition
 from konik.statemachine import version
 from konik.statemachine.context import Context
-from konik.statemachine.partitions import definitions, routing
+from konik.statemachine.partitions import definitions
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.storage import keys
+from konik.statemachine.topology import routing
 
 
 @internal("konik.InitialisePartition", InitialisePartition, since=version.PARTITIONS)

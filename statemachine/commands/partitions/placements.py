@@ -8,10 +8,11 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.routing_pb2 import DrainNode, ListNodes, PlacePartition, RoutingTable, SetRebalancing
 from konik.statemachine import version
 from konik.statemachine.context import Context
-from konik.statemachine.partitions import definitions, routing
-from konik.statemachine.partitions.split import plans
+from konik.statemachine.partitions import definitions
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import failed_precondition, invalid
+from konik.statemachine.splits import plans
+from konik.statemachine.topology import routing
 
 
 @internal("konik.PlacePartition", PlacePartition, since=version.PARTITIONS)

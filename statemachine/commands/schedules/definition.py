@@ -14,12 +14,11 @@ from konik.statemachine import version
 from konik.statemachine.commands.schedules import firings, runs
 from konik.statemachine.commands.schedules.schedule import Schedule, require
 from konik.statemachine.context import Context
-from konik.statemachine.partitions import ownership, slots
 from konik.statemachine.plan.definitions import latest_key
 from konik.statemachine.queries.schedules import masked_inputs, shown, state_of
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import already_exists, invalid
-from konik.statemachine.run import ids
+from konik.statemachine.runs import ids
 from konik.statemachine.storage.tables import (
     SCHEDULE_STATES,
     SCHEDULED_WF_RUNS,
@@ -28,6 +27,7 @@ from konik.statemachine.storage.tables import (
 )
 from konik.statemachine.timing import cron, zones
 from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+from konik.statemachine.topology import ownership, slots
 
 
 @command("ScheduleWf", ScheduleWfRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", traits=Traits(derives_id=True))

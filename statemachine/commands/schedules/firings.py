@@ -16,10 +16,9 @@ from konik.statemachine import limits, version
 from konik.statemachine.commands.schedules import runs
 from konik.statemachine.commands.schedules.schedule import Schedule
 from konik.statemachine.context import Context
-from konik.statemachine.partitions import ownership, slots
 from konik.statemachine.queries.schedules import state_in_timer
-from konik.statemachine.run import ids
-from konik.statemachine.run.wf_runs import REPORT_TO_SCHEDULE
+from konik.statemachine.runs import ids
+from konik.statemachine.runs.wf_runs import REPORT_TO_SCHEDULE
 from konik.statemachine.storage.tables import (
     SCHEDULE_STATES,
     SCHEDULED_WF_RUNS,
@@ -28,6 +27,7 @@ from konik.statemachine.storage.tables import (
 )
 from konik.statemachine.timing import entry_time, timers
 from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+from konik.statemachine.topology import ownership, slots
 
 
 @timers.on("scheduled_start")

@@ -11,12 +11,11 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, messages
 from konik.statemachine.commands.wf_runs import run_wf
 from konik.statemachine.context import Context
+from konik.statemachine.engines.python.control import abort, termination
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.definitions import latest_key
-from konik.statemachine.python import failures
-from konik.statemachine.python.control import abort, termination
 from konik.statemachine.rejection import invalid
-from konik.statemachine.run import threads, variables, wf_runs
+from konik.statemachine.runs import failures, threads, variables, wf_runs
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 

@@ -15,14 +15,15 @@ from konik.api.pb.security_pb2 import (
     Principal,
     PutPrincipalRequest,
 )
-from konik.statemachine.commands.definitions.intake import admitted
 from konik.statemachine.context import Context
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PRINCIPAL_BYTES_MAX
 from konik.statemachine.names import require_principal_id
+from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.security.access import ANONYMOUS, CLUSTER_SCOPED, is_admin, is_tenant, resolve
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import PRINCIPALS, principal_key
 from konik.statemachine.timing.timestamps import set_timestamp
 

@@ -1,9 +1,9 @@
 """PutTenant. Each tenant has its own definitions, runs and workers. The contract has no call that deletes one."""
 
 from konik.api.pb.security_pb2 import ACL_TENANT, WRITE_METADATA, PutTenantRequest, Tenant
-from konik.statemachine.commands.definitions.intake import admitted
 from konik.statemachine.context import Context
 from konik.statemachine.names import require_tenant_id
+from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command
 from konik.statemachine.storage.tables import TENANTS, tenant_key
 from konik.statemachine.timing.timestamps import set_timestamp

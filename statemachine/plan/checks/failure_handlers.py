@@ -6,7 +6,7 @@ from konik.api.pb.wf_spec_pb2 import FailureHandlerDef
 from konik.statemachine.names import is_name
 from konik.statemachine.plan.scope import ThreadScope
 from konik.statemachine.rejection import invalid
-from konik.statemachine.run.failure import RESERVED
+from konik.statemachine.runs.failure import RESERVED
 
 
 def check_failure_handlers(handlers: Iterable[FailureHandlerDef], scope: ThreadScope) -> None:

@@ -1,7 +1,7 @@
 """The rules of registration for a WfSpec that has a module.
 
 Programs replace conditions, mutations and failure handlers, and thread groups replace the other ways to start threads.
-The runtime in `statemachine/python/` relies on every rule here.
+The runtime in `statemachine/engines/python/` relies on every rule here.
 """
 
 from collections.abc import Iterator

@@ -4,7 +4,7 @@ from konik.api.pb.wf_spec_pb2 import FailureDef, Node
 from konik.statemachine.names import is_name
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
 from konik.statemachine.rejection import invalid
-from konik.statemachine.run.failure import RESERVED
+from konik.statemachine.runs.failure import RESERVED
 from konik.statemachine.values.static import inference
 from konik.statemachine.values.static.inference import StaticType
 

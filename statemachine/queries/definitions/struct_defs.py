@@ -5,12 +5,13 @@ from konik.api.pb.metadata_requests_pb2 import ValidateStructDefEvolutionRequest
 from konik.api.pb.queries_pb2 import SearchStructDefRequest, StructDefIdList
 from konik.api.pb.security_pb2 import ACL_STRUCT, READ
 from konik.api.pb.struct_def_pb2 import StructDef
-from konik.statemachine.commands.definitions.intake import admitted_schema
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
+from konik.statemachine.plan.intake import admitted_schema
 from konik.statemachine.queries.shared.pagination import beginning_with, everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import not_found
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.values.schemas import incompatible_fields
 
 

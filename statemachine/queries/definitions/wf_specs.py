@@ -6,13 +6,14 @@ from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.definitions import fingerprint_key, latest_deleted_key, latest_key
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.pagination import beginning_with, everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid, not_found
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_SPECS, wf_spec_key
 
 _MISSING = "Couldn't find specified WfSpec"

@@ -12,8 +12,6 @@ from konik.api.pb.overview_pb2 import RunList, ScheduleList, TaskQueueList
 from konik.api.pb.shares_pb2 import Share
 from konik.statemachine.context import Reader
 from konik.statemachine.entry import Result, ok, refused
-from konik.statemachine.partitions import routing, slots
-from konik.statemachine.partitions.routing import Routing
 from konik.statemachine.queries import metrics
 from konik.statemachine.queries.merging import summaries, windows
 from konik.statemachine.queries.merging.merge import Merge, Shares, Unsettled
@@ -22,6 +20,8 @@ from konik.statemachine.queries.shared.shares import ShareReader
 from konik.statemachine.registry import Method
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage.transaction import Readable
+from konik.statemachine.topology import routing, slots
+from konik.statemachine.topology.routing import Routing
 
 MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
     {

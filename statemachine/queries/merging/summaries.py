@@ -8,12 +8,12 @@ from konik.api.pb.incidents_pb2 import CountStepsRequest, Incident, StepCountLis
 from konik.api.pb.overview_pb2 import TaskQueue, TaskTimes
 from konik.api.pb.queries_pb2 import Count, ScheduledWfRunIdList, SearchScheduledWfRunRequest
 from konik.api.pb.shares_pb2 import TaskTime
-from konik.statemachine.incidents import records
 from konik.statemachine.limits import PAGE_RESULTS_MAX, TASK_RUNS_TIMED_MAX
 from konik.statemachine.queries import overview, schedules, steps
 from konik.statemachine.queries.merging import pages
 from konik.statemachine.queries.merging.merge import Merge, Shares
 from konik.statemachine.queries.shared.shares import ShareReader
+from konik.statemachine.runs.incidents import records
 from konik.statemachine.storage import keys
 from konik.statemachine.timing.timestamps import milliseconds
 

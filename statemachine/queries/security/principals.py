@@ -4,10 +4,11 @@ from konik.api.pb.ids_pb2 import PrincipalId
 from konik.api.pb.queries_pb2 import PrincipalIdList, SearchPrincipalRequest
 from konik.api.pb.security_pb2 import ACL_PRINCIPAL, READ, Principal
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.pagination import created, everything, fill, within
 from konik.statemachine.registry import query
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import PRINCIPALS, principal_key
 
 

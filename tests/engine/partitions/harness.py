@@ -8,8 +8,9 @@ from konik.api.pb.courier_pb2 import BatchReceipt, CopyAllDefinitions, MessageBa
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.routing_pb2 import InitialisePartition
 from konik.cluster.courier import Lanes
-from konik.statemachine.partitions import definitions, inbox, routing, slots
-from konik.statemachine.partitions.routing import Routing
+from konik.statemachine.partitions import definitions, inbox
+from konik.statemachine.topology import routing, slots
+from konik.statemachine.topology.routing import Routing
 from konik.testing.engine import NODE
 from tests.engine.workshop import Cluster
 

@@ -12,8 +12,8 @@ from konik.cluster.gateway import merging
 from konik.cluster.partitions.interface import Partitions
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result
-from konik.statemachine.partitions.routing import Routing
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology.routing import Routing
 from konik.testing.engine import Engine
 from tests.engine.partitions.harness import Partitioned
 

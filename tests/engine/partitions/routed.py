@@ -5,9 +5,10 @@ from typing import Any
 from google.protobuf.message import Message
 
 from konik.statemachine.entry import ClientId, Result
-from konik.statemachine.partitions import ownership, routes, surveys
+from konik.statemachine.partitions import surveys
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import ownership, routes
 from konik.testing.engine import Refused
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.workshop import Cluster

@@ -8,8 +8,8 @@ from konik.cluster.partitions.split.coordinator import one_round
 from konik.statemachine.entry import Forked
 from konik.statemachine.machine import Machine
 from konik.statemachine.meta import term
-from konik.statemachine.partitions.split import plans, records
 from konik.statemachine.rejection import Code
+from konik.statemachine.splits import plans, records
 from konik.statemachine.storage import keys
 from konik.testing.engine import NODE, MemoryView
 from tests.engine.workshop import Cluster

@@ -8,8 +8,8 @@ from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, DeleteWfSpecRequest
 from konik.statemachine import limits
 from konik.statemachine.entry import ClientId
-from konik.statemachine.partitions import slots
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import slots
 from konik.testing.engine import Refused
 from tests.engine import test_migrations as migrations
 from tests.engine.partitions.harness import Partitioned

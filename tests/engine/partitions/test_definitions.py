@@ -11,10 +11,11 @@ from konik.api.pb.security_pb2 import PutPrincipalRequest, PutQuotaRequest, PutT
 from konik.cluster import courier
 from konik.cluster.courier import Lanes
 from konik.statemachine import limits
-from konik.statemachine.partitions import definitions, routing
+from konik.statemachine.partitions import definitions
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFINITIONS, task_def_key
+from konik.statemachine.topology import routing
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.reading import status_of
 from tests.engine.workshop import Cluster, works

@@ -13,11 +13,11 @@ from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest
 from konik.sdk import Event, first, from_value, sleep, workflow
 from konik.statemachine import limits
 from konik.statemachine.machine import Machine
-from konik.statemachine.partitions import slots
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS
+from konik.statemachine.topology import slots
 from konik.testing.engine import Refused
 from tests.engine import invariants
 from tests.engine.partitions.harness import Partitioned

@@ -12,12 +12,12 @@ from konik.api.pb.queries_pb2 import CountNodeRunRequest, SearchWfRunRequest, Va
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result, refused
-from konik.statemachine.partitions import routes
-from konik.statemachine.partitions.routing import Routing
 from konik.statemachine.queries.merging.merges import MERGES
 from konik.statemachine.queries.shared import pagination
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routes
+from konik.statemachine.topology.routing import Routing
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, answer, in_simulated_time
 from tests.engine.partitions.splitting import Splitting

@@ -12,8 +12,9 @@ from konik.api.pb.routing_pb2 import RoutingTable
 from konik.cluster import courier
 from konik.statemachine import limits, version
 from konik.statemachine.machine import Machine
-from konik.statemachine.partitions import outbox, routing, slots
+from konik.statemachine.partitions import outbox
 from konik.statemachine.storage import keys
+from konik.statemachine.topology import routing, slots
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.workshop import Cluster
 from tests.sim.partitions import tracers

@@ -5,8 +5,8 @@ import pytest
 from konik.api.pb.forks_pb2 import BeginSplit
 from konik.api.pb.routing_pb2 import ClusterNode, DrainNode, ListNodes, Placement, PlacePartition, SetRebalancing
 from konik.cluster.partitions.interface import method_of
-from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routing
 from konik.testing.engine import NODE
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.workshop import Cluster

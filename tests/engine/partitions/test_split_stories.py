@@ -8,7 +8,7 @@ from konik.api.pb.splits_pb2 import Split
 from konik.statemachine import limits
 from konik.statemachine.entry import Batch, Command, CommandId, Result
 from konik.statemachine.machine import Machine
-from konik.statemachine.partitions.split import census
+from konik.statemachine.splits import census
 from konik.statemachine.storage import keys
 from konik.testing.engine import MemoryView
 from tests.engine import invariants, stories

@@ -18,11 +18,13 @@ from konik.api.pb.splits_pb2 import Split
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.entry import ClientId
-from konik.statemachine.partitions import homes, ownership, routing, slots
-from konik.statemachine.partitions.split import belonging, census, fork, plans
+from konik.statemachine.indexing import indexes
+from konik.statemachine.partitions import homes
 from konik.statemachine.rejection import Code
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.splits import belonging, census, fork, plans
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import METRIC_WINDOWS
+from konik.statemachine.topology import ownership, routing, slots
 from konik.testing.engine import NODE, NONCE
 from tests.engine import invariants
 from tests.engine.partitions.harness import Partitioned

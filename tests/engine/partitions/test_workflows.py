@@ -11,10 +11,11 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, ScheduleWfRequest, StopWfRunRequest
 from konik.api.pb.schedules_pb2 import OVERLAP_SKIP, Firing, ScheduleOptions, ScheduleState
 from konik.sdk import Event, from_value, workflow
-from konik.statemachine.partitions import outbox, slots
+from konik.statemachine.partitions import outbox
 from konik.statemachine.registry import METHODS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import schedule_state_key
+from konik.statemachine.topology import slots
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.reading import run_of, status_of, thread, variable
 from tests.engine.workshop import Cluster

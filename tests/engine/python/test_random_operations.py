@@ -15,12 +15,12 @@ from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.user_task_pb2 import CancelUserTaskRunRequest, CompleteUserTaskRunRequest
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.python import scheduler
+from konik.statemachine.engines.python import scheduler
 from konik.statemachine.rejection import Code
-from konik.statemachine.run import wf_runs
-from konik.statemachine.run.wf_runs import TERMINAL
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.user_tasks.user_task import OPEN
+from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys, tables
-from konik.statemachine.user_tasks.user_task import OPEN
 from konik.testing.engine import Refused
 from tests.engine import invariants
 from tests.engine.python.specs import (

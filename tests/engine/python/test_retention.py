@@ -31,7 +31,8 @@ from konik.sdk import (
     workflow,
 )
 from konik.statemachine import limits
-from konik.statemachine.storage import indexes, keys
+from konik.statemachine.indexing import indexes
+from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.engine import invariants

@@ -21,9 +21,9 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest
 from konik.api.pb.schedules_pb2 import ScheduleState
 from konik.statemachine.entry import Result
-from konik.statemachine.partitions import slots
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.tables import SCHEDULE_STATES, WF_RUNS, schedule_state_key
+from konik.statemachine.topology import slots
 from tests.sim.counts import stored
 from tests.sim.guarantees import query
 from tests.sim.workload import AT_ONCE, FIRST, OTHER

@@ -20,9 +20,10 @@ from konik.api.pb.routing_pb2 import InitialisePartition
 from konik.cluster import courier
 from konik.statemachine import limits
 from konik.statemachine.entry import ClientId, Result
-from konik.statemachine.partitions import definitions, outbox, ownership, routes, routing, slots
+from konik.statemachine.partitions import definitions, outbox
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import ownership, routes, routing, slots
 from tests.linearisability.checker import Operation
 from tests.sim import workload
 from tests.sim.clients import Call, Caller

@@ -5,8 +5,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from konik.api.pb.courier_pb2 import MessageBatch, PartitionProgress
 from konik.cluster.store.errors import StoreError
-from konik.statemachine.partitions import backups, definitions, routing
-from konik.statemachine.partitions.routing import Routing
+from konik.statemachine.partitions import backups, definitions
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.routing import Routing
 from tests.sim.partitions import tracers
 from tests.sim.partitions.steps import Step
 from tests.sim.world import Violation

@@ -19,8 +19,8 @@ from konik.cluster.partitions.placement import duties, founding, planner
 from konik.cluster.peers.admission import Admission
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.replica.services import SessionEnded
-from konik.statemachine.partitions import routing
-from konik.statemachine.partitions.routing import DEFINITIONS, Routing
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.routing import DEFINITIONS, Routing
 from tests.sim.faults import Cause
 from tests.sim.node import Node
 from tests.sim.nodes import NAMES, OPERATOR_SECONDS

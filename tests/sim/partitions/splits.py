@@ -24,10 +24,10 @@ from konik.cluster.partitions.split.coordinator import one_round
 from konik.cluster.store.image import TABLES
 from konik.statemachine import limits
 from konik.statemachine.entry import Forked, Result
-from konik.statemachine.partitions import ownership, routing
-from konik.statemachine.partitions.split import belonging, census, plans, records
 from konik.statemachine.rejection import Code
+from konik.statemachine.splits import belonging, census, plans, records
 from konik.statemachine.timing import entry_time
+from konik.statemachine.topology import ownership, routing
 from tests.sim.corruption import BAD_DISKS
 from tests.sim.data_directory import import_log
 from tests.sim.faults import Cause

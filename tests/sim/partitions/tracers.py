@@ -17,12 +17,13 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, ExternalEventId, WfRunId
 from konik.statemachine import messages
 from konik.statemachine.context import Context
-from konik.statemachine.partitions import outbox, ownership, slots
+from konik.statemachine.partitions import outbox
 from konik.statemachine.registry import METHODS, Kind, Method
 from konik.statemachine.release import THIS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFERRED, EXTERNAL_EVENTS, external_event_key
 from konik.statemachine.storage.transaction import View
+from konik.statemachine.topology import ownership, slots
 from tests.sim.workload import FIRST
 from tests.sim.world import Violation
 

@@ -15,9 +15,9 @@ from structlog.testing import capture_logs
 
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.statemachine.runs.tasks import queue
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TICKETS, WF_RUNS, wf_run_key
-from konik.statemachine.tasks import queue
 from tests.sim.tickets.gateway import Gateway
 from tests.sim.tickets.partition import TASK_DEFS, Partition
 from tests.sim.tickets.worker import Worker

@@ -13,8 +13,8 @@ from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.operations import audit
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement import founding
-from konik.statemachine.partitions import routing
-from konik.statemachine.partitions.routing import Routing
+from konik.statemachine.topology import routing
+from konik.statemachine.topology.routing import Routing
 
 
 def settings(data_dir, **more):

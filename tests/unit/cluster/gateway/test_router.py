@@ -20,9 +20,9 @@ from konik.cluster.links.failover import UNKNOWN_OUTCOME
 from konik.cluster.partitions.local import DRAINING
 from konik.cluster.replica.frontend import HELD_CALL_BYTES, Call
 from konik.statemachine.entry import DONE, ClientId, Result, ok
-from konik.statemachine.partitions import routing, slots
 from konik.statemachine.rejection import Code
-from konik.statemachine.run import ids
+from konik.statemachine.runs import ids
+from konik.statemachine.topology import routing, slots
 from tests.unit.cluster.links.fakes import NOW_MS, SERVING, FakeReplica, running, until
 
 pytestmark = pytest.mark.asyncio

@@ -17,7 +17,7 @@ from konik.cluster.partitions.interface import ReplicaStatus
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result
-from konik.statemachine.partitions.routing import SINGLE, Routing
+from konik.statemachine.topology.routing import SINGLE, Routing
 
 NOW_MS = 1_000_000
 SERVING = ReplicaStatus(NOW_MS, is_serving=True, is_leader=False, is_draining=False)

@@ -16,8 +16,8 @@ from konik.cluster.partitions.streams import INTERNAL
 from konik.cluster.raft.membership import Membership
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE, ClientId, Result, ok, refused
-from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code, not_found
+from konik.statemachine.topology import routing
 from tests.unit.cluster.links.fakes import FakeReplica, running, until
 
 pytestmark = pytest.mark.asyncio

@@ -10,9 +10,9 @@ from konik.cluster.histogram import SECONDS, Histogram
 from konik.cluster.operations import replica as operations
 from konik.cluster.partitions.local import LocalPartition
 from konik.statemachine.entry import refused
-from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys
+from konik.statemachine.topology import routing
 from konik.testing.engine import MemoryView
 
 

@@ -6,8 +6,8 @@ from konik.api.pb.cluster_pb2 import AuditRecord, AuditRequest, BackupRequest, T
 from konik.api.pb.forks_pb2 import SplitRecord
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.operations.administration import Administration
-from konik.statemachine.partitions.split import plans
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.splits import plans
 from tests.unit.cluster.operations.replicas import FakeNode
 
 pytestmark = pytest.mark.asyncio

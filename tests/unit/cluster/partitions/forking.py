@@ -31,8 +31,8 @@ from konik.cluster.replica.frontend import Call, Frontend
 from konik.cluster.store.image import Image
 from konik.statemachine.entry import Forked, Result
 from konik.statemachine.machine import Machine
-from konik.statemachine.partitions.split import plans
 from konik.statemachine.rejection import Code
+from konik.statemachine.splits import plans
 from konik.testing.engine import MemoryView
 from tests.engine.workshop import compiled, works
 

@@ -29,9 +29,9 @@ from konik.cluster.store.image import TABLES
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.thread import Job
 from konik.statemachine.entry import Forked
-from konik.statemachine.partitions import routing
-from konik.statemachine.partitions.split import records
+from konik.statemachine.splits import records
 from konik.statemachine.storage import keys
+from konik.statemachine.topology import routing
 from konik.testing.engine import MemoryView
 from tests.unit.cluster.partitions import forking
 from tests.unit.cluster.partitions.forking import Parent

@@ -5,7 +5,7 @@ import pytest
 from konik.cluster.config import ConfigurationError, load
 from konik.cluster.config.address import Address
 from konik.cluster.partitions import layout
-from konik.statemachine.partitions import routing
+from konik.statemachine.topology import routing
 
 
 def settings(data_dir):

@@ -8,8 +8,8 @@ from konik.cluster.callers.proposer import NO_LEADER
 from konik.cluster.partitions import local
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import refused
-from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routing
 
 
 @pytest.mark.asyncio

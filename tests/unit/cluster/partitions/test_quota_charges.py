@@ -7,8 +7,8 @@ from konik.cluster.partitions import quota_charges
 from konik.cluster.partitions.quota_charges import QuotaCharges
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import refused
-from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routing
 
 RUN = Call("RunWf", "shop", "clerk")
 EXCEEDED = refused(Code.RESOURCE_EXHAUSTED, "Quota exceeded.", retry_ms=1)

@@ -6,8 +6,8 @@ import pytest
 
 from konik.api.pb.cluster_pb2 import RebalanceRequest
 from konik.cluster.partitions.placement import operations, planner
-from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Rejection
+from konik.statemachine.topology import routing
 from konik.testing.engine import MemoryView
 
 

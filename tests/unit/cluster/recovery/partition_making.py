@@ -20,8 +20,8 @@ from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result
-from konik.statemachine.partitions import routing
 from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routing
 
 COUNT = 3
 SECONDS_MAX = 60

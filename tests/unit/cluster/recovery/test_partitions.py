@@ -29,9 +29,10 @@ from konik.cluster.recovery.recover import RecoveryRefused, Survivor
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.store.startup import open_store
 from konik.sdk import Workflow
-from konik.statemachine.partitions import backups, routing, slots
-from konik.statemachine.partitions.split import records
+from konik.statemachine.partitions import backups
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.splits import records
+from konik.statemachine.topology import routing, slots
 from tests.unit.cluster.partitions import forking
 from tests.unit.cluster.recovery.backup_making import NEW, OLD, configuration
 from tests.unit.cluster.recovery.partition_making import COUNT, running

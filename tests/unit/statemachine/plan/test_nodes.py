@@ -7,7 +7,7 @@ import pytest
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine.plan.check import check
 from konik.statemachine.plan.nodes import RULES
-from konik.statemachine.run.node_type import NODE_TYPES
+from konik.statemachine.runs.node_type import NODE_TYPES
 
 INT_1 = "literal_value { int: 1 }"
 STR_A = 'literal_value { str: "a" }'

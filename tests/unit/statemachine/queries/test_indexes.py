@@ -15,7 +15,8 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
-from konik.statemachine.storage import index_entries, indexes, keys, tables
+from konik.statemachine.indexing import index_entries, indexes
+from konik.statemachine.storage import keys, tables
 
 TENANT = "default"
 Change = tuple[Any, bytes, Message]

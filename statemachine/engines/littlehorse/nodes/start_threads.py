@@ -1,0 +1,59 @@
+"""START_THREAD and START_MULTIPLE_THREADS: start child threads without waiting for them."""
+
+from collections.abc import Mapping
+
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine.names import INPUT
+from konik.statemachine.runs import threads, variables
+from konik.statemachine.runs.node_type import At, NodeType, register
+from konik.statemachine.runs.variables import Scope
+from konik.statemachine.values.expressions.evaluate import evaluate
+from konik.statemachine.values.items import items
+from konik.statemachine.values.text import json_text
+from konik.statemachine.values.value import of_int
+
+
+def _start_one(at: At) -> None:
+    node, started = at.plan.node.start_thread, at.node_run.start_thread
+    started.thread_spec_name = node.thread_spec_name
+    threads.require_capacity(at.run, 1)
+    inputs = _inputs(at, node.variables)
+    started.child_thread_id = _start(at, node.thread_spec_name, inputs)
+    at.run.save_node_run(at.node_run)
+
+
+def _start_one_for_each(at: At) -> None:
+    node, started = at.plan.node.start_multiple_threads, at.node_run.start_multiple_threads
+    started.thread_spec_name = node.thread_spec_name
+    takes_item = INPUT in at.run.plan_of(at.thread).threads[node.thread_spec_name].variables
+    each = items(evaluate(node.iterable, Scope(at.run, at.thread)))
+    threads.require_capacity(at.run, len(each))
+    for item in each:
+        inputs = _inputs(at, node.variables)
+        if takes_item:
+            inputs[INPUT] = item
+        started.child_thread_ids.append(_start(at, node.thread_spec_name, inputs))
+    at.run.save_node_run(at.node_run)
+
+
+def _inputs(at: At, assignments: Mapping[str, VariableAssignment]) -> dict[str, VariableValue]:
+    scope = Scope(at.run, at.thread)
+    return {name: evaluate(assignments[name], scope) for name in sorted(assignments)}
+
+
+def _start(at: At, name: str, inputs: Mapping[str, VariableValue]) -> int:
+    plan = at.run.plan_of(at.thread).threads[name]
+    return threads.start_child(at.run, plan, at.thread, variables.check_inputs(plan, inputs, at.run.context))
+
+
+def _number(at: At) -> VariableValue:
+    return of_int(at.node_run.start_thread.child_thread_id)
+
+
+def _numbers(at: At) -> VariableValue:
+    return json_text.to_value(list(at.node_run.start_multiple_threads.child_thread_ids))
+
+
+register(NodeType("start_thread", arrive=_start_one, output=_number))
+register(NodeType("start_multiple_threads", arrive=_start_one_for_each, output=_numbers))

@@ -1,0 +1,178 @@
+"""Rescuing: threads that have failed at a step resume at that step.
+
+That is sound only if no code has reacted to the failure. A thread that has run an `except` or `finally` block, or a
+compensation, fails at a program node, and is not rescued. A failure travels up through groups and child workflows, so
+a rescue starts at the top of that chain and resumes everything that failed or was aborted below it.
+"""
+
+from functools import partial
+
+from konik.api.pb.enums_pb2 import ERROR, RUNNING
+from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
+from konik.statemachine.engines.littlehorse import rescue as rescuing
+from konik.statemachine.engines.python import threads, transitions, wakeups
+from konik.statemachine.engines.python.steps import child_wf, group, task
+from konik.statemachine.rejection import Rejection, failed_precondition
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.node_type import At, at_node
+from konik.statemachine.runs.wf_runs import FAILED, Run
+from konik.statemachine.storage import keys
+
+
+def is_possible(at: At) -> bool:
+    """Returns whether a thread that is failing at this node can be rescued later."""
+    return _obstacle(at) is None
+
+
+def _obstacle(at: At) -> str | None:
+    failure, thread = at.node_run.failures[-1], at.thread
+    if at.plan.kind in ("nop", "exit") or failure.failure_name == "VAR_ERROR":
+        return "the workflow's own code raised the failure, or has already handled or compensated it"
+    if thread.HasField("failed_handler") and at.run.thread(thread.failed_handler).failure == failure:
+        return "an interrupt handler failed"
+    if at.node_run.start_multiple_threads.group.unrescuable:
+        return "a thread of its group raised a failure, or has already handled or compensated one"
+    if at.node_run.wait_for_child_wf.HasField("child_wf_run_id"):
+        child = child_wf.child_of(at)
+        if child is None:
+            return "its child workflow was deleted"
+        main = child.threads[0]
+        if main.status in FAILED and not (main.rescuable if child.plan.is_python else main.status == ERROR):
+            return f"its child workflow {keys.wf_run_text(child.wf_run.id)} cannot be rescued"
+    return None
+
+
+def rescue(run: Run, thread: ThreadRun, *, skip: bool) -> None:
+    """Rescues a thread of any WfSpec with all that failed because of it.
+
+    In a Python run, `skip` skips the step at which the failure began. Raises FAILED_PRECONDITION.
+    """
+    if not run.plan.is_python:
+        rescuing.rescue(run, thread, skip)
+        _rescue_python_ancestors(run)
+        return
+    if thread.status != ERROR:
+        raise failed_precondition(f"thread {thread.number} did not end with ERROR: there is nothing to rescue")
+    if thread.wf_spec_id != run.wf_run.wf_spec_id:
+        raise failed_precondition(f"thread {thread.number} cannot be rescued: its run has migrated since it failed")
+    origin = _origin(threads.current_node(run, thread))
+    _rescue_chain(origin, skip=skip)
+    if not skip and (again := origin.run.node_run(origin.thread).failures):
+        raise _refusal(origin, f"it fails again at once: {again[-1].message}")
+
+
+def _rescue_chain(origin: At, *, skip: bool) -> None:
+    chain = [origin]
+    while (waiting := _waiting_for(chain[-1])) is not None:
+        chain.append(waiting)
+    for at in chain:
+        if not at.thread.rescuable:
+            raise _refusal(at, _obstacle(at) or "it was terminated, or its child workflow has changed since")
+    if not skip and origin.node_run.wait_for_child_wf.HasField("child_wf_run_id") and child_wf.child_of(origin) is None:
+        raise _refusal(origin, "its child workflow was deleted")
+    for at in chain:
+        _revive(at, skip=skip and at is origin)
+        if at.node_run.HasField("cancellation"):
+            raise _refusal(at, f"it fails again at once: {at.node_run.cancellation.message}")
+    rescuing.rescue_waiting_parent(chain[-1].run)
+    _rescue_python_ancestors(chain[-1].run)
+
+
+def _rescue_python_ancestors(run: Run) -> None:
+    """`rescuing` works its way up through parent runs until it meets a Python run. This continues from there."""
+    while run.wf_run.status == RUNNING and (parent := wf_runs.awaiting_parent(run)) is not None:
+        if parent.plan.is_python:
+            waiting = at_node(run.context, run.wf_run.parent_trigger.waiting_node_run)
+            if waiting is None:
+                raise failed_precondition("the WfRun that waited for this one has handled its failure")
+            if waiting.thread.status in FAILED:
+                _rescue_chain(waiting, skip=False)
+            return
+        run = parent
+
+
+def _refusal(at: At, reason: str) -> Rejection:
+    run = keys.wf_run_text(at.run.wf_run.id)
+    return failed_precondition(f"thread {at.thread.number} of WfRun {run} cannot be rescued: {reason}")
+
+
+def _origin(at: At) -> At:
+    """Follows a failure down through groups and child workflows to the step at which it began."""
+    while True:
+        members = at.node_run.start_multiple_threads.group
+        child = child_wf.child_of(at) if at.node_run.wait_for_child_wf.HasField("child_wf_run_id") else None
+        deciding = at.run.active_thread(members.deciding_thread) if members.HasField("deciding_thread") else None
+        if deciding is not None and deciding.status in FAILED:
+            at = threads.current_node(at.run, deciding)
+        elif child is not None and child.plan.is_python and child.wf_run.status == ERROR:
+            at = threads.current_node(child, child.threads[0])
+        else:
+            return at
+
+
+def _waiting_for(at: At) -> At | None:
+    """Returns the node of a Python run that has failed because of this thread. Raises if one has moved on instead."""
+    run, thread = at.run, at.thread
+    if thread.number != 0:
+        if thread.type != CHILD:
+            raise _refusal(at, "it is an interrupt handler")
+        id = group.node_run_of(run, thread).id
+    elif (parent := wf_runs.awaiting_parent(run)) is not None and parent.plan.is_python:
+        id = run.wf_run.parent_trigger.waiting_node_run
+    else:
+        return None
+    waiting = at_node(run.context, id)
+    if waiting is None:
+        raise _refusal(at, "the thread that waited for it has handled or compensated the failure")
+    if waiting.thread.status not in FAILED:
+        raise _refusal(at, "the thread that waits for it has not ended yet")
+    return waiting
+
+
+def revive(run: Run, thread: ThreadRun) -> None:
+    """Resumes a failed thread whose group or parent run was rescued."""
+    _revive(threads.current_node(run, thread), skip=False)
+
+
+def _revive(at: At, *, skip: bool) -> None:
+    run, thread, node_run = at.run, at.thread, at.node_run
+    threads.reopen(run, thread)
+    wakeups.wake(run, thread.number)
+    if thread.type == CHILD:
+        group_node = group.node_run_of(run, thread)
+        group_node.start_multiple_threads.group.failed -= 1
+        run.save_node_run(group_node)
+    if skip:
+        _skip(at)
+    elif node_run.start_multiple_threads.HasField("group") or node_run.HasField("wait_for_child_wf"):
+        _wait_again(at)
+    elif node_run.task.HasField("task_run_id"):
+        transitions.arrive(run, thread, at.plan, partial(task.repeat, earlier=task.task_of(at).task_run))
+    else:
+        transitions.arrive(run, thread, at.plan)
+
+
+def _skip(at: At) -> None:
+    """Continues as if the step had returned None. A child workflow that did not start is not waited for."""
+    if at.plan.kind == "run_child_wf" and not at.plan.node.run_child_wf.detached:
+        at.plan = at.run.thread_plan(at.thread).nodes[at.plan.edges[0].sink]
+    transitions.leave(at, None)
+
+
+def _wait_again(at: At) -> None:
+    """Reopens the NodeRun of a group or a child workflow, because the children refer to it by its position."""
+    run, node_run = at.run, at.node_run
+    node_run.status = RUNNING
+    for field in ("failures", "error_message", "end_time", "cancellation", "timeout", "deadline"):
+        node_run.ClearField(field)
+    transitions.admit(at)
+    run.save_node_run(node_run)
+    if node_run.HasField("start_multiple_threads"):
+        node_run.start_multiple_threads.group.ClearField("deciding_thread")
+        node_run.start_multiple_threads.group.stopping = False
+        wakeups.wake_all(run, threads.group_of(wakeups.FAILED, at.thread.number, node_run.id.position))
+    elif (child := child_wf.child_of(at)) is not None and child.wf_run.status in FAILED:
+        if child.plan.is_python:
+            revive(child, child.threads[0])
+        else:
+            rescuing.rescue(child, child.threads[0], False)

@@ -1,0 +1,66 @@
+"""Timeouts and deadlines of steps, and other reasons from outside to cancel a NodeRun."""
+
+from operator import attrgetter
+
+from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.internal_pb2 import Timer
+from konik.api.pb.node_run_pb2 import Failure
+from konik.statemachine.context import Context
+from konik.statemachine.engines.python import node_runs, wakeups
+from konik.statemachine.engines.python.steps import STEPS
+from konik.statemachine.engines.python.steps.step import value_of
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.events import remote_waits
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.node_type import At, at_node
+from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.timing import timers
+from konik.statemachine.timing.timestamps import milliseconds
+from konik.statemachine.values.value import is_null
+
+
+def start(at: At) -> None:
+    """Evaluates the node's timeout and deadline, and starts one timer for the earlier one.
+
+    Raises DeadlineReached if the deadline has passed. After a timeout that has passed, the step still starts and can
+    succeed within this log entry, so a timeout of zero polls.
+    """
+    node, node_run = at.plan.node, at.node_run
+    for field in ("deadline", "timeout"):
+        if node.HasField(field) and not is_null(value := value_of(at, getattr(node, field))):
+            if not value.HasField("utc_timestamp"):
+                raise NodeFailed(failures.value_error(f"the {field} must be a datetime or None"))
+            getattr(node_run, field).CopyFrom(value.utc_timestamp)
+        if node_run.HasField("deadline") and milliseconds(node_run.deadline) <= at.run.now_ms:
+            raise NodeFailed(failures.deadline_reached())
+    if (due_ms := node_runs.due_ms(node_run)) is not None:
+        timer = Timer(node_timeout=node_run.id, subject_created_ms=milliseconds(node_run.arrival_time))
+        timers.start(at.run.context, due_ms, node_runs.timer_owner(at), timer)
+
+
+def cancel(at: At, failure: Failure) -> None:
+    """Makes the node fail with `failure` once its work has stopped, unless it is already being cancelled.
+
+    Work outside the run stops at once, even in a pause: a form must not be answered after its timeout.
+    """
+    if at.node_run.status in TERMINAL or at.node_run.HasField("cancellation"):
+        return
+    at.node_run.cancellation.CopyFrom(failure)
+    at.run.save_node_run(at.node_run)
+    step = STEPS[at.plan.kind]
+    if not step.has_children:
+        step.cancel(at)
+    wakeups.wake(at.run, at.thread.number)
+
+
+@timers.on("node_timeout", wf_run_of=attrgetter("wf_run_id"))
+def _on_timeout(context: Context, id: NodeRunId, created_ms: int) -> None:
+    at = at_node(context, id)
+    if at is None or milliseconds(at.node_run.arrival_time) != created_ms:
+        return
+    due_ms = node_runs.due_ms(at.node_run)
+    if due_ms is None or due_ms > context.now_ms:
+        return
+    if not remote_waits.postpones(context, at.node_run, Timer(node_timeout=id)):
+        is_deadline = at.node_run.HasField("deadline") and milliseconds(at.node_run.deadline) == due_ms
+        cancel(at, failures.deadline_reached() if is_deadline else failures.not_in_time(at.plan.node))

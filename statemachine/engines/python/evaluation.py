@@ -1,0 +1,160 @@
+"""Runs the programs of one WfRun within one step, and accounts for their fuel, logs and writes."""
+
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.node_run_pb2 import Failure, LogLine, NodeRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits
+from konik.statemachine.engines.python import mirror, wakeups
+from konik.statemachine.engines.python.host import RunHost
+from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.plan.dataflow import Preamble
+from konik.statemachine.programs.meter import LimitExceeded
+from konik.statemachine.programs.session import ProgramFailed, Session
+from konik.statemachine.queries.shared.masks import MASK
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
+
+WARNING = 30
+
+
+class Evaluator:
+    """Evaluates programs for one thread with one budget of fuel. Failures are raised as `NodeFailed`."""
+
+    def __init__(self, run: Run, thread: int) -> None:
+        self._run = run
+        self._thread = thread
+        self._programs = run.plan.programs
+        self.host = RunHost(run)
+        self._session = Session(self._programs.module, self.host)
+        self.logs: list[LogLine] = []
+
+    def run(self, node: NodePlan) -> str:
+        """Runs a program node and returns the name of the next node."""
+        nop = node.node.nop
+        masked = nop.masked or self._run.wf_run.masked
+        try:
+            self._session.meter.spend(limits.FUEL_PER_PROGRAM)
+            edge = self._session.run(self._programs.statements(nop.program), self._thread, node.places)
+        except LimitExceeded as error:
+            raise NodeFailed(failures.limit_exceeded(str(error))) from None
+        except ProgramFailed as error:
+            raise _raised(error.failure, masked=masked) from None
+        finally:
+            self._take_logs(masked=masked)
+        if edge >= len(node.edges):
+            raise NodeFailed(
+                failures.technical("INTERNAL_ERROR", f"Program {node.name} ended, but has no outgoing edge")
+            )
+        return node.edges[edge].sink
+
+    def run_preamble(self, preamble: Preamble) -> None:
+        """Computes the arguments of the step at which a migrated run continues."""
+        masked = preamble.is_masked or self._run.wf_run.masked
+        try:
+            self._session.run(
+                self._programs.module.statements(json.dumps(preamble.statements, separators=(",", ":"))), self._thread
+            )
+        except ProgramFailed as error:
+            raise _raised(error.failure, masked=masked) from None
+        finally:
+            self._take_logs(masked=masked)
+
+    def evaluate(self, assignment: VariableAssignment) -> VariableValue:
+        try:
+            value = self._session.evaluate(self._programs.expression(assignment.program), self._thread)
+        except ProgramFailed as error:
+            raise _raised(error.failure, masked=self._run.masks(assignment)) from None
+        finally:
+            self._take_logs(masked=self._run.masks(assignment))
+        if value.ByteSize() > limits.VALUE_BYTES_MAX:
+            raise NodeFailed(
+                failures.limit_exceeded(f"a value exceeded the size limit of {limits.VALUE_BYTES_MAX:,} bytes")
+            )
+        return value
+
+    @property
+    def has_record_keys(self) -> bool:
+        return self._session.has_record_keys
+
+    def is_true(self, name: str) -> bool:
+        return self._session.is_true(name, self._thread)
+
+    def forget(self, names: list[str]) -> None:
+        self._session.forget(self._thread, names)
+
+    def reset(self, name: str) -> None:
+        """Makes the name take the value that a child workflow has stored in its Variable."""
+        self._session.reset(self._thread, name)
+
+    def assign(self, name: str, value: VariableValue) -> None:
+        """Binds a name to a value that is known to decode within one budget of fuel."""
+        self.refill()
+        self._session.assign(self._thread, name, value)
+
+    def rename(self, names: Iterable[str], kept: Mapping[str, str]) -> None:
+        self._session.rename(self._thread, names, kept)
+
+    def refill(self) -> None:
+        self._session.meter.refill()
+
+    def move_logs_to(self, node_run: NodeRun) -> None:
+        if self.logs:
+            node_run.logs.extend(self.logs)
+            self.logs.clear()
+
+    def _take_logs(self, *, masked: bool) -> None:
+        for line in self._session.logs:
+            if len(self.logs) < limits.LOG_LINES_MAX:
+                line.text = MASK.str if masked else failures.cut(line.text, limits.LOG_LINE_BYTES_MAX)
+                self.logs.append(line)
+            elif len(self.logs) == limits.LOG_LINES_MAX:
+                self.logs.append(LogLine(level=WARNING, text="Further log lines before the next step were dropped"))
+        self._session.logs.clear()
+
+    def commit(self) -> None:
+        """Writes the heap and the Variables, charges the fuel, and wakes the conditions that the writes concern."""
+        run, changes = self._run, self._session.commit()
+        run.context.fuel += self._session.meter.used + limits.FUEL_PER_WRITE * len(self.host.written)
+        if not self.host.written:
+            return
+        mirror.update(run, self._session, changes, self._thread)
+        if run.plan.has_conditions:
+            wakeups.wake_all(run, wakeups.WATCHING_ALL, removes=True)
+            if wakeups.first(run, wakeups.WATCHING) is not None:
+                for key in self.host.written:
+                    wakeups.wake_all(run, wakeups.watching(key), removes=True)
+
+
+def _raised(failure: Failure, *, masked: bool) -> NodeFailed:
+    if masked:
+        failures.mask(failure)
+    return NodeFailed(failure)
+
+
+@contextmanager
+def evaluator(run: Run, thread: int) -> Iterator[Evaluator]:
+    """Provides the run's current evaluator, or a new one that is committed on exit.
+
+    What a program has written stays written when its node fails.
+    """
+    key = run.prefix + keys.PART_HEAP
+    current: Evaluator | None = run.context.derived.get(key)
+    if current is not None:
+        yield current
+        return
+    current = run.context.derived[key] = Evaluator(run, thread)
+    try:
+        yield current
+    except failures.NODE_ERRORS:
+        current.commit()
+        raise
+    else:
+        current.commit()
+    finally:
+        del run.context.derived[key]

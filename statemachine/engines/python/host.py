@@ -1,0 +1,108 @@
+"""A WfRun as its programs see it: the heap, the owners of names, and the time."""
+
+from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine.context import Reader
+from konik.statemachine.meta import randomness
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import VARIABLES, variable_part
+
+
+class ReadOnlyHost:
+    """The host for rendering a Variable in a query. It implements `programs.host.Host`, but no program runs on it."""
+
+    def __init__(self, reader: Reader, prefix: bytes) -> None:
+        self._reader = reader
+        self._prefix = prefix
+        self._heap = prefix + keys.PART_HEAP
+
+    def get(self, key: bytes) -> bytes | None:
+        found = self._reader.txn.get(self._heap + key)
+        self._reader.loaded_bytes += len(found or b"")
+        return found
+
+    def put(self, key: bytes, value: bytes) -> None:
+        raise AssertionError("a query writes to the heap")
+
+    def delete(self, key: bytes) -> None:
+        raise AssertionError("a query deletes from the heap")
+
+    def owner(self, thread: int, name: str) -> int:
+        """A Variable's id already names its owner."""
+        return thread
+
+    def variable(self, thread: int, name: str) -> VariableValue | None:
+        found = self._reader.load(VARIABLES, self._prefix + variable_part(self.owner(thread, name), name))
+        return None if found is None else found.value
+
+    def output(self, thread: int) -> VariableValue | None:
+        return None
+
+    def caught(self, thread: int) -> Failure | None:
+        return None
+
+    def index(self, thread: int) -> int:
+        return 0
+
+    def now_ms(self) -> int:
+        return self._reader.now_ms
+
+    def run_id(self) -> str:
+        return ""
+
+    def seed(self) -> bytes:
+        return b""
+
+
+class RunHost(ReadOnlyHost):
+    """The host of the programs that one step runs."""
+
+    def __init__(self, run: Run) -> None:
+        super().__init__(run.context, run.prefix)
+        self._run = run
+        self.step_output: VariableValue | None = None
+        self.failure: Failure | None = None
+        self.read: dict[bytes, None] | None = None
+        """Collects the keys that are read, unless it is None."""
+        self.written: list[bytes] = []
+
+    def get(self, key: bytes) -> bytes | None:
+        if self.read is not None:
+            self.read[key] = None
+        return self._reader.txn.get(self._heap + key)
+
+    def put(self, key: bytes, value: bytes) -> None:
+        self.written.append(key)
+        self._reader.txn.put(self._heap + key, value)
+
+    def delete(self, key: bytes) -> None:
+        self.written.append(key)
+        self._reader.txn.delete(self._heap + key)
+
+    def owner(self, thread: int, name: str) -> int:
+        owned, number = self._run.plan.programs.owned, thread
+        while True:
+            candidate = self._run.thread(number)
+            if name in owned[candidate.thread_spec_name]:
+                return number
+            if number == 0:
+                return thread
+            number = candidate.parent_thread_id
+
+    def output(self, thread: int) -> VariableValue | None:
+        return self.step_output
+
+    def caught(self, thread: int) -> Failure | None:
+        return self.failure
+
+    def index(self, thread: int) -> int:
+        return self._run.thread(thread).group_index
+
+    def run_id(self) -> str:
+        return keys.wf_run_text(self._run.wf_run.id)
+
+    def seed(self) -> bytes:
+        """The start time tells a run from a deleted one that had the same id."""
+        started = self._run.wf_run.start_time.SerializeToString(deterministic=True)
+        return randomness.seed(self._reader.txn, self._prefix + started)

@@ -1,0 +1,139 @@
+"""Moves the threads of a run.
+
+Anything that concerns a thread wakes it. A woken thread reads its situation from the state (ended run, stopping group,
+pause, interrupt), and then passes nodes until it waits, ends or runs out of fuel. Only woken threads are looked at.
+"""
+
+from collections import deque
+
+from konik.api.pb.external_event_pb2 import ExternalEvent
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
+from konik.statemachine import limits
+from konik.statemachine.engines.python import (
+    backlog,
+    external_events,
+    migration,
+    node_runs,
+    pruning,
+    threads,
+    transitions,
+)
+from konik.statemachine.engines.python.control import abort, interrupts, pause, rescue, termination
+from konik.statemachine.engines.python.evaluation import evaluator
+from konik.statemachine.engines.python.steps import STEPS, group
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
+
+
+def on_event(run: Run, event: ExternalEvent) -> None:
+    if interrupts.accept(run, event):
+        wake(run, 0)
+    else:
+        external_events.on_arrival(run, event)
+
+
+def wake(run: Run, number: int) -> None:
+    """Moves the thread, and the threads that it starts or that wait for its end, while there is fuel."""
+    if number and run.active_thread(number) is None:
+        return
+    context, agenda = run.context, deque([number])
+    while agenda:
+        number = agenda.popleft()
+        if backlog.has_fuel(context):
+            context.fuel = before = context.fuel + limits.FUEL_PER_WAKEUP
+            following = _turn(run, run.thread(number))
+            backlog.weigh_turn(context, context.fuel - before)
+            agenda.extendleft(reversed([each for each in following if each not in agenda]))
+        else:
+            backlog.defer(run, number)
+    backlog.rest_if_overspent(context)
+
+
+def _turn(run: Run, thread: ThreadRun) -> list[int]:
+    """Gives one thread its turn. Returns the threads to move next, in order."""
+    if run.wf_run.status in TERMINAL:
+        if thread.status not in TERMINAL:
+            termination.end_thread(run, thread, run.wf_run.failure)
+        return []
+    if thread.status in TERMINAL:
+        if thread.status not in FAILED or thread.type != CHILD or not group.is_being_rescued(run, thread):
+            return []
+        rescue.revive(run, thread)
+    if thread.type == CHILD and not thread.aborted:
+        group_node = group.node_run_of(run, thread)
+        if group_node.start_multiple_threads.group.stopping:
+            abort.abort_thread(run, thread, abort.reason_for_children(group_node), by_parent=True)
+    is_paused = pause.refresh(run, thread)
+    if thread.current_node_position == 0 and thread.number == 0 and not is_paused and run.wf_run.pending_interrupts:
+        # The run's start was deferred. Handlers need the variables that the code before the first step assigns.
+        return [*_move(run, thread), 0]
+    handlers = interrupts.start_handlers(run) if thread.number == 0 and not is_paused else []
+    if is_paused or interrupts.hold_back(run, thread):
+        external_events.pass_on(threads.current_node(run, thread))
+        return handlers
+    return _move(run, thread)
+
+
+def _move(run: Run, thread: ThreadRun) -> list[int]:
+    at = threads.current_node(run, thread)
+    if run.migration is not None:
+        if (target := migration.leave_wait(at)) is not None:
+            transitions.arrive(run, thread, target.node, preamble=target.handover.preamble)
+        at = threads.current_node(run, thread)
+    while True:
+        if at.node_run.failures:
+            if not transitions.recover(at):
+                return _end(at)
+        elif (output := _outcome(at)) is not None:
+            node_runs.complete(at)
+            if at.plan.kind == "exit":
+                return _end(at)
+            transitions.leave(at, output)
+        elif not at.node_run.failures:
+            member = group.start_member(at) if at.plan.kind == "start_multiple_threads" else None
+            return [] if member is None else [member.number, thread.number]
+        at = threads.current_node(run, thread)
+        if at.plan.kind == "task" and not at.node_run.failures:
+            return []
+        # A pause or an abort reaches a child workflow through the node that waits for it, so the thread must get there.
+        if at.plan.kind != "run_child_wf" and not backlog.has_fuel(run.context):
+            return [thread.number]
+
+
+def _outcome(at: At) -> VariableValue | None:
+    """Looks at a running step, and returns its output if it has succeeded, even if it was cancelled.
+
+    Returns None if the step is still waiting or has failed.
+    """
+    step, node_run = STEPS[at.plan.kind], at.node_run
+    try:
+        if step.proceed(at):
+            return step.output(at) or VariableValue()
+        if not node_run.HasField("cancellation") and (pending := abort.due_at(at)) is not None:
+            node_run.cancellation.CopyFrom(pending)
+            at.run.save_node_run(node_run)
+        if node_run.HasField("cancellation") and step.cancel(at):
+            raise NodeFailed(node_run.cancellation)
+    except failures.NODE_ERRORS as error:
+        transitions.fail(at, failures.of(error, at.run.plan))
+    return None
+
+
+def _end(at: At) -> list[int]:
+    """Ends the thread with the outcome of its NodeRun. Returns its parent, which may be waiting for that."""
+    run, thread = at.run, at.thread
+    failure = at.node_run.failures[-1] if at.node_run.failures else None
+    threads.end(run, thread, failure, rescuable=failure is not None and rescue.is_possible(at))
+    if thread.number == 0:
+        return []
+    temporaries = run.thread_plan(thread).spec.temporaries
+    if temporaries and not thread.rescuable:
+        with evaluator(run, thread.number) as programs:
+            programs.forget(list(temporaries))
+    (interrupts.on_handler_end if thread.type == INTERRUPT else group.on_member_end)(run, thread)
+    if run.plan.steps_kept:
+        pruning.on_thread_end(run, thread)
+    return [thread.parent_thread_id]

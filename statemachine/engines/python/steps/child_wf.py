@@ -1,0 +1,84 @@
+"""RUN_CHILD_WF and WAIT_FOR_CHILD_WF. Unless the child is detached, the second directly follows the first."""
+
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits
+from konik.statemachine.engines.python.control import abort
+from konik.statemachine.engines.python.steps.step import StepType
+from konik.statemachine.queries.shared.masks import MASK
+from konik.statemachine.runs import indexed_inputs, wf_runs
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.node_type import NODE_TYPES, At
+from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
+from konik.statemachine.storage.tables import VARIABLES, variable_part
+
+
+def _start(at: At) -> None:
+    context, started = at.run.context, at.node_run.run_child_wf
+    masked = [name for name, given in sorted(at.plan.node.run_child_wf.inputs.items()) if at.run.masks(given)]
+    try:
+        NODE_TYPES["run_child_wf"].arrive(at)
+    finally:
+        # The NodeRun keeps the inputs only to show them.
+        for name in masked:
+            started.inputs[name].CopyFrom(MASK)
+        if started.ByteSize() > limits.MIRRORED_BYTES_MAX:
+            started.ClearField("inputs")
+    context.fuel += limits.FUEL_PER_NODE
+    if masked and (child := wf_runs.find(context, started.child_wf_run_id)) is not None:
+        _mask_child(child, masked)
+
+
+def _mask_child(child: Run, inputs: list[str]) -> None:
+    """Masks a new child as a whole, unless it declares all of these inputs masked and so protects them itself."""
+    declared = child.plan.entrypoint.variables
+    if all(declared[name].var_def.type_def.masked for name in inputs if name in declared):
+        return
+    child.wf_run.masked = True
+    for name in declared:
+        variable = child.context.load(VARIABLES, child.prefix + variable_part(0, name))
+        if variable is not None:
+            variable.masked = True  # It is not flushed yet, so it has no index entries.
+    indexed_inputs.update(child)
+
+
+def _child_id(at: At) -> VariableValue:
+    return VariableValue(wf_run_id=at.node_run.run_child_wf.child_wf_run_id)
+
+
+def child_of(at: At) -> Run | None:
+    """Returns the child that the node waits for, or None if it was deleted."""
+    return wf_runs.find(at.run.context, at.node_run.wait_for_child_wf.child_wf_run_id)
+
+
+def _wait(at: At) -> None:
+    started = at.run.node_run(at.thread, at.node_run.id.position - 1).run_child_wf
+    at.node_run.wait_for_child_wf.child_wf_run_id.CopyFrom(started.child_wf_run_id)
+    if (child := child_of(at)) is not None:
+        child.wf_run.parent_trigger.waiting_node_run.CopyFrom(at.node_run.id)
+        child.save()
+
+
+def _has_completed(at: At) -> bool:
+    child = child_of(at)
+    if child is not None and child.wf_run.status in FAILED:
+        if at.node_run.HasField("cancellation") and child.threads[0].aborted:
+            return False
+        if child.wf_run.HasField("failure"):
+            raise NodeFailed(child.wf_run.failure)
+    return NODE_TYPES["wait_for_child_wf"].proceed(at)
+
+
+def _result(at: At) -> VariableValue | None:
+    return NODE_TYPES["wait_for_child_wf"].output(at)
+
+
+def _abort(at: At) -> bool:
+    child = child_of(at)
+    if child is None:
+        return True
+    abort.abort_run(child, abort.reason_for_children(at.node_run), by_parent=True)
+    return child.wf_run.status in TERMINAL
+
+
+RUN = StepType(_start, output=_child_id)
+WAIT = StepType(_wait, _has_completed, _result, _abort, has_children=True)

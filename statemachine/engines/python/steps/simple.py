@@ -1,0 +1,42 @@
+"""Steps that never wait: ENTRYPOINT, EXIT and THROW_EVENT."""
+
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits
+from konik.statemachine.engines.python.steps.step import StepType, value_of
+from konik.statemachine.queries.shared.masks import MASK
+from konik.statemachine.runs.node_type import NODE_TYPES, At
+from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WORKFLOW_EVENTS, external_event_key, workflow_event_key
+
+
+def _interrupt_content(at: At) -> VariableValue | None:
+    if not at.thread.HasField("interrupt_trigger_id"):
+        return None
+    context = at.run.context
+    event = context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, at.thread.interrupt_trigger_id))
+    return None if event is None else event.content
+
+
+def _return(at: At) -> None:
+    if at.plan.node.exit.HasField("return_content"):
+        content = at.plan.node.exit.return_content
+        output = value_of(at, content)
+        at.run.require_capacity(output.ByteSize() + limits.THREAD_MARGIN_BYTES * (at.thread.number != 0))
+        at.thread.output.CopyFrom(output)
+        at.thread.output_masked = at.run.masks(content)
+
+
+def _throw(at: At) -> None:
+    """Only clients read a workflow event, so masked content is not stored at all."""
+    NODE_TYPES["throw_event"].arrive(at)
+    if at.run.masks(at.plan.node.throw_event.content):
+        context = at.run.context
+        key = workflow_event_key(context.tenant, at.node_run.throw_event.workflow_event_id)
+        event = context.load(WORKFLOW_EVENTS, key)
+        assert event is not None, "the event was just created"
+        event.content.CopyFrom(MASK)
+        context.save(WORKFLOW_EVENTS, key, event)
+
+
+ENTRYPOINT = StepType(output=_interrupt_content)
+EXIT = StepType(arrive=_return)
+THROW_EVENT = StepType(arrive=_throw)

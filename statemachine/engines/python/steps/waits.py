@@ -1,0 +1,143 @@
+"""Steps that wait for time, an event, a person or a condition."""
+
+from datetime import timedelta
+
+from konik.api.pb.user_task_pb2 import CANCELLED
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits
+from konik.statemachine.engines.python import external_events, node_runs, wakeups
+from konik.statemachine.engines.python.control import abort
+from konik.statemachine.engines.python.evaluation import evaluator
+from konik.statemachine.engines.python.steps.step import StepType
+from konik.statemachine.programs.codec import times
+from konik.statemachine.queries.shared.masks import MASK
+from konik.statemachine.runs.events import external_events as events
+from konik.statemachine.runs.events import remote_waits
+from konik.statemachine.runs.node_type import NODE_TYPES, At
+from konik.statemachine.runs.user_tasks import user_task
+from konik.statemachine.runs.variables import Scope
+from konik.statemachine.timing.timestamps import milliseconds
+from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.expressions.evaluate import condition
+from konik.statemachine.values.text import json_text
+from konik.statemachine.values.text.json_text import Json
+
+
+def _cutoff_ms(at: At) -> int:
+    """Returns the latest time at which the wait can succeed. A paused thread looks at its node later than that."""
+    if at.node_run.external_event.HasField("closed_at"):
+        return milliseconds(at.node_run.external_event.closed_at)
+    due_ms = node_runs.due_ms(at.node_run)
+    if due_ms is None or remote_waits.is_open(at.run.context, at.node_run):
+        return limits.TIME_MS_MAX
+    return max(due_ms, milliseconds(at.node_run.arrival_time))
+
+
+def _is_overruled(at: At) -> bool:
+    """A sleep or a condition has no result to lose, so a pending failure is raised here even if the wait is over."""
+    return abort.due_at(at) is not None
+
+
+def _begin_sleep(at: At) -> None:
+    NODE_TYPES["sleep"].arrive(at)
+
+
+def _has_slept(at: At) -> bool:
+    sleep = at.node_run.sleep
+    if _is_overruled(at) or milliseconds(sleep.maturation_time) > min(at.run.now_ms, _cutoff_ms(at)):
+        return False
+    sleep.matured = True
+    return True
+
+
+def _expect_event(at: At) -> None:
+    try:
+        NODE_TYPES["external_event"].arrive(at)
+    finally:
+        at.node_run.external_event.mask_correlation_key |= at.run.masks(at.plan.node.external_event.correlation_key)
+
+
+def _claim_event(at: At) -> bool:
+    """A thread that is being aborted leaves a queued event in its queue, because `first` would drop its result."""
+    waiting = at.node_run.external_event
+    if _is_overruled(at) and events.config_of(at.run.context, waiting.external_event_def_id.name).queue_limit:
+        return False
+    event = at.work = events.claim(at.run, at.node_run, _cutoff_ms(at))
+    if event is None:
+        external_events.wait(at)
+        return False
+    waiting.external_event_id.CopyFrom(event.id)
+    waiting.event_time.CopyFrom(event.created_at)
+    return True
+
+
+def _event_content(at: At) -> VariableValue:
+    content: VariableValue = at.work.content
+    return content
+
+
+def _cancel_event(at: At) -> bool:
+    """Leaves a later correlated event to other waiters, even if this thread is paused.
+
+    An offered event has arrived in time, so the thread keeps it until the NodeRun ends.
+    """
+    if not at.node_run.external_event.offered_guid:
+        NODE_TYPES["external_event"].ended(at)
+    return True
+
+
+def _open_form(at: At) -> None:
+    NODE_TYPES["user_task"].arrive(at)
+    if at.run.masks(at.plan.node.user_task.notes):
+        form = user_task.require(at.run.context, at.node_run.user_task.user_task_run_id)
+        if form.HasField("notes"):
+            form.notes = MASK.str
+            user_task.save(at.run.context, form)
+
+
+def _is_answered(at: At) -> bool:
+    form = user_task.require(at.run.context, at.node_run.user_task.user_task_run_id)
+    if form.status == CANCELLED and at.node_run.HasField("cancellation"):
+        return False
+    return NODE_TYPES["user_task"].proceed(at)
+
+
+def _answer(at: At) -> VariableValue:
+    results = at.work.results
+    return json_text.to_value({field: _as_json(results[field]) for field in sorted(results)})
+
+
+def _as_json(result: VariableValue) -> Json:
+    """A timestamp keeps the time zone in which it was entered."""
+    if not result.time_zone:
+        return json_text.from_value(result)
+    try:
+        moment = times.at_zone(
+            timedelta(0, result.utc_timestamp.seconds, result.utc_timestamp.nanos // 1000), result.time_zone
+        )
+    except (ValueError, OverflowError):
+        raise EvaluationError("a timestamp in the form has a malformed time zone") from None
+    return times.clock_text(moment, False)
+
+
+def _cancel_form(at: At) -> bool:
+    return NODE_TYPES["user_task"].can_halt(at)
+
+
+def _holds(at: At) -> bool:
+    """Evaluates the condition. If it is false, the thread is woken when a heap key that it has read changes."""
+    if _is_overruled(at):
+        return False
+    with evaluator(at.run, at.thread.number) as programs:
+        read = programs.host.read = {}
+        if condition(at.plan.node.wait_for_condition.condition, Scope(at.run, at.thread)):
+            return True
+    watched = [wakeups.WATCHING_ALL] if len(read) > limits.WATCHED_KEYS_MAX else list(map(wakeups.watching, read))
+    wakeups.watch(at.run, watched, at.thread.number)
+    return False
+
+
+SLEEP = StepType(_begin_sleep, _has_slept)
+EXTERNAL_EVENT = StepType(_expect_event, _claim_event, _event_content, _cancel_event)
+USER_TASK = StepType(_open_form, _is_answered, _answer, _cancel_form)
+CONDITION = StepType(proceed=_holds)

@@ -1,0 +1,157 @@
+"""Takes a thread from one step to the next: through a session of programs, or along a failure edge."""
+
+from collections.abc import Callable
+
+from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import limits
+from konik.statemachine.engines.python import backlog, migration, node_runs, pruning, threads
+from konik.statemachine.engines.python.control import abort, timeouts
+from konik.statemachine.engines.python.evaluation import Evaluator, evaluator
+from konik.statemachine.engines.python.steps import STEPS
+from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.plan.dataflow import Preamble
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.threads import new_node_run
+from konik.statemachine.runs.wf_runs import Run
+
+
+def leave(at: At, output: VariableValue | None) -> None:
+    """Continues after a step that has succeeded."""
+    _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None)
+
+
+def recover(at: At) -> bool:
+    """Continues after a node that has failed. Returns False if no failure edge matches."""
+    failure = at.node_run.failures[-1]
+    sink = _failure_sink(at.run, at.thread, at.plan, failure)
+    if sink is None:
+        return False
+    caught = Failure()
+    caught.CopyFrom(failure)
+    failure.was_properly_handled = True
+    at.run.save_node_run(at.node_run)
+    _continue_at(at.run, at.thread, sink, None, caught)
+    return True
+
+
+def fail(at: At, failure: Failure) -> None:
+    """Records the node's failure. If it is the thread's pending failure, that has now been raised."""
+    was_pending = failure == at.thread.pending_failure
+    node_runs.fail(at, failure)
+    if was_pending:
+        at.thread.ClearField("pending_failure")
+        threads.save(at.run, at.thread)
+
+
+def _failure_sink(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> str | None:
+    classes = frozenset(failure.classes)
+    run.context.fuel += limits.FUEL_PER_PROGRAM * len(node.node.failure_edges)
+    matching = [edge for edge in node.node.failure_edges if not edge.classes or not classes.isdisjoint(edge.classes)]
+    if not matching or not matching[0].only_if:
+        return matching[0].sink_node_name if matching else None
+    with evaluator(run, thread.number) as programs:
+        return next(
+            (edge.sink_node_name for edge in matching if not edge.only_if or programs.is_true(edge.only_if)), None
+        )
+
+
+def _continue_at(run: Run, thread: ThreadRun, name: str, output: VariableValue | None, caught: Failure | None) -> None:
+    """Runs programs until the thread stands at a new NodeRun: that of a step, or of a program that has failed.
+
+    A failed program leaves a NodeRun only if it has logged, if it fails the thread, or if the thread is deferred.
+    """
+    nodes = run.thread_plan(thread).nodes
+    while True:
+        with evaluator(run, thread.number) as programs:
+            programs.host.step_output, programs.host.failure = output, caught
+            node, failure = _session(run, thread, programs, nodes[name])
+            target = None
+            if failure is None and run.migration is not None:
+                target = migration.target_of(run, thread, node, programs.logs.append, programs.has_record_keys)
+            if failure is None and target is None:
+                programs.refill()
+                arrive(run, thread, node)
+                return
+        if failure is None:
+            assert target is not None
+            migration.change_version(run, target.handover)
+            with evaluator(run, thread.number) as programs:
+                programs.host.step_output, programs.host.failure = output, caught
+                arrive(run, thread, target.node, preamble=target.handover.preamble)
+            return
+        sink = _failure_sink(run, thread, node, failure)
+        if sink is None or programs.logs or not backlog.has_fuel(run.context):
+            at = _enter(run, thread, node)
+            programs.move_logs_to(at.node_run)
+            node_runs.fail(at, failure)
+            return
+        run.context.fuel += limits.FUEL_PER_WAKEUP
+        failures.shorten(failure)
+        name, output, caught = sink, None, failure
+
+
+def _session(run: Run, thread: ThreadRun, programs: Evaluator, node: NodePlan) -> tuple[NodePlan, Failure | None]:
+    """Runs consecutive programs. Returns the next step, or the program that has failed with its failure."""
+    nodes, logger = run.thread_plan(thread).nodes, None
+    while node.kind == "nop":
+        try:
+            following = nodes[programs.run(node)]
+        except NodeFailed as error:
+            return node, error.failure
+        if logger is None and programs.logs:
+            logger = node
+        node = following
+    if logger is not None:
+        at = _enter(run, thread, logger)
+        programs.move_logs_to(at.node_run)
+        node_runs.complete(at)
+    return node, None
+
+
+def _enter(run: Run, thread: ThreadRun, node: NodePlan) -> At:
+    run.context.fuel += limits.FUEL_PER_NODE
+    thread.current_node_position += 1
+    threads.save(run, thread)
+    if run.plan.steps_kept:
+        pruning.on_step(run, thread)
+    return At(run, thread, new_node_run(run, thread, node), node)
+
+
+def arrive(
+    run: Run,
+    thread: ThreadRun,
+    node: NodePlan,
+    start: Callable[[At], None] | None = None,
+    preamble: Preamble | None = None,
+) -> None:
+    """Starts a step at a new NodeRun, or fails it. `start` replaces the usual way to start it."""
+    at = _enter(run, thread, node)
+    with evaluator(run, thread.number) as programs:
+        try:
+            if preamble is not None:
+                programs.run_preamble(preamble)
+            admit(at)
+            (start or STEPS[node.kind].arrive)(at)
+        except failures.NODE_ERRORS as error:
+            fail(at, failures.of(error, run.plan))
+        programs.move_logs_to(at.node_run)
+    run.save_node_run(at.node_run)
+
+
+def admit(at: At) -> None:
+    """Starts the node's timer, or raises the failure that keeps the step from starting.
+
+    A node that already has children is cancelled instead: one that waits for a child workflow, or a rescued group.
+    """
+    try:
+        if (pending := abort.due_at(at)) is not None:
+            raise NodeFailed(pending)
+        timeouts.start(at)
+    except NodeFailed as error:
+        if at.plan.kind != "wait_for_child_wf" and not at.node_run.start_multiple_threads.HasField("group"):
+            raise
+        at.node_run.cancellation.CopyFrom(error.failure)

@@ -1,0 +1,89 @@
+"""Backfills a new index from the objects that were stored before it, while the cluster keeps serving.
+
+Once the index's version is active, `index_entries` maintains the entries of every object that changes. This module
+visits all objects in background batches, one tenant after another unless the table is cluster-wide. Until it has
+finished, searches that use the index are rejected with UNAVAILABLE.
+"""
+
+from itertools import islice
+from typing import Any
+
+from konik.api.pb.internal_pb2 import IndexFilling, Timer
+from konik.statemachine import limits
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.indexing import index_entries, index_keys
+from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import PARTS, TENANTS, Table, tenant_key
+from konik.statemachine.timing import background, timers
+
+
+def begin(context: Context, letter: bytes) -> None:
+    """Starts to backfill an index that has just become active."""
+    context.txn.put(_in_progress_key(letter), b"\1")
+    if context.release.indexes[letter].stored in keys.OF_THE_CLUSTER:
+        _schedule_batch(context, letter)
+    else:
+        _next_tenant(context, keys.TENANT, letter)
+
+
+def require_complete(reader: Reader, prefix: bytes) -> None:
+    """Raises UNAVAILABLE if `prefix` belongs to an index that is not complete yet."""
+    if not reader.release.indexes or prefix[:1] != keys.INDEX:
+        return
+    letter = index_keys.letter(prefix)
+    if letter in reader.release.inactive_indexes(reader.txn) or reader.txn.get(_in_progress_key(letter)) is not None:
+        raise Rejection(Code.UNAVAILABLE, "this search's index is being built after an upgrade; try again later")
+
+
+def _in_progress_key(letter: bytes) -> bytes:
+    """Returns a key that exists while the index is being backfilled."""
+    return keys.META + b"filling" + letter
+
+
+@timers.on("index_filling")
+def _on_batch_due(context: Context, filling: IndexFilling, created_ms: int) -> None:
+    index = context.release.indexes[filling.index]
+    of_tenant = b"" if index.stored in keys.OF_THE_CLUSTER else keys.text(context.tenant)
+    prefix = index.stored + of_tenant
+    rest = context.scan(filling.begin or prefix, keys.after(prefix))
+    batch = list(islice(rest, limits.INDEXED_PER_BATCH))
+    for key, raw in batch:
+        if _belongs_to(index.table, key, len(prefix)):
+            entries = index_entries.entries(context, index.table, index.table.parse(raw))
+            for entry, id in entries.items():
+                if index_keys.letter(entry) == filling.index:
+                    context.txn.put(entry, id)
+    if len(batch) == limits.INDEXED_PER_BATCH:
+        _schedule_batch(context, filling.index, batch[-1][0] + b"\0")
+    elif of_tenant:
+        _next_tenant(context, tenant_key(context.tenant) + b"\0", filling.index)
+    else:
+        _finish(context, filling.index)
+
+
+def _belongs_to(table: Table[Any], key: bytes, tenant_end: int) -> bool:
+    """Returns whether the key belongs to the table. The keys of a WfRun hold objects of many tables."""
+    if key[:1] != keys.WF_RUN:
+        return True
+    part = keys.end_of_text(key, tenant_end)
+    return PARTS.get(key[part : part + 1]) is table
+
+
+def _next_tenant(context: Context, start: bytes, letter: bytes) -> None:
+    """Continues with the first tenant at or after the key `start`, or finishes if there is none."""
+    found = context.first(start, keys.after(keys.TENANT))
+    if found is None:
+        _finish(context, letter)
+    else:
+        context.enter(TENANTS.parse(found[1]).id.id)
+        _schedule_batch(context, letter)
+
+
+def _finish(context: Context, letter: bytes) -> None:
+    context.txn.delete(_in_progress_key(letter))
+
+
+def _schedule_batch(context: Context, letter: bytes, begin: bytes = b"") -> None:
+    timer = Timer(index_filling=IndexFilling(index=letter, begin=begin))
+    background.schedule_next(context, keys.INDEX + letter, timer)

@@ -1,0 +1,1 @@
+"""The indexes: what each holds, and how its entries follow the stored objects."""

@@ -1,0 +1,164 @@
+"""Deletes a WfRun and all of its objects in batches, so that a long history does not block the applier."""
+
+from collections.abc import Callable
+from itertools import islice
+from typing import Any
+
+from konik.api.pb.enums_pb2 import HALTED
+from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
+from konik.api.pb.internal_pb2 import Timer
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.statemachine import limits, messages
+from konik.statemachine.context import Context
+from konik.statemachine.entry import KeyChanged
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.events import correlation
+from konik.statemachine.runs.incidents import records
+from konik.statemachine.runs.tasks import attempts
+from konik.statemachine.runs.tasks.task_runs import Task
+from konik.statemachine.runs.wf_runs import TERMINAL, Run, report_to_schedule, wake_parent, wake_thread
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import (
+    INCIDENT_MEMBERSHIPS,
+    NODE_RUNS,
+    PARTS,
+    TASK_RUNS,
+    VARIABLE_WAITERS,
+    WF_RUNS,
+    Table,
+    node_run_key,
+    wf_run_key,
+)
+from konik.statemachine.timing import timers
+from konik.statemachine.timing.timestamps import milliseconds
+
+
+def delete(context: Context, wf_run_id: WfRunId) -> None:
+    """Deletes a WfRun in any status. Further transactions delete what exceeds one batch."""
+    if not _delete_batch(context, wf_run_id):
+        context.send(_on_continue, wf_run_id)
+
+
+def delete_at_once(context: Context, wf_run_id: WfRunId) -> None:
+    """Deletes a WfRun within this transaction. The caller has checked its size."""
+    while not _delete_batch(context, wf_run_id):
+        pass
+    # Otherwise a new run's objects would count as updates of these, and inherit their counts and index entries.
+    context.flush()
+
+
+def _delete_batch(context: Context, wf_run_id: WfRunId) -> bool:
+    """Returns whether the WfRun is gone. Its own key goes last, so that its id is free only when nothing is left."""
+    wf_run = wf_run_key(context.tenant, wf_run_id)
+    prefix = keys.wf_run(context.tenant, wf_run_id)
+    context.effects.append(KeyChanged(prefix))
+    rest = context.scan(keys.after(wf_run), keys.after(prefix))
+    batch = list(islice(rest, limits.DELETED_PER_TRANSACTION_MAX))
+    for key, raw in batch:
+        _remove(context, key[len(prefix) : len(prefix) + 1], key, raw)
+    if len(batch) == limits.DELETED_PER_TRANSACTION_MAX:
+        _mark_as_deleting(context, wf_run)
+        return False
+    deleted = context.load(WF_RUNS, wf_run)
+    if wf_run_id.HasField("parent_wf_run_id"):
+        wake_parent(context, wf_run_id, deleted)
+    if deleted is not None and deleted.HasField("scheduled_by") and deleted.status not in TERMINAL:
+        report_to_schedule(context, deleted, HALTED)
+    context.remove(WF_RUNS, wf_run)
+    return True
+
+
+def _mark_as_deleting(context: Context, key: bytes) -> None:
+    """Removes the WfRun's threads, so that `wf_runs.find` never returns a partly deleted WfRun."""
+    wf_run = context.load(WF_RUNS, key)
+    if wf_run is not None:
+        del wf_run.thread_runs[:]
+        context.save(WF_RUNS, key, wf_run)
+
+
+@messages.on("GoOnDeletingWfRun", WfRunId)
+def _on_continue(context: Context, wf_run_id: WfRunId) -> None:
+    delete(context, wf_run_id)
+
+
+@timers.on("wf_run_retention")
+def _on_retention_expired(context: Context, wf_run_id: WfRunId, ended_ms: int) -> None:
+    """Deletes the WfRun. Comparing the end time excludes a rescued WfRun, and a new one with the same id."""
+    wf_run = context.load(WF_RUNS, wf_run_key(context.tenant, wf_run_id))
+    if wf_run is None or wf_run.status not in TERMINAL or milliseconds(wf_run.end_time) != ended_ms:
+        return
+    run = wf_runs.find(context, wf_run_id)
+    if run is None or not run.plan.is_python:
+        delete(context, wf_run_id)
+    elif _is_awaited(run):
+        timer = Timer(wf_run_retention=wf_run_id, subject_created_ms=ended_ms)
+        timers.start(context, context.now_ms + limits.AWAITED_CHILD_LOOK_MS, run.prefix + keys.PART_WF_RUN, timer)
+    else:
+        _delete_with_children(run, NodeRunId(wf_run_id=wf_run_id))
+
+
+def _is_awaited(child: Run) -> bool:
+    """Whether the parent has yet to read the outcome of its finished child, for example because it is paused."""
+    parent, id = wf_runs.awaiting_parent(child), child.wf_run.parent_trigger.waiting_node_run
+    waiting = None if parent is None else parent.find_node_run(id.thread_run_number, id.position)
+    return waiting is not None and waiting.status not in TERMINAL
+
+
+@wf_runs.DELETE_WITH_CHILDREN.on_receipt()
+def _on_delete_with_children(context: Context, begin: NodeRunId) -> None:
+    run = wf_runs.find(context, begin.wf_run_id)
+    if run is not None and run.wf_run.status in TERMINAL:
+        _delete_with_children(run, begin)
+
+
+def _delete_with_children(run: Run, begin: NodeRunId) -> None:
+    """Deletes the awaited children of the NodeRuns from `begin` on, in portions, and then the run."""
+    context = run.context
+    if run.wf_run.old_wf_spec_versions or any("wait_for_child_wf" in each.kinds for each in run.plan.threads.values()):
+        found = context.scan(node_run_key(context.tenant, begin), keys.after(run.prefix + keys.PART_NODE_RUN))
+        node_runs = [NODE_RUNS.parse(raw) for _, raw in islice(found, limits.DROPPED_PER_TRANSACTION_MAX + 1)]
+        for node_run in node_runs[: limits.DROPPED_PER_TRANSACTION_MAX]:
+            wf_runs.delete_awaited_child(context, node_run)
+        if len(node_runs) > limits.DROPPED_PER_TRANSACTION_MAX:
+            context.send(_on_delete_with_children, node_runs[-1].id)
+            return
+    delete(context, run.wf_run.id)
+
+
+def _remove(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
+    table = PARTS.get(part)
+    if table is None:
+        context.txn.delete(key)
+        if part == keys.PART_TIMER:
+            context.txn.delete(raw)
+        return
+    clean_up = _CLEANUPS.get(table)
+    if clean_up is not None:
+        clean_up(context, key, table.parse(raw))
+    context.remove(table, key)
+
+
+def _stop_waiting(context: Context, key: bytes, node_run: NodeRun) -> None:
+    del key
+    if node_run.status not in TERMINAL:
+        correlation.stop_waiting(context, node_run)
+
+
+def _forget_attempt(context: Context, key: bytes, task_run: TaskRun) -> None:
+    attempts.forget(Task(context, key, task_run))
+
+
+def _wake_waiter(context: Context, key: bytes, node_run_id: NodeRunId) -> None:
+    """Wakes a thread that waits for a variable which is being deleted."""
+    del key
+    wake_thread(context, node_run_id)
+
+
+_CLEANUPS: dict[Table[Any], Callable[[Context, bytes, Any], None]] = {
+    INCIDENT_MEMBERSHIPS: records.withdraw,
+    NODE_RUNS: _stop_waiting,
+    TASK_RUNS: _forget_attempt,
+    VARIABLE_WAITERS: _wake_waiter,
+}
+"""For each table, the function that removes the references to a deleted object from outside its WfRun."""

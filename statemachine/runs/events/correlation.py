@@ -1,0 +1,192 @@
+"""Correlated events: each is stored under a correlation key and sent to every NodeRun that waits for that key.
+
+The event and its waiters are in the key's home, and a NodeRun is in its WfRun's home. A transaction writes in only one
+home, so the two exchange messages: the WfRun reports when a NodeRun starts or stops waiting, and gets the event.
+Events whose definition has a queue take the path in `queues`. An event that its first correlation deletes takes
+the path in `handovers`.
+"""
+
+from itertools import islice
+
+from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
+from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
+from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId
+from konik.api.pb.internal_pb2 import CorrelationWait, EventOffer, EventQueue
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.statemachine import limits, messages, version
+from konik.statemachine.context import Context
+from konik.statemachine.engines.python import scheduler
+from konik.statemachine.runs import dispatch, wf_runs
+from konik.statemachine.runs.events import external_events, handovers, queues, remote_waits
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import (
+    CORRELATED_EVENTS,
+    correlated_event_key,
+    correlation_waiters_prefix,
+)
+from konik.statemachine.topology import routing
+
+
+def wait(context: Context, node_run: NodeRun) -> None:
+    """Registers the NodeRun as a waiter for its correlation key. An existing event is forwarded to it at once."""
+    context.send(_on_wait, external_events.wait_request(node_run))
+
+
+def stop_waiting(context: Context, node_run: NodeRun) -> None:
+    """Unregisters a NodeRun that has finished or was deleted."""
+    if node_run.external_event.offered_guid:
+        queues.answer_offer(context, node_run)
+    elif node_run.external_event.HasField("correlation_key"):
+        context.send(_on_stop_waiting, external_events.wait_request(node_run))
+
+
+@messages.on("WaitForCorrelatedEvent", CorrelationWait)
+def _on_wait(context: Context, request: CorrelationWait) -> None:
+    context.txn.put(_waiter_key(context, request), request.node_run_id.SerializeToString(deterministic=True))
+    def_id = ExternalEventDefId(name=request.external_event_def)
+    event = _find(context, CorrelatedEventId(key=request.key, external_event_def_id=def_id))
+    if event is None:
+        return
+    if (queue := queues.find(context, event.id)) is not None:
+        queues.advance(context, event.id, queue)
+    else:
+        forward(context, event)
+
+
+@messages.on("WaitNoMoreForCorrelatedEvent", CorrelationWait)
+def _on_stop_waiting(context: Context, request: CorrelationWait) -> None:
+    context.txn.delete(_waiter_key(context, request))
+
+
+@remote_waits.CLOSE.on_receipt()
+def _on_closing(context: Context, request: WaitClosing) -> None:
+    wait = request.wait
+    id = CorrelatedEventId(key=wait.key, external_event_def_id=ExternalEventDefId(name=wait.external_event_def))
+    waiter, queue = _waiter_key(context, wait), queues.find(context, id)
+    if context.txn.get(waiter) is not None and queue is not None and not queues.awaits_answer(queue):
+        # The queue is still dropping expired events or sending offers, and may have an event for this wait.
+        queues.advance(context, id, queue)
+        context.send(remote_waits.CLOSE, request)
+        return
+    context.txn.delete(waiter)
+    context.send(remote_waits.CLOSED, WaitClosed(node_run_id=wait.node_run_id, timer=request.timer))
+
+
+def _waiter_key(context: Context, request: CorrelationWait) -> bytes:
+    id = request.node_run_id
+    node_run = keys.text(keys.wf_run_text(id.wf_run_id)) + keys.number(id.thread_run_number) + keys.number(id.position)
+    return correlation_waiters_prefix(context.tenant, request.external_event_def, request.key) + node_run
+
+
+def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = False) -> None:
+    """Stores the event and sends it to the NodeRuns that wait for its key, one batch for each transaction."""
+    name, event_key = event.id.external_event_def_id.name, correlated_event_key(context.tenant, event.id)
+    prefix = correlation_waiters_prefix(context.tenant, name, event.id.key)
+    waiting = list(islice(context.txn.scan(prefix, keys.after(prefix)), limits.FORWARDED_PER_TRANSACTION_MAX))
+    if not is_continuation and _is_handed_over(context, event, has_waiters=bool(waiting)):
+        return
+    for forwarded in external_events.copies_for(context, event, waiting):
+        if context.routing is routing.SINGLE:
+            context.send(_on_forwarded, forwarded)
+        else:
+            context.send(_on_forwarded_with_key, EventOffer(id=event.id, event=forwarded))
+    if len(waiting) == limits.FORWARDED_PER_TRANSACTION_MAX:
+        context.save(CORRELATED_EVENTS, event_key, event)
+        context.send(_on_continue_forwarding, event.id)
+    elif (waiting or is_continuation) and external_events.config_of(context, name).delete_after_first_correlation:
+        context.remove(CORRELATED_EVENTS, event_key)
+    else:
+        context.save(CORRELATED_EVENTS, event_key, event)
+
+
+def _is_handed_over(context: Context, event: CorrelatedEvent, *, has_waiters: bool) -> bool:
+    """Starts a handover of the event, or queues it behind a running one. Returns False if it needs neither."""
+    if not version.EVENT_OFFERS.is_active(context.txn):
+        return False
+    if queues.find(context, event.id) is not None:
+        queues.append(context, event, limit=1)
+        return True
+    config = external_events.config_of(context, event.id.external_event_def_id.name)
+    # An event that lists copies was already received, so it must not come back.
+    if not has_waiters or event.external_events or not handovers.applies(context, config):
+        return False
+    queues.hand_over(context, event, EventQueue(end=1))
+    return True
+
+
+@messages.on("GoOnForwardingCorrelatedEvent", CorrelatedEventId)
+def _on_continue_forwarding(context: Context, id: CorrelatedEventId) -> None:
+    event = _find(context, id)
+    if event is not None and queues.find(context, id) is None:
+        forward(context, event, is_continuation=True)
+
+
+def _find(context: Context, id: CorrelatedEventId) -> CorrelatedEvent | None:
+    return context.load(CORRELATED_EVENTS, correlated_event_key(context.tenant, id))
+
+
+def _on_undeliverable(context: Context, event: ExternalEvent, reason: str) -> None:
+    """Fails the NodeRun that the event was sent to. It is no longer registered, so it would wait forever."""
+    dispatch.fail_node_run(context, event.id.wf_run_id, event.thread_run_number, event.node_run_position, reason)
+
+
+@messages.on("ForwardCorrelatedEvent", ExternalEvent, otherwise=_on_undeliverable)
+def _on_forwarded(context: Context, event: ExternalEvent) -> None:
+    if (run := wf_runs.find(context, event.id.wf_run_id)) is not None:
+        # A paused Python run keeps what arrived in time. Its NodeRun is no longer registered for another event.
+        external_events.store(context, event, expires=not run.plan.is_python)
+        dispatch.announce(context, event.id)
+
+
+@messages.on(
+    "ForwardCorrelatedEventWithKey",
+    EventOffer,
+    otherwise=lambda context, sent, reason: _on_undeliverable(context, sent.event, reason),
+)
+def _on_forwarded_with_key(context: Context, sent: EventOffer) -> None:
+    """Between partitions, the wait may have ended meanwhile. The key keeps such an event, so a copy can be dropped."""
+    if _waiting_run(context, sent) is not None:
+        _on_forwarded.receive(context, sent.event)
+
+
+def _on_handover_failed(context: Context, offer: EventOffer, reason: str) -> None:
+    """Delivers the event in separate transactions, so that it fails this WfRun instead of each later waiter too."""
+    del reason
+    is_waiting = _waiting_run(context, offer) is not None
+    handovers.answer(context, offer, taken=is_waiting)
+    if is_waiting:
+        context.send(_on_forwarded, offer.event)
+
+
+@handovers.OFFER.on_receipt(otherwise=_on_handover_failed)
+def _on_handover(context: Context, offer: EventOffer) -> None:
+    """Threads move within this transaction, because one event can end the wait whose offer is next in its batch."""
+    _catch_up(context, offer.event)
+    run = _waiting_run(context, offer)
+    handovers.answer(context, offer, taken=run is not None)
+    if run is not None and run.plan.is_python:
+        external_events.store(context, offer.event, expires=False)
+        scheduler.on_event(run, offer.event)
+        scheduler.wake(run, offer.event.thread_run_number)
+    elif run is not None:
+        _on_forwarded.receive(context, offer.event)
+
+
+def _catch_up(context: Context, event: ExternalEvent) -> None:
+    """Passes an abort that is still on its way down to the thread that the event is for."""
+    run = wf_runs.find(context, event.id.wf_run_id)
+    if run is None or not run.plan.is_python:
+        return
+    lineage, number = [], event.thread_run_number
+    while number and (thread := run.active_thread(number)) is not None:
+        lineage.append(number)
+        number = thread.parent_thread_id
+    for number in reversed(lineage):
+        scheduler.wake(run, number)
+
+
+def _waiting_run(context: Context, offer: EventOffer) -> wf_runs.Run | None:
+    """Returns the WfRun that the event is for, if its NodeRun still waits for it."""
+    event, run = offer.event, wf_runs.find(context, offer.event.id.wf_run_id)
+    node_run = None if run is None else run.find_node_run(event.thread_run_number, event.node_run_position)
+    return run if run is not None and node_run is not None and queues.accepts(run, node_run, offer) else None

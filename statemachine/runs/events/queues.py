@@ -1,0 +1,273 @@
+"""Queues of correlated events: each event goes to exactly one NodeRun, in the order of arrival.
+
+The queue is in the key's home and a NodeRun is in its WfRun's home, so the NodeRun may stop waiting while an event is
+on its way. The queue therefore only offers its earliest event, and keeps it until the NodeRun answers. An event that
+was not taken is offered to the next waiter, and no later event can overtake it.
+
+The earliest event is stored as the key's CorrelatedEvent, so that the reads and searches for those find it.
+A key without a declared queue has one during a handover, and for an event that comes back from it (`handovers`).
+"""
+
+from konik.api.pb.external_event_pb2 import CorrelatedEvent
+from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventId, NodeRunId
+from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer, EventQueue, Timer
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.statemachine import messages
+from konik.statemachine.context import Context
+from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.runs import dispatch, wf_runs
+from konik.statemachine.runs.events import external_events, handovers, remote_waits
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import (
+    CORRELATED_EVENTS,
+    EVENT_QUEUES,
+    EXTERNAL_EVENTS,
+    QUEUED_EVENTS,
+    correlated_event_key,
+    correlation_waiters_prefix,
+    event_queue_key,
+    external_event_key,
+)
+from konik.statemachine.timing import timers
+from konik.statemachine.timing.timestamps import milliseconds
+
+
+def full(name: str, place: str, limit: int) -> Rejection:
+    """Returns the refusal of an event for which `place`, a key or a WfRun, has no capacity."""
+    return Rejection(
+        Code.RESOURCE_EXHAUSTED,
+        f"the queue of {name} for {place} is full: its limit is {limit}. "
+        "Send the event again after a run has taken one, or declare a longer queue",
+    )
+
+
+# The key's side
+
+
+def find(context: Context, id: CorrelatedEventId) -> EventQueue | None:
+    """Returns the key's queue, or None if no event is queued."""
+    return context.load(EVENT_QUEUES, event_queue_key(context.tenant, id))
+
+
+def append(context: Context, event: CorrelatedEvent, limit: int) -> int:
+    """Queues the event, and returns the number of events ahead of it. Raises RESOURCE_EXHAUSTED."""
+    queue_key, head_key = event_queue_key(context.tenant, event.id), correlated_event_key(context.tenant, event.id)
+    queue = find(context, event.id)
+    if queue is None:
+        # The key has an event already if that was put before its definition got a queue.
+        queue = EventQueue(end=int(context.load(CORRELATED_EVENTS, head_key) is not None))
+    ahead = queue.end - queue.first
+    if ahead >= limit:
+        raise full(event.id.external_event_def_id.name, "this key", limit)
+    if ahead:
+        context.create(QUEUED_EVENTS, queue_key + keys.long(queue.end), event)
+    else:
+        context.create(CORRELATED_EVENTS, head_key, event)
+    queue.end += 1
+    context.save(EVENT_QUEUES, queue_key, queue)
+    advance(context, event.id, queue)
+    return ahead
+
+
+def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
+    """Drops the earliest event if it has expired, and otherwise offers it to a waiter or starts its expiry timer."""
+    if queue.offered_guid or (queue.HasField("handover") and not _advance_handover(context, id, queue)):
+        return
+    name, head_key = id.external_event_def_id.name, correlated_event_key(context.tenant, id)
+    head, config = context.load(CORRELATED_EVENTS, head_key), external_events.config_of(context, name)
+    if head is None:
+        raise AssertionError(f"a queue of {name} lacks its earliest event")
+    created_ms = milliseconds(head.created_at)
+    expiry_ms = created_ms + config.ttl_seconds * 1000 if config.HasField("ttl_seconds") else 0
+    waiters = correlation_waiters_prefix(context.tenant, name, id.key)
+    if expiry_ms and expiry_ms <= context.now_ms:
+        pop(context, id, queue)
+    elif (waiter := context.txn.first(waiters, keys.after(waiters))) is not None:
+        if handovers.applies(context, config):
+            hand_over(context, head, queue)
+        else:
+            context.txn.delete(waiter[0])
+            _offer(context, queue, head, NodeRunId.FromString(waiter[1]))
+    elif expiry_ms != queue.expiry_ms:
+        _stop_timer(context, id, queue)
+        if expiry_ms:
+            timers.start(context, expiry_ms, head_key, Timer(correlated_event_expiry=id, subject_created_ms=created_ms))
+        queue.expiry_ms = expiry_ms
+        context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue)
+
+
+def pop(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
+    """Removes the earliest event. The next one takes its place, and is offered in a later transaction.
+
+    An event that is being handed over is removed too, so that it cannot come back after a client's deletion.
+    """
+    queue_key, head_key = event_queue_key(context.tenant, id), correlated_event_key(context.tenant, id)
+    if queue.HasField("handover"):
+        handovers.end(context, id, queue)
+        if queue.first == queue.end:
+            context.remove(EVENT_QUEUES, queue_key)
+            return
+    _stop_timer(context, id, queue)
+    queue.first, queue.offered_guid = queue.first + 1, ""
+    if queue.first == queue.end:
+        context.remove(CORRELATED_EVENTS, head_key)
+        context.remove(EVENT_QUEUES, queue_key)
+        return
+    following = context.load(QUEUED_EVENTS, queue_key + keys.long(queue.first))
+    if following is None:
+        raise AssertionError(f"a queue of {id.external_event_def_id.name} lacks its event {queue.first}")
+    context.remove(QUEUED_EVENTS, queue_key + keys.long(queue.first))
+    context.save(CORRELATED_EVENTS, head_key, following)
+    context.save(EVENT_QUEUES, queue_key, queue)
+    context.send(_on_advance, id)
+
+
+def awaits_answer(queue: EventQueue) -> bool:
+    """Returns whether the queue can offer nothing until a NodeRun has answered."""
+    return bool(queue.offered_guid) or (queue.HasField("handover") and not queue.handover.next_waiter)
+
+
+def hand_over(context: Context, head: CorrelatedEvent, queue: EventQueue) -> None:
+    """Removes the earliest event, and offers it to all waiters."""
+    pop(context, head.id, queue)
+    handovers.begin(context, head, queue)
+    if queue.handover.next_waiter:
+        context.send(_on_advance, head.id)
+
+
+def _advance_handover(context: Context, id: CorrelatedEventId, queue: EventQueue) -> bool:
+    """Continues the handover, and ends it if it is decided. Returns whether the queue has an event to offer now."""
+    if queue.handover.next_waiter:
+        handovers.offer_batch(context, id, queue)
+        if queue.handover.next_waiter:
+            context.send(_on_advance, id)
+    if not handovers.is_decided(queue):
+        return False
+    is_taken = queue.handover.taken
+    event = handovers.end(context, id, queue)
+    if not is_taken:
+        _put_back(context, event, queue)
+    has_events = queue.first < queue.end
+    context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue if has_events else None)
+    return has_events
+
+
+def _put_back(context: Context, event: CorrelatedEvent, queue: EventQueue) -> None:
+    """Makes the event the earliest again. An event that was put meanwhile follows it."""
+    head_key = correlated_event_key(context.tenant, event.id)
+    if (newer := context.load(CORRELATED_EVENTS, head_key)) is not None:
+        context.save(QUEUED_EVENTS, event_queue_key(context.tenant, event.id) + keys.long(queue.first), newer)
+    event.ClearField("external_events")
+    context.save(CORRELATED_EVENTS, head_key, event)
+    queue.first -= 1
+
+
+@handovers.ANSWER.on_receipt()
+def _on_handover_answer(context: Context, answer: EventOfferAnswer) -> None:
+    queue = find(context, answer.id)
+    if queue is None or queue.handover.id != answer.guid:
+        return  # Another NodeRun has taken the event, or a client has deleted it.
+    queue.handover.unanswered -= 1
+    queue.handover.taken |= answer.taken
+    context.save(EVENT_QUEUES, event_queue_key(context.tenant, answer.id), queue)
+    advance(context, answer.id, queue)
+
+
+def _stop_timer(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
+    if queue.expiry_ms:
+        timers.stop(context, queue.expiry_ms, correlated_event_key(context.tenant, id))
+        queue.expiry_ms = 0
+
+
+def _offer(context: Context, queue: EventQueue, head: CorrelatedEvent, to: NodeRunId) -> None:
+    offer = EventOffer(id=head.id, event=external_events.addressed_copy(context, head, to))
+    queue.offered_guid = offer.event.id.guid
+    head.external_events.append(offer.event.id)
+    context.save(CORRELATED_EVENTS, correlated_event_key(context.tenant, head.id), head)
+    context.save(EVENT_QUEUES, event_queue_key(context.tenant, head.id), queue)
+    context.send(_on_offer, offer)
+
+
+@messages.on("AdvanceEventQueue", CorrelatedEventId)
+def _on_advance(context: Context, id: CorrelatedEventId) -> None:
+    if (queue := find(context, id)) is not None:
+        advance(context, id, queue)
+
+
+@messages.on("AnswerEventOffer", EventOfferAnswer)
+def _on_answer(context: Context, answer: EventOfferAnswer) -> None:
+    queue, head_key = find(context, answer.id), correlated_event_key(context.tenant, answer.id)
+    head = context.load(CORRELATED_EVENTS, head_key)
+    if queue is None or head is None or queue.offered_guid != answer.guid:
+        return  # A client has deleted the event.
+    if answer.taken:
+        pop(context, answer.id, queue)
+        return
+    queue.offered_guid = ""
+    head.ClearField("external_events")
+    context.save(CORRELATED_EVENTS, head_key, head)
+    context.save(EVENT_QUEUES, event_queue_key(context.tenant, answer.id), queue)
+    advance(context, answer.id, queue)
+
+
+# The WfRun's side
+
+
+def _decline(context: Context, offer: EventOffer) -> None:
+    context.send(_on_answer, EventOfferAnswer(id=offer.id, guid=offer.event.id.guid))
+
+
+def _on_undeliverable(context: Context, offer: EventOffer, reason: str) -> None:
+    """Fails the NodeRun that the event was offered to. It is no longer registered, so it would wait forever."""
+    event = offer.event
+    _decline(context, offer)
+    dispatch.fail_node_run(context, event.id.wf_run_id, event.thread_run_number, event.node_run_position, reason)
+
+
+@messages.on("OfferEvent", EventOffer, otherwise=_on_undeliverable)
+def _on_offer(context: Context, offer: EventOffer) -> None:
+    event, run = offer.event, wf_runs.find(context, offer.event.id.wf_run_id)
+    node_run = None if run is None else run.find_node_run(event.thread_run_number, event.node_run_position)
+    if run is None or node_run is None or not accepts(run, node_run, offer):
+        _decline(context, offer)
+        return
+    external_events.store(context, event, expires=False)
+    dispatch.announce(context, event.id)
+    if run.plan.is_python:
+        node_run.external_event.offered_guid = event.id.guid
+        run.save_node_run(node_run)
+    else:  # A thread without Python's semantics can stay halted forever, which would block the queue.
+        context.send(_on_answer, EventOfferAnswer(id=offer.id, guid=event.id.guid, taken=True))
+
+
+def accepts(run: wf_runs.Run, node_run: NodeRun, offer: EventOffer) -> bool:
+    """Returns whether the NodeRun still waits for this key. Its WfRun may be a later one with the same id."""
+    waiting = node_run.external_event
+    if (waiting.external_event_def_id, waiting.correlation_key) != (offer.id.external_event_def_id, offer.id.key):
+        return False
+    if node_run.status in wf_runs.TERMINAL or node_run.HasField("cancellation") or waiting.timed_out:
+        return False
+    if offer.handover_id or remote_waits.are_possible(run.context):
+        # A migration leaves the NodeRun HALTED, like a pause, but its thread has moved on.
+        thread = run.active_thread(node_run.id.thread_run_number)
+        if thread is None or thread.current_node_position != node_run.id.position:
+            return False
+        # A later WfRun with the same id may have a copy that was meant for the earlier one.
+        if external_events.has_backlog(run.context, offer.event, 1):
+            return False
+    return not waiting.offered_guid
+
+
+def answer_offer(context: Context, node_run: NodeRun) -> None:
+    """Tells the queue whether a NodeRun that stops waiting has taken the offered event. If not, its copy is deleted."""
+    waiting = node_run.external_event
+    taken = waiting.external_event_id.guid == waiting.offered_guid
+    if not taken:
+        def_id = waiting.external_event_def_id
+        copy_id = ExternalEventId(
+            wf_run_id=node_run.id.wf_run_id, external_event_def_id=def_id, guid=waiting.offered_guid
+        )
+        if (copy := context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, copy_id))) is not None:
+            external_events.forget_unclaimed(context, copy)
+    id = CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
+    context.send(_on_answer, EventOfferAnswer(id=id, guid=waiting.offered_guid, taken=taken))

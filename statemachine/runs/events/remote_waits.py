@@ -1,0 +1,63 @@
+"""Timeouts of waits whose correlation key is in another partition.
+
+When such a wait runs out of time, its event may be on its way, or the key may not have heard of the wait yet. Timing
+out at once would lose that event, and a timeout of zero would never find one. So the WfRun asks the key to close the
+wait, and the timer fires again after the answer. Messages keep their order, so any event has arrived by then.
+"""
+
+from typing import Final
+
+from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
+from konik.api.pb.ids_pb2 import CorrelatedEventId
+from konik.api.pb.internal_pb2 import Timer
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.statemachine import messages
+from konik.statemachine.context import Context
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.events import external_events
+from konik.statemachine.storage.tables import node_run_key
+from konik.statemachine.timing import timers
+from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+from konik.statemachine.topology import ownership, routing, slots
+
+CLOSE: Final = messages.MessageKind("CloseWait", WaitClosing)
+CLOSED: Final = messages.MessageKind("WaitIsClosed", WaitClosed)
+
+
+def are_possible(context: Context) -> bool:
+    """Returns whether the cluster has several partitions."""
+    return len(context.routing.partitions) > 1
+
+
+def is_open(context: Context, node_run: NodeRun) -> bool:
+    """Whether the NodeRun waits for a key in another partition, which may still send it an event."""
+    waiting = node_run.external_event
+    if context.routing is routing.SINGLE or not waiting.HasField("correlation_key"):
+        return False
+    if waiting.HasField("closed_at") or node_run.HasField("cancellation"):
+        return False
+    id = CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
+    return not ownership.owns(context.txn, slots.of_correlation(context.tenant, id))
+
+
+def postpones(context: Context, node_run: NodeRun, timer: Timer) -> bool:
+    """Returns whether the NodeRun must not time out yet. If so, `timer` fires once it may."""
+    if not is_open(context, node_run):
+        return False
+    timer.subject_created_ms = milliseconds(node_run.arrival_time)
+    context.send(CLOSE, WaitClosing(wait=external_events.wait_request(node_run), timer=timer))
+    return True
+
+
+@CLOSED.on_receipt()
+def _on_closed(context: Context, answer: WaitClosed) -> None:
+    """The timer fires in a later entry, after the thread has looked at an event that came just before."""
+    id = answer.node_run_id
+    run = wf_runs.find(context, id.wf_run_id)
+    node_run = None if run is None else run.find_node_run(id.thread_run_number, id.position)
+    if run is None or node_run is None or node_run.status in wf_runs.TERMINAL:
+        return
+    if milliseconds(node_run.arrival_time) == answer.timer.subject_created_ms and is_open(context, node_run):
+        set_timestamp(node_run.external_event.closed_at, context.now_ms)
+        run.save_node_run(node_run)
+        timers.start(context, context.now_ms, node_run_key(context.tenant, id) + b"closed", answer.timer)

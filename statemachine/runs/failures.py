@@ -1,0 +1,165 @@
+"""Failures as Python exceptions: their classes, their size limits and their masking."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from konik.api.pb.enums_pb2 import ERROR, EXCEPTION, LHStatus
+from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import Node
+from konik.statemachine import limits
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.rejection import Rejection
+from konik.statemachine.runs.failure import RESERVED, NodeFailure, as_failure
+from konik.statemachine.values.errors import EvaluationError
+
+_ROOTS: Final = ("Exception", "BaseException")
+_TIMEOUT: Final = ("TimeoutError", "OSError")
+
+
+class NodeFailed(EvaluationError):
+    """Carries a failure to the node that fails with it. Code that is shared with `nodes/` sees an EvaluationError."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__(failure.message)
+        self.failure = failure
+
+
+NODE_ERRORS: Final = (NodeFailure, EvaluationError, Rejection)
+"""The exceptions that fail a node rather than the step."""
+
+
+def of(error: NodeFailure | EvaluationError | Rejection, plan: Plan) -> Failure:
+    """Returns the failure that an exception at a node stands for."""
+    cause: BaseException | None = error
+    while cause is not None:
+        if isinstance(cause, NodeFailed):
+            return cause.failure
+        cause = cause.__cause__
+    failure = as_failure(error)
+    if failure.name in RESERVED:
+        return technical(failure.name, failure.message)
+    return business(plan, failure.name, failure.message, failure.content)
+
+
+def technical(name: str, message: str, classes: Iterable[str] = (), text: str | None = None) -> Failure:
+    """A step has failed for a technical reason. `except TaskFailed` catches it."""
+    return _make(name, message, _merged(classes, "TaskFailed"), text)
+
+
+def business(
+    plan: Plan, name: str, message: str, content: VariableValue | None, classes: Iterable[str] = ()
+) -> Failure:
+    """A step has raised a named failure. Without `classes`, the module's class for that name provides them."""
+    known = tuple(classes) or plan.programs.module.failure_classes(name) or ()
+    added = ("Failure", "TaskException") if known and name not in RESERVED else ("TaskException",)
+    failure = _make(name, message, _merged(known, *added), f"{name}: {message}" if message else name)
+    if content is not None:
+        failure.content.CopyFrom(content)
+    return failure
+
+
+def task_timeout(task: str) -> Failure:
+    return technical("TIMEOUT", f"Task {task} timed out", _TIMEOUT)
+
+
+def not_in_time(node: Node) -> Failure:
+    """A form that nobody answers is a business outcome, so its name ends the run as EXCEPTION and not as ERROR."""
+    classes = ("NotInTime", "TaskFailed", *_TIMEOUT, *_ROOTS)
+    match node.WhichOneof("node"):
+        case "user_task":
+            return _make("not-answered", f"{node.user_task.user_task_def_name} was not answered in time", classes)
+        case "external_event":
+            message = f"{node.external_event.external_event_def_id.name} did not arrive in time"
+        case "wait_for_condition":
+            message = "the condition did not become true in time"
+        case _:
+            message = "the step did not finish in time"
+    return _make("TIMEOUT", message, classes)
+
+
+def deadline_reached() -> Failure:
+    return _make("TIMEOUT", "The deadline was reached", ("DeadlineReached", "BaseException"))
+
+
+def aborted(reason: str) -> Failure:
+    return _make("aborted", f"Aborted: {reason}" if reason else "Aborted", ("Aborted", "BaseException"), reason)
+
+
+def terminated(reason: str) -> Failure:
+    message = f"Terminated: {reason}" if reason else "Terminated"
+    return _make("terminated", message, ("Terminated", "BaseException"), reason)
+
+
+def limit_exceeded(text: str) -> Failure:
+    return _make("VAR_ERROR", f"LimitExceeded: {text}", ("LimitExceeded", "BaseException"), text)
+
+
+def value_error(text: str) -> Failure:
+    return _make("VAR_ERROR", f"ValueError: {text}", ("ValueError", *_ROOTS), text)
+
+
+def status_of(failure: Failure) -> LHStatus:
+    return ERROR if failure.failure_name in RESERVED else EXCEPTION
+
+
+def mask(failure: Failure) -> None:
+    """Marks the failure and its causes as masked.
+
+    Programs can still read `text` and `content`, which are hidden when a client reads them. The message is replaced
+    now, because it is copied to fields that are never hidden.
+    """
+    while True:
+        failure.masked = True
+        failure.message = f"{failure.classes[0] if failure.classes else failure.failure_name}: *****"
+        if not failure.HasField("cause"):
+            return
+        failure = failure.cause
+
+
+def shorten(failure: Failure) -> None:
+    """Cuts the failure and its causes to a size that every object which stores them has room for."""
+    text_max, content_max = limits.FAILURE_MESSAGE_BYTES_MAX, limits.FAILURE_CONTENT_BYTES_MAX
+    for _ in range(limits.FAILURE_CAUSES_MAX):
+        _shorten_one(failure, text_max, content_max)
+        if not failure.HasField("cause"):
+            return
+        failure, text_max, content_max = failure.cause, limits.CAUSE_BYTES_MAX, limits.CAUSE_BYTES_MAX
+    _shorten_one(failure, text_max, content_max)
+    failure.ClearField("cause")
+
+
+def summary(failure: Failure) -> Failure:
+    """Returns a small copy for lists, without content and causes."""
+    short = Failure()
+    short.CopyFrom(failure)
+    short.ClearField("content")
+    short.ClearField("cause")
+    _shorten_one(short, limits.FAILURE_SUMMARY_BYTES_MAX, 0)
+    return short
+
+
+def cut(text: str, bytes_max: int) -> str:
+    return text.encode()[:bytes_max].decode(errors="ignore")
+
+
+def _shorten_one(failure: Failure, text_max: int, content_max: int) -> None:
+    failure.failure_name = cut(failure.failure_name, limits.PLACE_BYTES_MAX)
+    failure.message, failure.text = cut(failure.message, text_max), cut(failure.text, text_max)
+    classes = [cut(name, limits.PROGRAM_NAME_BYTES_MAX) for name in failure.classes]
+    if len(classes) > limits.FAILURE_CLASSES_MAX:
+        half = limits.FAILURE_CLASSES_MAX // 2
+        classes[half:-half] = []
+    failure.classes[:] = classes
+    if failure.content.ByteSize() > content_max:
+        failure.ClearField("content")
+        failure.message += f" (its content was dropped because it exceeds {content_max:,} bytes)"
+
+
+def _make(name: str, message: str, classes: Iterable[str], text: str | None = None) -> Failure:
+    return Failure(failure_name=name, message=message, classes=classes, text=message if text is None else text)
+
+
+def _merged(classes: Iterable[str], *added: str) -> tuple[str, ...]:
+    """Returns the classes without duplicates, ending in Exception and BaseException."""
+    return (*dict.fromkeys(name for name in (*classes, *added) if name not in _ROOTS), *_ROOTS)

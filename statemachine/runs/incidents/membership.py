@@ -1,0 +1,63 @@
+"""Decides which incident a WfRun belongs in. Each review reads the state, so a needless one is harmless."""
+
+from typing import Final
+
+from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
+from konik.api.pb.incidents_pb2 import Incident, IncidentRun, Step
+from konik.statemachine.context import Context
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.incidents import patterns, records, reviews, steps
+from konik.statemachine.runs.wf_runs import FAILED, Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import TASK_RUNS, task_run_key
+from konik.statemachine.timing.timestamps import set_timestamp
+
+FAILURE: Final = b"\0"
+"""The cause that is the WfRun's own failure. The cause for a retried task is its encoded guid, which is not empty."""
+
+_INTENDED: Final = frozenset(("Aborted", "Terminated"))
+
+
+@reviews.WF_RUN.on_receipt()
+def _on_wf_run_changed(context: Context, id: WfRunId) -> None:
+    run = wf_runs.find(context, id)
+    if run is None:
+        return
+    wf_run = run.wf_run
+    records.leave(context, run.prefix, FAILURE)
+    if wf_run.status not in FAILED or not _INTENDED.isdisjoint(wf_run.failure.classes):
+        return
+    origin = steps.failed(context, wf_run)
+    assert origin is not None, "a failed WfRun has no NodeRun"
+    step = steps.describe(context, origin)
+    error_class, error = steps.failure_of(context, wf_run, origin)
+    rescuable = wf_run.rescuable if run.plan.is_python else wf_run.status == ERROR
+    member = IncidentRun(wf_run_id=id, time=wf_run.end_time, error=patterns.excerpt(error), rescuable=rescuable)
+    records.join(context, FAILURE, _incident(run, Incident.FAILED, step, error, error_class), member)
+
+
+@reviews.TASK_RUN.on_receipt()
+def _on_task_run_changed(context: Context, id: TaskRunId) -> None:
+    run = wf_runs.find(context, id.wf_run_id)
+    if run is None:
+        return
+    task_run, cause = context.load(TASK_RUNS, task_run_key(context.tenant, id)), keys.rare_text(id.task_guid)
+    attempt = steps.retried_attempt(task_run)
+    # A form's reminder is a task too, but the WfRun does not wait for it.
+    if task_run is None or attempt is None or not task_run.source.HasField("task_node"):
+        records.leave(context, run.prefix, cause)
+        return
+    source = task_run.source.task_node.node_run_id
+    node_run = run.find_node_run(source.thread_run_number, source.position)
+    assert node_run is not None, "an open TaskRun without its NodeRun"
+    error, error_class = steps.error_of(attempt, run.wf_run), next(iter(attempt.error.classes), "")
+    member = IncidentRun(wf_run_id=id.wf_run_id, error=patterns.excerpt(error))
+    set_timestamp(member.time, context.now_ms)
+    incident = _incident(run, Incident.RETRYING, steps.describe(context, node_run), error, error_class)
+    records.join(context, cause, incident, member)
+
+
+def _incident(run: Run, state: Incident.State, step: Step, error: str, error_class: str) -> Incident:
+    pattern = patterns.pattern(error, error_class)
+    return Incident(wf_spec_name=run.wf_run.wf_spec_id.name, state=state, step=step, pattern=pattern)

@@ -1,0 +1,121 @@
+"""The batches of a bulk job that rescues or aborts the WfRuns of an incident.
+
+The job sends one message to each WfRun and gets one outcome back, so a WfRun that refuses does not affect the others.
+"""
+
+from itertools import islice
+
+from konik.api.pb.bulk_job_pb2 import BulkJob
+from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.ids_pb2 import TaskRunId
+from konik.api.pb.incidents_pb2 import IncidentRun, ResolveIncidentRequest
+from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentOutcome
+from konik.statemachine import limits, messages
+from konik.statemachine.context import Context
+from konik.statemachine.engines.python.control import abort, rescue
+from konik.statemachine.rejection import failed_precondition
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.incidents import membership, records, steps
+from konik.statemachine.runs.tasks import attempts, task_runs
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import BULK_JOBS, INCIDENT_MEMBERSHIPS, bulk_job_key
+from konik.statemachine.timing.timestamps import milliseconds
+
+
+def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
+    """Acts on this partition's next WfRuns.
+
+    WfRuns that joined after the job's creation are left alone. A rescued WfRun that fails again is one of them.
+    """
+    request = job.incident_resolution.request
+    prefix = records.wf_runs_prefix(context.tenant, request.wf_spec_name, request.id)
+    entries = context.scan(max(prefix, begin), prefix + keys.long(milliseconds(job.created_at) + 1))
+    batch = list(islice(entries, limits.BULK_RESOLVED_PER_BATCH))
+    for entry, raw in batch:
+        id = IncidentRun.FromString(raw).wf_run_id
+        context.send(_on_action, IncidentAction(job=job.id, wf_run_id=id, request=request, entry=entry))
+    return BulkBatchResult(reached=len(batch), next=batch[-1][0] + b"\0" if batch else None)
+
+
+def awaits_outcomes(job: BulkJob) -> bool:
+    """Returns whether the job has reached WfRuns whose outcomes have not arrived. A deletion has no outcomes."""
+    progress = job.incident_resolution
+    return progress.succeeded + progress.refused + progress.skipped < progress.reached
+
+
+def _on_refused(context: Context, action: IncidentAction, reason: str) -> None:
+    context.send(_on_outcome, IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id, refusal=reason))
+
+
+@messages.on("ActOnWfRunOfIncident", IncidentAction, otherwise=_on_refused)
+def _on_action(context: Context, action: IncidentAction) -> None:
+    run, request = wf_runs.find(context, action.wf_run_id), action.request
+    is_abort = request.action == ResolveIncidentRequest.ABORT
+    outcome = IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id)
+    joined = None if run is None else context.load(INCIDENT_MEMBERSHIPS, records.membership_key(run.prefix, request.id))
+    if run is None or joined is None or joined.entry != action.entry:
+        outcome.skipped = True
+    elif records.incident_of(context, run.prefix, membership.FAILURE) != request.id:
+        if is_abort:
+            _abort(run, request.reason)
+        else:
+            _retry_now(run, request.id)
+    elif is_abort:
+        records.leave(context, run.prefix, membership.FAILURE)
+    else:
+        _rescue(run, skip=request.action == ResolveIncidentRequest.SKIP)
+    context.send(_on_outcome, outcome)
+
+
+def _retry_now(run: Run, incident: str) -> None:
+    """Ends the backoff of the run's tasks that are in the incident. Those beyond the limit keep theirs."""
+    causes = run.prefix + keys.PART_INCIDENT_CAUSE
+    for key, id in list(islice(run.context.scan(causes, keys.after(causes)), limits.HASTENED_PER_WF_RUN_MAX)):
+        if id.decode() == incident:
+            task_run = TaskRunId(wf_run_id=run.wf_run.id, task_guid=keys.shown(key.removeprefix(causes)))
+            run.context.send(_on_retry_now, task_run)
+
+
+@messages.on("SkipBackoffOfTaskRun", TaskRunId)
+def _on_retry_now(context: Context, id: TaskRunId) -> None:
+    if wf_runs.find(context, id.wf_run_id) is not None and (task := task_runs.find(context, id)) is not None:
+        attempts.skip_backoff(task)
+
+
+def _abort(run: Run, reason: str) -> None:
+    if run.wf_run.status in TERMINAL:
+        raise failed_precondition("the run has already ended; its task stops after its last attempt")
+    if run.threads[0].aborted:
+        raise failed_precondition("the run is already aborted and is cleaning up; terminate it to stop that too")
+    abort.abort_run(run, reason)
+
+
+def _rescue(run: Run, *, skip: bool) -> None:
+    """A Python run finds the origin of its failure itself. A LittleHorse run must be rescued there."""
+    number = 0
+    while not run.plan.is_python and (origin := steps.failed(run.context, run.wf_run)) is not None:
+        awaited = origin.wait_for_child_wf
+        child = wf_runs.find(run.context, awaited.child_wf_run_id) if awaited.HasField("child_wf_run_id") else None
+        if child is None or child.wf_run.status != ERROR:
+            number = origin.id.thread_run_number
+            break
+        run = child
+    rescue.rescue(run, run.thread(number), skip=skip)
+
+
+@messages.on("RecordOutcomeOfIncidentAction", IncidentOutcome)
+def _on_outcome(context: Context, outcome: IncidentOutcome) -> None:
+    key = bulk_job_key(context.tenant, outcome.job)
+    job = context.load(BULK_JOBS, key)
+    assert job is not None, "a job was deleted before its outcomes had arrived"
+    progress = job.incident_resolution
+    if outcome.skipped:
+        progress.skipped += 1
+    elif outcome.HasField("refusal"):
+        progress.refused += 1
+        if len(progress.refusals) < limits.BULK_REFUSALS_LISTED_MAX:
+            progress.refusals.add(wf_run_id=outcome.wf_run_id, reason=outcome.refusal)
+    else:
+        progress.succeeded += 1
+    context.save(BULK_JOBS, key, job)

@@ -1,0 +1,203 @@
+"""Finds the steps at which a WfRun waits or has failed, and names them as the workflow's author would."""
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import Final
+
+from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_TIMEOUT
+from konik.api.pb.incidents_pb2 import Step
+from konik.api.pb.node_run_pb2 import NodeRun, WaitForThreadsRun
+from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
+from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
+from konik.statemachine import limits
+from konik.statemachine.context import Reader
+from konik.statemachine.engines.python import wakeups
+from konik.statemachine.runs.failure import RESERVED
+from konik.statemachine.runs.tasks.task_runs import OPEN, RETRIED
+from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import (
+    INACTIVE_THREAD_RUNS,
+    NODE_RUNS,
+    TASK_RUNS,
+    inactive_thread_run_part,
+    node_run_part,
+    task_run_key,
+    wf_spec_key,
+)
+
+_KINDS: Final = {
+    "task": Step.TASK,
+    "external_event": Step.EVENT,
+    "user_task": Step.FORM,
+    "sleep": Step.SLEEP,
+    "wait_for_condition": Step.CONDITION,
+    "run_child_wf": Step.CHILD_WORKFLOW,
+    "wait_for_child_wf": Step.CHILD_WORKFLOW,
+    "start_thread": Step.BRANCHES,
+    "start_multiple_threads": Step.BRANCHES,
+    "wait_for_threads": Step.BRANCHES,
+    "throw_event": Step.PUBLISH,
+}
+
+_LABELS: Final = {
+    Step.CODE: "workflow code",
+    Step.TASK: "task",
+    Step.EVENT: "event",
+    Step.FORM: "form",
+    Step.SLEEP: "sleep",
+    Step.CONDITION: "condition",
+    Step.CHILD_WORKFLOW: "child workflow",
+    Step.BRANCHES: "branches",
+    Step.PUBLISH: "publish",
+}
+
+
+def waiting(reader: Reader, wf_run: WfRun) -> Iterator[NodeRun]:
+    """Yields the current NodeRuns of the unfinished threads, up to the number that GetWfRun shows."""
+    prefix = keys.wf_run(reader.tenant, wf_run.id)
+    threads = list(wf_run.thread_runs)
+    if threads and wf_run.greatest_threadrun_number:
+        live = list(islice(reader.scan(prefix + wakeups.LIVE, prefix + wakeups.FAILED), limits.THREADS_SHOWN_MAX))
+        threads += filter(None, (_thread(reader, wf_run, wakeups.number_in(key)) for key, _ in live))
+    for thread in threads:
+        if thread.status not in TERMINAL and (node_run := _current(reader, wf_run, thread)) is not None:
+            yield node_run
+
+
+def failed(reader: Reader, wf_run: WfRun) -> NodeRun | None:
+    """Returns the NodeRun at which the failure of a WfRun began, in any of its threads.
+
+    Returns None if the WfRun is being deleted.
+    """
+    thread = wf_run.thread_runs[0] if wf_run.thread_runs else None
+    origin = None
+    while thread is not None and (last := _current(reader, wf_run, thread)) is not None:
+        origin = _first_raised(reader, last)
+        thread = _failed_child(reader, wf_run, thread, origin)
+    return origin
+
+
+def _first_raised(reader: Reader, last: NodeRun) -> NodeRun:
+    """Follows a failure that code has raised again, after `finally` or a compensation, back to the step that failed."""
+    if not last.HasField("entrypoint") or not last.failures:
+        return last
+    prefix, failure = keys.wf_run(reader.tenant, last.id.wf_run_id), last.failures[-1]
+    for position in range(last.id.position - 1, max(0, last.id.position - 1 - limits.STEPS_RETRACED_MAX), -1):
+        earlier = reader.load(NODE_RUNS, prefix + node_run_part(last.id.thread_run_number, position))
+        if earlier is None:
+            break
+        if earlier.failures and not earlier.HasField("entrypoint"):
+            raised = earlier.failures[-1]
+            if (raised.failure_name, raised.place) == (failure.failure_name, failure.place):
+                return earlier
+    return last
+
+
+def _failed_child(reader: Reader, wf_run: WfRun, thread: ThreadRun, node_run: NodeRun) -> ThreadRun | None:
+    """Returns the child thread whose failure has become that of the NodeRun, or None."""
+    group = node_run.start_multiple_threads.group
+    if group.HasField("deciding_thread"):
+        numbers = [group.deciding_thread]
+    elif node_run.HasField("wait_for_threads"):
+        unsuccessful = WaitForThreadsRun.THREAD_UNSUCCESSFUL
+        numbers = [
+            each.thread_run_number for each in node_run.wait_for_threads.threads if each.waiting_status == unsuccessful
+        ]
+    elif node_run.HasField("exit") and node_run.failures and node_run.failures[-1].failure_name == "CHILD_FAILURE":
+        unhandled = set(thread.child_thread_ids) - set(thread.handled_failed_children)
+        numbers = [each.number for each in wf_run.thread_runs if each.number in unhandled]
+    else:
+        return None
+    children = (_thread(reader, wf_run, number) for number in numbers if number > thread.number)
+    return next((child for child in children if child is not None and child.status in FAILED), None)
+
+
+def _thread(reader: Reader, wf_run: WfRun, number: int) -> ThreadRun | None:
+    for thread in wf_run.thread_runs:
+        if thread.number == number:
+            return thread
+    stored = reader.load(INACTIVE_THREAD_RUNS, keys.wf_run(reader.tenant, wf_run.id) + inactive_thread_run_part(number))
+    return None if stored is None else stored.thread_run
+
+
+def _current(reader: Reader, wf_run: WfRun, thread: ThreadRun) -> NodeRun | None:
+    part = node_run_part(thread.number, thread.current_node_position)
+    return reader.load(NODE_RUNS, keys.wf_run(reader.tenant, wf_run.id) + part)
+
+
+def task_run_of(reader: Reader, node_run: NodeRun) -> TaskRun | None:
+    if not node_run.task.HasField("task_run_id"):
+        return None
+    return reader.load(TASK_RUNS, task_run_key(reader.tenant, node_run.task.task_run_id))
+
+
+def retried_attempt(task_run: TaskRun | None) -> TaskAttempt | None:
+    """Returns the latest failed attempt of a TaskRun that is being retried, or None.
+
+    An attempt that was replaced because no worker started it does not count. Unlike a real timeout, it has an error.
+    """
+    if task_run is None or task_run.status not in OPEN or task_run.cancelled:
+        return None
+    for attempt in reversed(task_run.attempts):
+        if attempt.status == TASK_FAILED or attempt.status == TASK_TIMEOUT and not attempt.HasField("error"):
+            return attempt
+    return None
+
+
+def error_of(attempt: TaskAttempt, wf_run: WfRun) -> str:
+    """Returns the error of a failed attempt as Python prints it."""
+    if attempt.status == TASK_TIMEOUT:
+        return "timed out"
+    error = attempt.error
+    text = "*****" if wf_run.masked else error.text if error.classes else error.message
+    return ": ".join(filter(None, (*error.classes[:1], text))) or "failed"
+
+
+def failure_of(reader: Reader, wf_run: WfRun, origin: NodeRun) -> tuple[str, str]:
+    """Returns the class and the message of a failed WfRun's error. It never reads `Failure.text`, which is unmasked.
+
+    In a LittleHorse run, thread 0 says only that a child has failed, and a NodeRun only that its task has.
+    """
+    task_run = task_run_of(reader, origin)
+    if wf_run.HasField("failure"):
+        failure = wf_run.failure
+    elif task_run is not None and task_run.status in RETRIED:
+        return next(iter(task_run.attempts[-1].error.classes), ""), error_of(task_run.attempts[-1], wf_run)
+    elif origin.failures:
+        failure = origin.failures[-1]
+    else:
+        return "", wf_run.thread_runs[0].error_message
+    error_class, message = failure.classes[0] if failure.classes else failure.failure_name, failure.message
+    if task_run is not None:
+        message = message.removeprefix(f"Task {task_run.task_def_id.name} failed: ")
+    if failure.failure_name in RESERVED or f"{message}:".startswith(f"{error_class}:"):
+        return error_class, message
+    return failure.failure_name, ": ".join(filter(None, (failure.failure_name, message)))
+
+
+def describe(reader: Reader, node_run: NodeRun) -> Step:
+    """Returns the step that a NodeRun visits. The place of failed code is that of its `raise`."""
+    plan = reader.plan(wf_spec_key(reader.tenant, node_run.wf_spec_id))
+    assert plan is not None, "the WfSpec of a NodeRun is gone"
+    planned = plan.threads[node_run.thread_spec_name].nodes[node_run.node_name]
+    step, node = Step(kind=_KINDS.get(planned.kind, Step.CODE), place=next(iter(planned.places), "")), planned.node
+    match planned.kind:
+        case "task":
+            task_run = None if node.task.HasField("task_def_id") else task_run_of(reader, node_run)
+            step.name = (task_run or node.task).task_def_id.name
+        case "external_event":
+            step.name = node.external_event.external_event_def_id.name
+        case "user_task":
+            step.name = node.user_task.user_task_def_name
+        case "throw_event":
+            step.name = node.throw_event.event_def_id.name
+        case "run_child_wf":
+            step.name = node.run_child_wf.wf_spec_name
+        case "wait_for_child_wf":
+            source = plan.threads[node_run.thread_spec_name].nodes.get(node.wait_for_child_wf.child_wf_run_source_node)
+            step.name = "" if source is None else source.node.run_child_wf.wf_spec_name
+    if step.kind == Step.CODE and node_run.failures and node_run.failures[-1].place:
+        step.place = node_run.failures[-1].place
+    step.label = step.name if step.kind == Step.TASK and step.name else f"{_LABELS[step.kind]} {step.name}".strip()
+    return step

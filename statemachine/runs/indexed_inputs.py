@@ -1,0 +1,37 @@
+"""Records the inputs by which a run can be found.
+
+They are stored once, when the run starts, and apart from its Variables. Later steps therefore cost nothing, and a run
+is found by what it was started with, even if it changes its parameters.
+"""
+
+from konik.api.pb.internal_pb2 import RunInputs
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import RUN_INPUTS, VARIABLES, variable_part
+from konik.statemachine.values.text import input_texts
+from konik.statemachine.values.text.input_texts import variable_of
+
+
+def update(run: Run) -> None:
+    """Indexes the inputs that the run's WfSpec lists, and removes those that have become masked.
+
+    Call it when the run starts, is masked, or migrates. After a migration, a field that only the new version lists is
+    read from its Variable.
+    """
+    context, key, fields = run.context, run.prefix + keys.PART_INPUTS, run.plan.spec.input_index.fields
+    stored = context.load(RUN_INPUTS, key)
+    known = {} if stored is None else {each.path: each.text for each in stored.inputs}
+    readable = {}
+    for name in sorted({variable_of(path) for path in (*known, *(field.path for field in fields))}):
+        variable = context.load(VARIABLES, run.prefix + variable_part(0, name))
+        if variable is not None and not variable.masked:
+            readable[name] = variable.value
+    texts = dict(input_texts.texts((field for field in fields if field.path not in known), readable))
+    texts |= {path: text for path, text in known.items() if variable_of(path) in readable}
+    if texts:
+        inputs = [RunInputs.Input(path=path, text=text) for path, text in sorted(texts.items())]
+        record = RunInputs(id=run.wf_run.id, wf_spec_name=run.plan.spec.id.name, inputs=inputs)
+        record.start_time.CopyFrom(run.wf_run.start_time)
+        context.save(RUN_INPUTS, key, record)
+    elif stored is not None:
+        context.remove(RUN_INPUTS, key)

@@ -1,0 +1,83 @@
+"""The interface of a node type: the functions that the engine calls while a thread is at such a node.
+
+Each type is a module in `nodes/` that registers itself under the name of its case in the protobuf `Node`.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine.context import Context
+from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.wf_runs import Run
+
+
+@dataclass(slots=True)
+class At:
+    """A thread at its current node. `proceed` can leave what it has loaded in `work`, for `output` to use."""
+
+    run: Run
+    thread: ThreadRun
+    node_run: NodeRun
+    plan: NodePlan
+    work: Any = None
+
+
+def at_node(context: Context, id: NodeRunId) -> At | None:
+    """Returns the thread at that NodeRun. None if it has left the node, or if the WfRun or the thread is gone."""
+    run = wf_runs.find(context, id.wf_run_id)
+    thread = None if run is None else run.active_thread(id.thread_run_number)
+    if run is None or thread is None or thread.current_node_position != id.position:
+        return None
+    node_run = run.node_run(thread)
+    return At(run, thread, node_run, run.node_plan(node_run))
+
+
+def _nothing(at: At) -> None:
+    del at
+
+
+def _no_output(at: At) -> VariableValue | None:
+    del at
+    return None
+
+
+def _always(at: At) -> bool:
+    del at
+    return True
+
+
+@dataclass(frozen=True, slots=True)
+class NodeType:
+    """The callbacks of one type of node. `arrive` and `proceed` may raise NodeFailure.
+
+    * `arrive` starts the work, and is called once.
+    * `proceed` returns whether the work is done. It is called in each pass until it is.
+    * `output` returns the value that other nodes can refer to.
+    * `can_halt` stops the work if it can, and returns whether it has stopped.
+    * `ended` is called when the NodeRun has ended in any way, and removes what `arrive` registered elsewhere.
+    * `always_waits` says that the work is never done when `arrive` returns, which saves a pass.
+    """
+
+    kind: str
+    arrive: Callable[[At], None] = _nothing
+    proceed: Callable[[At], bool] = _always
+    output: Callable[[At], VariableValue | None] = _no_output
+    can_halt: Callable[[At], bool] = _always
+    ended: Callable[[At], None] = _nothing
+    always_waits: bool = False
+
+
+NODE_TYPES: dict[str, NodeType] = {}
+
+
+def register(node_type: NodeType) -> NodeType:
+    if node_type.kind in NODE_TYPES:
+        raise ValueError(f"the node type {node_type.kind} is registered twice")
+    NODE_TYPES[node_type.kind] = node_type
+    return node_type

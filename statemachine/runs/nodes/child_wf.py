@@ -1,0 +1,116 @@
+"""RUN_CHILD_WF starts a child workflow, and WAIT_FOR_CHILD_WF waits for it to finish."""
+
+from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.statemachine import limits
+from konik.statemachine.names import is_name
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.definitions import child_key
+from konik.statemachine.queries.shared.masks import MASK
+from konik.statemachine.runs import ids, threads, wf_runs
+from konik.statemachine.runs.failure import NodeFailure, recorded
+from konik.statemachine.runs.node_type import At, NodeType, register
+from konik.statemachine.runs.variables import Scope
+from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
+from konik.statemachine.values.casts import to_text
+from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.expressions.evaluate import evaluate
+from konik.statemachine.values.value import is_null, of_wf_run_id
+from konik.statemachine.values.wf_run_ids import ancestors
+
+
+def _run(at: At) -> None:
+    """Starts the child without validating inputs. Undeclared ones are dropped, and missing ones get defaults."""
+    node, started, scope = at.plan.node.run_child_wf, at.node_run.run_child_wf, Scope(at.run, at.thread)
+    inputs = {}
+    for name in sorted(node.inputs):
+        inputs[name] = evaluate(node.inputs[name], scope)
+        started.inputs[name].CopyFrom(inputs[name])
+    at.run.save_node_run(at.node_run)
+    plan = _plan(at, scope)
+    for name, declared in plan.entrypoint.variables.items():
+        if name in inputs and declared.var_def.type_def.masked:
+            started.inputs[name].CopyFrom(MASK)  # the NodeRun keeps them only for display
+    at.run.save_node_run(at.node_run)
+    id = _id(at, scope)
+    child = WfRun(id=id, trace_parent=at.run.wf_run.trace_parent)
+    child.parent_trigger.triggering_node_run.CopyFrom(at.node_run.id)
+    threads.start_wf_run(at.run.context, plan, child, inputs)
+    started.child_wf_run_id.CopyFrom(id)
+    started.wf_spec_id.CopyFrom(plan.spec.id)
+
+
+def _plan(at: At, scope: Scope) -> Plan:
+    node = at.plan.node.run_child_wf
+    name = node.wf_spec_name if node.HasField("wf_spec_name") else _text(node.wf_spec_var, scope)
+    key = child_key(at.run.context, node, name)
+    plan = None if key is None else at.run.context.plan(key)
+    if plan is None:
+        raise NodeFailure("CHILD_FAILURE", f"Couldn't find WfSpec {node.wf_spec_name or 'of that name'}")
+    return plan
+
+
+def _text(assignment: VariableAssignment, scope: Scope) -> str:
+    value = evaluate(assignment, scope)
+    if is_null(value):
+        raise EvaluationError("NULL names nothing")
+    return to_text(value)
+
+
+def _id(at: At, scope: Scope) -> WfRunId:
+    node = at.plan.node.run_child_wf
+    id = WfRunId(parent_wf_run_id=at.run.wf_run.id)
+    id.id = _text(node.child_id, scope) if node.HasField("child_id") else ids.generate(at.run.context)
+    if not is_name(id.id):
+        raise EvaluationError("the id of the child must have letters, digits and inner hyphens only")
+    if ancestors(id) > limits.WF_RUN_ID_ANCESTORS_MAX:
+        raise NodeFailure("CHILD_FAILURE", f"a WfRun has {limits.WF_RUN_ID_ANCESTORS_MAX} ancestors at most")
+    if at.run.context.load(WF_RUNS, wf_run_key(at.run.context.tenant, id)) is not None:
+        raise EvaluationError(f"there is a child WfRun {id.id} already")
+    return id
+
+
+def _child_id(at: At) -> VariableValue:
+    return of_wf_run_id(at.node_run.run_child_wf.child_wf_run_id)
+
+
+def _wait(at: At) -> None:
+    waiting = at.node_run.wait_for_child_wf
+    value = evaluate(at.plan.node.wait_for_child_wf.child_wf_run_id, Scope(at.run, at.thread))
+    if not value.HasField("wf_run_id") or value.wf_run_id.parent_wf_run_id != at.run.wf_run.id:
+        raise EvaluationError("what is to be waited for is not the id of a child of this WfRun")
+    waiting.child_wf_run_id.CopyFrom(value.wf_run_id)
+    at.run.save_node_run(at.node_run)
+    child = wf_runs.find(at.run.context, value.wf_run_id)
+    if child is not None and child.wf_run.HasField("parent_trigger"):
+        child.wf_run.parent_trigger.waiting_node_run.CopyFrom(at.node_run.id)
+        child.save()
+
+
+def _has_ended(at: At) -> bool:
+    """Returns whether the child has completed. Its business exceptions propagate, and errors become CHILD_FAILURE."""
+    child = wf_runs.find(at.run.context, at.node_run.wait_for_child_wf.child_wf_run_id)
+    if child is None:
+        raise NodeFailure("CHILD_FAILURE", "the child WfRun is not there any more")
+    if child.wf_run.status not in TERMINAL:
+        return False
+    at.work = thread = child.threads[0]
+    if thread.status == COMPLETED:
+        return True
+    failures = child.node_run(thread).failures
+    if thread.status == EXCEPTION and failures:
+        failure = recorded(failures[-1])
+        raise NodeFailure(failure.name, f"Child workflow failed: {failure.message}", failure.content)
+    raise NodeFailure("CHILD_FAILURE", f"Child workflow failed: {thread.error_message}")
+
+
+def _output(at: At) -> VariableValue | None:
+    return at.work.output if at.work.HasField("output") else None
+
+
+register(NodeType("run_child_wf", arrive=_run, output=_child_id))
+register(NodeType("wait_for_child_wf", arrive=_wait, proceed=_has_ended, output=_output))

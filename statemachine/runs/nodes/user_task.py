@@ -1,0 +1,90 @@
+"""USER_TASK: waits until a person has completed a form."""
+
+from typing import Any
+
+from konik.api.pb.expressions_pb2 import UTActionTrigger
+from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs.node_type import At, NodeType, register
+from konik.statemachine.runs.user_tasks import actions, user_task
+from konik.statemachine.runs.user_tasks.actions import text
+from konik.statemachine.runs.user_tasks.user_task import OPEN
+from konik.statemachine.runs.variables import Scope
+from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
+from konik.statemachine.timing.timestamps import set_timestamp
+from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.text import json_text
+
+
+def _arrive(at: At) -> None:
+    node, context = at.plan.node.user_task, at.run.context
+    user_id, user_group, notes = _evaluated(at)
+    if user_id is None and user_group is None:
+        raise NodeFailure("VAR_ERROR", "Invalid user task assignment")
+    if user_id is not None and not user_id.strip():
+        raise NodeFailure("VAR_ERROR", "Invalid user task assignment. UserId can't be empty")
+    if user_group is not None and not user_group.strip():
+        raise NodeFailure("VAR_ERROR", "Invalid group task assignment. UserGroup can't be empty")
+    task = UserTaskRun(node_run_id=at.node_run.id, notes=notes)
+    task.id.wf_run_id.CopyFrom(at.run.wf_run.id)
+    task.id.user_task_guid = at.run.guid(at.node_run.id)
+    task.user_task_def_id.name = node.user_task_def_name
+    task.user_task_def_id.version = node.user_task_def_version
+    set_timestamp(task.scheduled_time, at.run.now_ms)
+    actions.assign(at, task, user_id, user_group)
+    actions.schedule(at, task, UTActionTrigger.ON_ARRIVAL)
+    context.create(USER_TASK_RUNS, user_task_run_key(context.tenant, task.id), task)
+    at.node_run.user_task.user_task_run_id.CopyFrom(task.id)
+    at.run.save_node_run(at.node_run)
+
+
+def _evaluated(at: At) -> list[str | None]:
+    node, scope = at.plan.node.user_task, Scope(at.run, at.thread)
+    try:
+        fields = ("user_id", "user_group", "notes")
+        return [text(getattr(node, field), scope) if node.HasField(field) else None for field in fields]
+    except EvaluationError as error:
+        raise NodeFailure("VAR_SUB_ERROR", f"Invalid variables when creating UserTaskRun: {error}") from error
+
+
+def _task(at: At) -> UserTaskRun:
+    task = at.run.context.load(
+        USER_TASK_RUNS, user_task_run_key(at.run.context.tenant, at.node_run.user_task.user_task_run_id)
+    )
+    if task is None:
+        raise AssertionError(f"the USER_TASK NodeRun {at.node_run.id.position} has no UserTaskRun")
+    return task
+
+
+def _proceed(at: At) -> bool:
+    task = at.work = _task(at)
+    if task.status == CANCELLED:
+        raise NodeFailure(cancellation_name(at), "User task cancelled")
+    return task.status == DONE
+
+
+def cancellation_name(at: At) -> str:
+    """Returns the name of the failure that a cancellation raises. Raises EvaluationError."""
+    node = at.plan.node.user_task
+    name = None
+    if node.HasField("on_cancellation_exception_name"):
+        name = text(node.on_cancellation_exception_name, Scope(at.run, at.thread))
+    return name if name and name.strip() else "USER_TASK_CANCELLED"
+
+
+def _results(at: At) -> VariableValue:
+    results: Any = at.work.results
+    return json_text.to_value({field: json_text.from_value(results[field]) for field in sorted(results)})
+
+
+def _stop(at: At) -> bool:
+    """Cancels the open UserTaskRun, so that nobody works on it for a halted thread."""
+    if at.node_run.user_task.HasField("user_task_run_id"):
+        task = _task(at)
+        if task.status in OPEN:
+            user_task.cancel(at.run.context, task)
+    return True
+
+
+register(NodeType("user_task", arrive=_arrive, proceed=_proceed, output=_results, can_halt=_stop))

@@ -1,0 +1,160 @@
+"""The attempts of a TaskRun, and its retries.
+
+    PENDING ──backoff elapsed──► SCHEDULED ──assigned to a ticket──► RUNNING ──report or timeout──► final status
+       ▲                             ▲                                                                   │
+       └──── retry with backoff ─────┴───────────────────── retry without backoff ───────────────────────┘
+
+`end` decides whether a task is retried, and `_schedule_retry` schedules the retry. Without a backoff policy the new
+attempt is queued at once. With one, it stays PENDING until a `task_retry` timer fires, whose handler in
+`commands/tasks.py` calls `end_backoff`.
+
+Only a failure or a timeout is retried, and only while the TaskRun has attempts left. A business error is final, and so
+is an error of a `non_retryable` class. An attempt that no worker started is replaced without using up a retry
+(`replace_lost`).
+"""
+
+from typing import Final
+
+from google.protobuf.timestamp_pb2 import Timestamp
+
+from konik.api.pb.enums_pb2 import (
+    TASK_EXCEPTION,
+    TASK_PENDING,
+    TASK_RUNNING,
+    TASK_SCHEDULED,
+    TASK_SUCCESS,
+    TASK_TIMEOUT,
+    TaskStatus,
+)
+from konik.api.pb.internal_pb2 import Timer
+from konik.statemachine import limits, version
+from konik.statemachine.metrics import counters
+from konik.statemachine.runs.incidents import reviews
+from konik.statemachine.runs.tasks import backoff, queue
+from konik.statemachine.runs.tasks.delivery import Cancellation
+from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
+from konik.statemachine.timing import timers
+from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+
+_ERROR: Final = ("taskattempt_running_to_error", "taskrun_created_to_error")
+_COUNTED: Final[dict[TaskStatus, tuple[str, str]]] = {status: _ERROR for status in FINAL} | {
+    TASK_SUCCESS: ("taskattempt_running_to_success", "taskrun_created_to_completed"),
+    TASK_EXCEPTION: ("taskattempt_running_to_exception", "taskrun_created_to_exception"),
+}
+"""For each final status: the metric that counts the attempt, and the one that counts the TaskRun."""
+
+
+def schedule(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
+    """Offers the latest attempt to the workers, at the front of the queue if `first`.
+
+    `pending_ms` is the backoff that the attempt has waited for.
+    """
+    task.set_status(TASK_SCHEDULED)
+    counters.task_run_changed(task.context, task.task_def, "taskattempt_pending_to_scheduled", pending_ms)
+    set_timestamp(task.attempt.schedule_time, task.context.now_ms)
+    queue.offer(task, first=first)
+
+
+def end(task: Task, status: TaskStatus, ended_ms: int) -> None:
+    """Ends the running attempt, and schedules a retry if the status allows one and attempts are left."""
+    task.stop_timeout()
+    set_timestamp(task.attempt.end_time, ended_ms)
+    task.set_status(status)
+    of_attempt, of_task_run = _COUNTED[status]
+    _count(task, of_attempt, task.attempt.start_time)
+    if status in RETRIED and _may_retry(task):
+        _schedule_retry(task)
+    else:
+        _count(task, of_task_run, task.task_run.scheduled_at)
+    if task.number:
+        reviews.review_task_run(task.context, task.task_run.id)
+
+
+def _may_retry(task: Task) -> bool:
+    task_run = task.task_run
+    if task.number + 1 >= task_run.total_attempts or task_run.cancelled:
+        return False
+    return not any(name in task.attempt.error.classes for name in task_run.non_retryable)
+
+
+def _count(task: Task, change: str, since: Timestamp) -> None:
+    counters.task_run_changed(task.context, task.task_def, change, task.context.now_ms - milliseconds(since))
+
+
+def replace_lost(task: Task, message: str) -> None:
+    """Ends an attempt that no worker started, and puts a new one at the front of the queue.
+
+    `total_attempts` grows by one, so this does not use up a retry. The new attempt has a new number, so a late report
+    of the old one is ignored.
+    """
+    task.stop_timeout()
+    if task.task_run.cancelled:
+        task.drop()
+        return
+    set_timestamp(task.attempt.end_time, task.context.now_ms)
+    task.attempt.error.message = message
+    task.set_status(TASK_TIMEOUT)
+    task.task_run.total_attempts = min(task.task_run.total_attempts + 1, limits.TASK_ATTEMPTS_MAX)
+    task.add_attempt()
+    schedule(task, first=True)
+
+
+def cancel(task: Task) -> None:
+    """Cancels a TaskRun. A waiting attempt is dropped. A running one is told to stop, and is not retried."""
+    task_run, context = task.task_run, task.context
+    if task_run.cancelled or task_run.status not in OPEN:
+        return
+    task_run.cancelled = True
+    task.save()
+    if task.number:
+        reviews.review_task_run(context, task_run.id)
+    if task_run.status == TASK_RUNNING:
+        context.effects.append(
+            Cancellation(context.tenant, task_run.id.SerializeToString(deterministic=True), task.number)
+        )
+    else:
+        queue.remove(task)
+        _stop_backoff(task)
+        task.drop()
+
+
+def end_backoff(task: Task) -> None:
+    """Queues the latest attempt, whose backoff has elapsed."""
+    task.attempt.ClearField("due_time")
+    schedule(task, pending_ms=backoff.delay_ms(task, task.number - 1))
+
+
+def skip_backoff(task: Task) -> None:
+    """Queues the latest attempt now, if it waits for a backoff whose end is recorded."""
+    if task.attempt.HasField("due_time"):
+        _stop_backoff(task)
+        schedule(task, pending_ms=backoff.delay_ms(task, task.number - 1))
+        task.save()
+
+
+def _stop_backoff(task: Task) -> None:
+    if task.attempt.HasField("due_time"):
+        timers.stop(task.context, milliseconds(task.attempt.due_time), task.key)
+        task.attempt.ClearField("due_time")
+
+
+def forget(task: Task) -> None:
+    """Removes the queue entry or the timeout of a TaskRun that is being deleted with its WfRun."""
+    queue.forget(task)
+    if task.task_run.status == TASK_RUNNING:
+        task.stop_timeout()
+
+
+def _schedule_retry(task: Task) -> None:
+    """Adds the next attempt. It is queued at once, or by a timer if the TaskRun has exponential backoff."""
+    if not task.task_run.HasField("exponential_backoff"):
+        task.add_attempt()
+        schedule(task)
+        return
+    due_ms = task.context.now_ms + backoff.delay_ms(task, task.number)
+    task.add_attempt()
+    task.set_status(TASK_PENDING)
+    if version.RETRY_DUE_TIME.is_active(task.context.txn):
+        set_timestamp(task.attempt.due_time, min(due_ms, limits.TIME_MS_MAX))
+    timer = Timer(task_retry=task.task_run.id, subject_created_ms=milliseconds(task.task_run.scheduled_at))
+    timers.start(task.context, due_ms, task.key, timer)

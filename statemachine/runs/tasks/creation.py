@@ -1,0 +1,84 @@
+"""Creates a TaskRun from a task node of a WfSpec: finds its TaskDef and evaluates its inputs."""
+
+from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
+from konik.api.pb.task_def_pb2 import TaskDef
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits
+from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs.tasks import attempts, revisions
+from konik.statemachine.runs.tasks.task_runs import Task
+from konik.statemachine.runs.variables import Scope
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import TASK_DEFS, TASK_RUNS, task_def_key, task_run_part
+from konik.statemachine.timing.timestamps import set_timestamp
+from konik.statemachine.values.casts import to_text
+from konik.statemachine.values.conform import conform
+from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.expressions.evaluate import evaluate
+
+
+def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None:
+    """Completes a new TaskRun that has its `task_guid` and `source`, stores it, and offers it to the workers.
+
+    Raises NodeFailure if the TaskDef does not exist or an input cannot be evaluated, and Rejection if the inputs are
+    too large to store.
+    """
+    task_def = _task_def(run, node, scope)
+    task_run.task_def_id.CopyFrom(task_def.id)
+    task_run.id.wf_run_id.CopyFrom(run.wf_run.id)
+    _fill_inputs(run, task_run, node, task_def, scope)
+    schedule(run, task_run)
+
+
+def schedule(run: Run, task_run: TaskRun) -> None:
+    """Stores a TaskRun that has its inputs, and offers it to the workers. Raises Rejection if it is too large."""
+    set_timestamp(task_run.scheduled_at, run.now_ms)
+    if trace_parent := run.wf_run.trace_parent:
+        task_run.source.trace_parent = trace_parent
+    key = run.prefix + task_run_part(task_run.id.task_guid)
+    run.context.create(TASK_RUNS, key, task_run, grows_by=limits.TASK_RUN_MARGIN_BYTES)
+    attempts.schedule(Task(run.context, key, task_run))
+
+
+def _task_def(run: Run, node: TaskNode, scope: Scope) -> TaskDef:
+    dynamic = node.HasField("dynamic_task")
+    name = to_text(evaluate(node.dynamic_task, scope)) if dynamic else node.task_def_id.name
+    task_def = run.context.definition(TASK_DEFS, task_def_key(run.context.tenant, name))
+    if task_def is None and dynamic:
+        raise NodeFailure("VAR_SUB_ERROR", "Failed calculating dynamic task: there is no TaskDef of that name")
+    if task_def is None:
+        raise NodeFailure("TASK_ERROR", f"there is no TaskDef {name}")
+    return task_def
+
+
+def _fill_inputs(run: Run, task_run: TaskRun, node: TaskNode, task_def: TaskDef, scope: Scope) -> None:
+    given, taken = node.variables[:], task_def.input_vars[:]  # Lists are faster to iterate.
+    evaluated: list[VariableValue] = []
+    if len(task_def.revisions) > 1:
+        evaluated = _evaluate_all(given, scope)
+        if (revision := revisions.called(task_def, node.task_def_revision, evaluated)) > revisions.FIRST:
+            task_run.task_def_revision, taken = revision, revisions.signature(task_def, revision).input_vars[:]
+    if len(given) != len(taken):
+        raise NodeFailure(
+            "VAR_SUB_ERROR",
+            f"TaskDef {task_def.id.name} takes {len(taken)} inputs, the node gives {len(given)}",
+        )
+    for assignment, declared in zip(given, taken, strict=True):
+        type_def = declared.type_def
+        try:
+            value = conform(evaluated.pop(0) if evaluated else evaluate(assignment, scope), type_def, scope)
+        except EvaluationError as error:
+            message = f"Failed calculating TaskRun Input Vars: Variable {declared.name} invalid: {error}"
+            raise NodeFailure("VAR_SUB_ERROR", message) from error
+        filled = task_run.input_variables.add()
+        filled.var_name = declared.name
+        filled.value.CopyFrom(value)
+        filled.masked = type_def.masked or run.masks(assignment)
+
+
+def _evaluate_all(given: list[VariableAssignment], scope: Scope) -> list[VariableValue]:
+    try:
+        return [evaluate(assignment, scope) for assignment in given]
+    except EvaluationError as error:
+        raise NodeFailure("VAR_SUB_ERROR", f"Failed calculating TaskRun Input Vars: {error}") from error

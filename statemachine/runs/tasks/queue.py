@@ -1,0 +1,294 @@
+"""The task queue: matches attempts that wait for a worker with workers that wait for a task.
+
+A ticket is a worker's request for one task, stored in the replicated state. It is identified by the process that holds
+the worker's stream, the stream, and the request's number on that stream. Because tickets are replicated, the
+transaction that makes an attempt ready can also assign it, and no further log entry is needed.
+
+Each TaskDef of a tenant has a FIFO queue of attempts and one of tickets. No waiting ticket can serve a waiting attempt:
+`offer` and `poll` look at the other queue first, and enqueue only if nothing there matches (`revisions.py`). A match
+starts the attempt and its timeout, and emits a `Delivery`. The node that holds the stream writes the task to it when it
+applies that entry.
+
+A ticket is in one of two states:
+
+* Waiting, in TICKET. It leaves when it is matched, when its node withdraws it, when its process is lost, or when a new
+  term starts. Nodes then submit the tickets of their open streams again.
+* Assigned, in ASSIGNED. It leaves when its node confirms the delivery (`confirm_delivery`), returns the attempt because
+  no worker saw it (`requeue`), or is lost (`pop_assignments`).
+
+ASSIGNED tells the cluster what to do when a node is lost. An attempt that is not there has reached its worker, and is
+left to its timeout. An attempt that is still there counts as undelivered, and is replaced at once. An attempt may
+finish before its delivery is confirmed, so an assignment can be stale; `running` checks for that.
+
+Two kinds of pointer make removal cheap. TICKET_PLACE maps a ticket's identity to its key in the queue. Like ASSIGNED,
+it is ordered by process, so dropping a process costs only as much as that process has. A queued attempt has a pointer
+among its WfRun's keys, so that it leaves the queue when the WfRun is deleted.
+"""
+
+from collections.abc import Collection, Iterable
+from functools import lru_cache
+from struct import Struct
+
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
+from konik.api.pb.internal_pb2 import AttemptRef, Ticket, TicketRef, WaitingTicket
+from konik.statemachine.context import Context
+from konik.statemachine.entry import Process
+from konik.statemachine.metrics import counters
+from konik.statemachine.runs.tasks import revisions, task_runs
+from konik.statemachine.runs.tasks.delivery import Delivery, QueueChanged
+from konik.statemachine.runs.tasks.task_runs import Task
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import ASSIGNED, TASK_QUEUE, TICKETS
+from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+from konik.statemachine.topology import ownership, routing, slots
+
+_TICKET_ID = Struct(">QQ")
+"""Encodes a ticket's stream and request number in a key."""
+
+
+def offer(task: Task, *, first: bool) -> None:
+    """Assigns the TaskRun's latest attempt to the oldest ticket, or enqueues it if no ticket waits.
+
+    With `first`, it goes ahead of all attempts that were enqueued normally.
+    """
+    attempt = AttemptRef()
+    attempt.tenant = task.context.tenant
+    attempt.task_run_id.CopyFrom(task.task_run.id)
+    attempt.attempt_number = task.number
+    attempt.place = (keys.long(0) if first else b"") + _next_position(task.context)
+    _offer(task, attempt)
+
+
+def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
+    """Assigns the first queued attempt to each new ticket, or enqueues the ticket if no attempt waits.
+
+    Switches the context to the tenant of each attempt.
+    """
+    txn, waiting = context.txn, WaitingTicket(node=process.node, nonce=process.nonce)
+    places = keys.of_process(keys.TICKET_PLACE, *process)
+    unserved = None
+    for ticket in tickets:
+        wanted = tenant, task_def, revision = ticket.tenant, ticket.task_def, ticket.task_def_revision
+        found = None
+        if wanted != unserved:  # Nothing here adds an attempt, so looking again would find none.
+            context.enter(tenant)
+            found = revisions.oldest_attempt(txn, _queue(keys.TASK_QUEUE, tenant, task_def), revision)
+        if found is None:
+            unserved = wanted
+            waiting.ticket.CopyFrom(ticket)
+            key = _queue(keys.TICKET, tenant, task_def) + revisions.key_part(revision) + _next_position(context)
+            txn.put(key, waiting.SerializeToString(deterministic=True))
+            txn.put(places + _TICKET_ID.pack(ticket.stream, ticket.number), key)
+            continue
+        attempt = TASK_QUEUE.parse(found[1])
+        task = _scheduled(context, attempt)
+        txn.delete(found[0])
+        txn.delete(_pointer_key(task))
+        _signal_change(task)
+        _assign(task, attempt, process, ticket)
+
+
+def remove(task: Task) -> None:
+    """Removes the attempt of a cancelled TaskRun from the queue, if it is there."""
+    forget(task)
+    task.context.txn.delete(_pointer_key(task))
+
+
+def forget(task: Task) -> None:
+    """Removes the attempt of a TaskRun that is being deleted from the queue, if it is there.
+
+    The pointer stays until the WfRun's deletion reaches it. Deleting it here would move the boundaries of the later
+    batches, which must be the same in every release.
+    """
+    txn = task.context.txn
+    queue_key = txn.get(_pointer_key(task))
+    if queue_key is not None:
+        txn.delete(queue_key)
+        _signal_change(task)
+
+
+def servable(tenant: str, task_def: str, revision: int) -> tuple[bytes, bytes]:
+    """Returns the range of keys of the waiting attempts that such a ticket could get, from the queue's prefix."""
+    prefix = _queue(keys.TASK_QUEUE, tenant, task_def)
+    return prefix, revisions.end_of_servable(prefix, revision)
+
+
+def withdraw(context: Context, process: Process, ticket: TicketRef) -> None:
+    """Removes a waiting ticket. Does nothing if it has already been assigned or dropped."""
+    key = _ticket_key(keys.TICKET_PLACE, process, ticket)
+    queue_key = context.txn.get(key)
+    if queue_key is not None:
+        context.txn.delete(queue_key)
+        context.txn.delete(key)
+
+
+def withdraw_all(context: Context, process: Process) -> None:
+    """Removes all waiting tickets of the process."""
+    prefix = keys.of_process(keys.TICKET_PLACE, *process)
+    for key, queue_key in list(context.txn.scan(prefix, keys.after(prefix))):
+        context.txn.delete(queue_key)
+        context.txn.delete(key)
+
+
+def drop_all(context: Context) -> None:
+    """Removes all waiting tickets. In a new term, nodes submit those of their open streams again."""
+    for table in (keys.TICKET, keys.TICKET_PLACE):
+        for key, _ in list(context.txn.scan(table, keys.after(table))):
+            context.txn.delete(key)
+
+
+def confirm_delivery(context: Context, process: Process, tickets: Iterable[TicketRef]) -> None:
+    """Deletes the tickets' assignments, because their node has written the tasks to the workers' streams."""
+    assigned = keys.of_process(keys.ASSIGNED, *process)
+    for ticket in tickets:
+        context.txn.delete(assigned + _TICKET_ID.pack(ticket.stream, ticket.number))
+
+
+def requeue(context: Context, process: Process, ticket: TicketRef) -> None:
+    """Undoes an assignment that no worker has seen. The same attempt is offered again at its old position."""
+    attempt = pop_assignment(context, process, ticket)
+    if attempt is None:
+        return
+    task = running(context, attempt)
+    if task is None:
+        return
+    task.stop_timeout()
+    if task.task_run.cancelled:
+        task.drop()
+        return
+    task.set_status(TASK_SCHEDULED)
+    for field in ("start_time", "task_worker_id", "task_worker_version"):
+        task.attempt.ClearField(field)
+    _offer(task, attempt)
+    task.save()
+
+
+def drop_stale_assignments(context: Context, process: Process) -> None:
+    """Deletes the process's assignments whose attempts are no longer running.
+
+    A process that skipped entries by installing a snapshot never sees these assignments, so it never confirms them.
+    """
+    for key, assigned in _assignments(context, process):
+        if running(context, assigned) is None:
+            context.txn.delete(key)
+
+
+def pop_assignment(context: Context, process: Process, ticket: TicketRef) -> AttemptRef | None:
+    """Deletes and returns the ticket's assignment, if it is unconfirmed."""
+    key = _ticket_key(keys.ASSIGNED, process, ticket)
+    raw = context.txn.get(key)
+    if raw is None:
+        return None
+    context.txn.delete(key)
+    return ASSIGNED.parse(raw)
+
+
+def pop_moved(context: Context, process: Process, tickets: Collection[TicketRef]) -> list[AttemptRef]:
+    """Deletes and returns the assignments whose attempts a split has moved: of these tickets, or of all if none."""
+    if context.routing is routing.SINGLE:
+        return []
+    named, moved = {_ticket_key(keys.ASSIGNED, process, ticket) for ticket in tickets}, []
+    for key, assigned in _assignments(context, process):
+        slot = slots.of_wf_run(assigned.tenant, assigned.task_run_id.wf_run_id)
+        if (key in named or not named) and not ownership.owns(context.txn, slot):
+            context.txn.delete(key)
+            moved.append(assigned)
+    return moved
+
+
+def pop_assignments(context: Context, process: Process) -> list[AttemptRef]:
+    """Deletes and returns all unconfirmed assignments of the process."""
+    found = _assignments(context, process)
+    for key, _ in found:
+        context.txn.delete(key)
+    return [assigned for _, assigned in found]
+
+
+def running(context: Context, assigned: AttemptRef) -> Task | None:
+    """Returns the task if the assigned attempt is still running. Switches the context to the attempt's tenant."""
+    context.enter(assigned.tenant)
+    task = task_runs.find(context, assigned.task_run_id)
+    return task if task is not None and task.runs_as(assigned) else None
+
+
+def undelivered(context: Context, process: Process) -> list[Delivery]:
+    """Returns a Delivery for each running attempt that is assigned to the process and not confirmed."""
+    found = []
+    for key, attempt in _assignments(context, process):
+        task = running(context, attempt)
+        if task is not None:
+            stream, number = _TICKET_ID.unpack(key[-_TICKET_ID.size :])
+            found.append(Delivery(process.node, process.nonce, stream, number, task.number, task.task_run))
+    return found
+
+
+def _offer(task: Task, attempt: AttemptRef) -> None:
+    context, task_def = task.context, task.task_def
+    prefix = _queue(keys.TICKET, context.tenant, task_def)
+    revision = revisions.key_part(task.task_run.task_def_revision)
+    found = context.txn.first(prefix + revision, keys.after(prefix))
+    if found is None:
+        key = _queue(keys.TASK_QUEUE, context.tenant, task_def) + revision + attempt.place
+        context.txn.put(key, attempt.SerializeToString(deterministic=True))
+        context.txn.put(_pointer_key(task), key)
+        _signal_change(task)
+        return
+    waiting = TICKETS.parse(found[1])
+    context.txn.delete(found[0])
+    assignment = _assign(task, attempt, (waiting.node, waiting.nonce), waiting.ticket)
+    context.txn.delete(keys.TICKET_PLACE + assignment[1:])
+
+
+def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket: Ticket) -> bytes:
+    """Starts the attempt. Returns its key in ASSIGNED, which differs from that in TICKET_PLACE only in the table."""
+    attempt, context = task.attempt, task.context
+    (node, nonce), stream, number = process, ticket.stream, ticket.number
+    task.set_status(TASK_RUNNING)
+    set_timestamp(attempt.start_time, context.now_ms)
+    waited_ms = context.now_ms - milliseconds(attempt.schedule_time)
+    counters.task_run_changed(context, task.task_def, "taskattempt_scheduled_to_running", waited_ms)
+    attempt.task_worker_id = ticket.worker_id
+    if ticket.HasField("worker_version"):
+        attempt.task_worker_version = ticket.worker_version
+    task.start_timeout(assigned)
+    task.save()
+    key = keys.of_process(keys.ASSIGNED, node, nonce) + _TICKET_ID.pack(stream, number)
+    context.txn.put(key, assigned.SerializeToString(deterministic=True))
+    context.effects.append(Delivery(node, nonce, stream, number, task.number, task.task_run))
+    return key
+
+
+def _signal_change(task: Task) -> None:
+    task.context.effects.append(QueueChanged(_queue(keys.TASK_QUEUE, task.context.tenant, task.task_def)))
+
+
+def _scheduled(context: Context, attempt: AttemptRef) -> Task:
+    task = task_runs.find(context, attempt.task_run_id)
+    if task is None or task.task_run.status != TASK_SCHEDULED or attempt.attempt_number != task.number:
+        raise AssertionError(f"the queue holds attempt {attempt.attempt_number} of a TaskRun that is not scheduled")
+    return task
+
+
+def _assignments(context: Context, process: Process) -> list[tuple[bytes, AttemptRef]]:
+    prefix = keys.of_process(keys.ASSIGNED, *process)
+    return [(key, ASSIGNED.parse(raw)) for key, raw in context.txn.scan(prefix, keys.after(prefix))]
+
+
+def _pointer_key(task: Task) -> bytes:
+    """Returns the key under which a WfRun stores the queue key of its waiting attempt."""
+    part = keys.end_of_wf_run(task.key)
+    return task.key[:part] + keys.PART_QUEUED_TASK + task.key[part + 1 :]
+
+
+def _next_position(context: Context) -> bytes:
+    """Returns a position that sorts after every existing one, in any queue."""
+    return keys.long(context.index) + keys.number(context.next_number())
+
+
+@lru_cache(maxsize=1024)
+def _queue(table: bytes, tenant: str, task_def: str) -> bytes:
+    return table + keys.text(tenant) + keys.text(task_def)
+
+
+def _ticket_key(table: bytes, process: Process, ticket: Ticket | TicketRef) -> bytes:
+    return keys.of_process(table, *process) + _TICKET_ID.pack(ticket.stream, ticket.number)

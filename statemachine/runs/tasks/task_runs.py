@@ -1,0 +1,191 @@
+"""A TaskRun within a transaction: its latest attempt, and that attempt's timeout.
+
+A running attempt has exactly one timeout timer. It is due `timeout_seconds` after the attempt's start, last checkpoint
+or last heartbeat, whichever is latest. The due time is part of the timer's key, and is computed again to find the
+timer. So the timer must be moved whenever one of those times changes.
+
+Retries are in `attempts.py`.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from google.protobuf.timestamp_pb2 import Timestamp
+
+from konik.api.pb.enums_pb2 import (
+    TASK_EXCEPTION,
+    TASK_FAILED,
+    TASK_INPUT_VAR_SUB_ERROR,
+    TASK_OUTPUT_SERDE_ERROR,
+    TASK_PENDING,
+    TASK_RUNNING,
+    TASK_SCHEDULED,
+    TASK_SUCCESS,
+    TASK_TIMEOUT,
+    TaskStatus,
+)
+from konik.api.pb.ids_pb2 import CheckpointId, TaskRunId
+from konik.api.pb.internal_pb2 import AttemptRef, Timer
+from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
+from konik.statemachine import limits
+from konik.statemachine.context import Context
+from konik.statemachine.metrics import counters
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.tasks import history
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import (
+    CHECKPOINTS,
+    HEARTBEATS,
+    TASK_RUNS,
+    TIMERS,
+    checkpoint_key,
+    heartbeat_key,
+    task_run_key,
+)
+from konik.statemachine.timing import timers
+from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+
+# The statuses of an unfinished TaskRun. A thread that is halting waits for these.
+OPEN = frozenset((TASK_PENDING, TASK_SCHEDULED, TASK_RUNNING))
+# The statuses with which a report or a timeout can end an attempt. Those in RETRIED are retried if attempts are left.
+FINAL = frozenset(
+    (
+        TASK_SUCCESS,
+        TASK_FAILED,
+        TASK_TIMEOUT,
+        TASK_EXCEPTION,
+        TASK_OUTPUT_SERDE_ERROR,
+        TASK_INPUT_VAR_SUB_ERROR,
+    )
+)
+RETRIED = frozenset((TASK_FAILED, TASK_TIMEOUT))
+
+
+class Task:
+    """A loaded TaskRun, with its most used fields cached. It has at least one attempt, and `attempt` is the latest."""
+
+    __slots__ = ("attempt", "context", "key", "number", "task_def", "task_run")
+
+    def __init__(self, context: Context, key: bytes, task_run: TaskRun) -> None:
+        """`key` is the TaskRun's key in the state."""
+        self.context = context
+        self.key = key
+        self.task_run = task_run
+        attempts = task_run.attempts
+        self.number = 0 if len(attempts) == 1 else history.latest_number(task_run)
+        self.attempt = attempts[-1]
+        self.task_def = task_run.task_def_id.name
+
+    @property
+    def attempt_key(self) -> bytes:
+        """A key that identifies the latest attempt. It is the owner of the timeout timer."""
+        return self.key + keys.number(self.number)
+
+    def save(self) -> None:
+        self.context.save(TASK_RUNS, self.key, self.task_run)
+
+    def set_status(self, status: TaskStatus) -> None:
+        """Sets the status of the latest attempt, and of the TaskRun, which always has the same one."""
+        self.attempt.status = status
+        self.task_run.status = status
+
+    def add_attempt(self) -> None:
+        """Appends an attempt. The caller sets its status."""
+        self.task_run.attempts.add()
+        history.trim(self.task_run)
+        self.attempt = self.task_run.attempts[-1]
+        self.number += 1
+
+    def drop(self) -> None:
+        """Ends a cancelled TaskRun whose latest attempt no worker has started."""
+        self.set_status(TASK_FAILED)
+        self.attempt.error.message = "the task was cancelled before this attempt started"
+        set_timestamp(self.attempt.end_time, self.context.now_ms)
+        self.save()
+        age_ms = self.context.now_ms - milliseconds(self.task_run.scheduled_at)
+        counters.task_run_changed(self.context, self.task_def, "taskrun_created_to_error", age_ms)
+        wf_runs.wake_thread(self.context, self.task_run.source.task_node.node_run_id)
+
+    def is_running(self, number: int) -> bool:
+        """Returns whether attempt `number` is the latest one, and is running."""
+        return number == self.number and self.task_run.status == TASK_RUNNING
+
+    def runs_as(self, assigned: AttemptRef) -> bool:
+        """Returns whether exactly this attempt is running.
+
+        A deleted TaskRun may have had the same id and attempt number. The queue position that is stored in the timeout
+        timer tells the two apart.
+        """
+        if not self.is_running(assigned.attempt_number):
+            return False
+        timer = self.context.txn.get(timers.key(self._timeout_due_ms, self.attempt_key))
+        return timer is not None and TIMERS.parse(timer).task_timeout.place == assigned.place
+
+    def start_timeout(self, assigned: AttemptRef) -> None:
+        """Starts the timeout of the latest attempt, which has just been assigned to a ticket."""
+        timer = Timer()
+        timer.task_timeout.CopyFrom(assigned)
+        timer.subject_created_ms = milliseconds(self.task_run.scheduled_at)
+        timers.start(self.context, self._due_ms(self.context.now_ms, None), self.attempt_key, timer)
+
+    def add_checkpoint(self, checkpoint: Checkpoint) -> None:
+        """Stores a checkpoint of the running attempt, and restarts its timeout."""
+        with self._restarting_timeout():
+            self.context.create(CHECKPOINTS, checkpoint_key(self.context.tenant, checkpoint.id), checkpoint)
+            self.task_run.total_checkpoints += 1
+            self.save()
+
+    def record_heartbeat(self) -> None:
+        """Records a heartbeat of the running attempt, and restarts its timeout."""
+        with self._restarting_timeout():
+            now = Timestamp()
+            set_timestamp(now, self.context.now_ms)
+            self.context.save(HEARTBEATS, heartbeat_key(self.key), now)
+
+    @contextmanager
+    def _restarting_timeout(self) -> Iterator[None]:
+        """Moves the timeout timer to the due time that applies after the block."""
+        due_ms = self._timeout_due_ms
+        timer = self.context.txn.get(timers.key(due_ms, self.attempt_key))
+        if timer is None:
+            raise AssertionError("an attempt runs without a timeout")
+        timers.stop(self.context, due_ms, self.attempt_key)
+        yield
+        timers.start(self.context, self._timeout_due_ms, self.attempt_key, TIMERS.parse(timer))
+
+    def stop_timeout(self) -> None:
+        """Removes the timeout timer and the heartbeat of the latest attempt, which is no longer running."""
+        key = heartbeat_key(self.key)
+        heartbeat = self.context.load(HEARTBEATS, key)
+        started_ms = milliseconds(self.attempt.start_time)
+        due_ms = self._due_ms(started_ms, heartbeat)
+        timers.stop(self.context, due_ms, self.attempt_key, may_be_far=due_ms - started_ms >= limits.TIMER_FAR_MS)
+        if heartbeat is not None:
+            self.context.remove(HEARTBEATS, key)
+
+    def is_timed_out_at(self, due_ms: int) -> bool:
+        """Returns whether `due_ms` is the current deadline of the latest attempt."""
+        return self._timeout_due_ms == due_ms
+
+    @property
+    def _timeout_due_ms(self) -> int:
+        heartbeat = self.context.load(HEARTBEATS, heartbeat_key(self.key))
+        return self._due_ms(milliseconds(self.attempt.start_time), heartbeat)
+
+    def _due_ms(self, started_ms: int, heartbeat: Timestamp | None) -> int:
+        """Returns the deadline of the latest attempt, from its start, its last heartbeat and the last checkpoint."""
+        active_ms = started_ms if heartbeat is None else max(started_ms, milliseconds(heartbeat))
+        if total := self.task_run.total_checkpoints:
+            id = CheckpointId(task_run=self.task_run.id, checkpoint_number=total - 1)
+            checkpoint = self.context.load(CHECKPOINTS, checkpoint_key(self.context.tenant, id))
+            if checkpoint is None:
+                raise AssertionError(f"checkpoint {total - 1} of a TaskRun is missing")
+            active_ms = max(active_ms, milliseconds(checkpoint.created_at))
+        return active_ms + self.task_run.timeout_seconds * 1000
+
+
+def find(context: Context, id: TaskRunId) -> Task | None:
+    """Loads a TaskRun. Returns None if it does not exist."""
+    key = task_run_key(context.tenant, id)
+    task_run = context.load(TASK_RUNS, key)
+    return None if task_run is None else Task(context, key, task_run)

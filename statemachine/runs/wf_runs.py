@@ -1,0 +1,337 @@
+"""A WfRun as one transaction sees it, with its threads, NodeRuns and compiled WfSpec, and the messages that wake it."""
+
+from operator import attrgetter
+from typing import Final
+
+from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, RUNNING, LHStatus
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.ids_pb2 import NodeRunId, WfRunId, WfSpecId
+from konik.api.pb.internal_pb2 import ScheduledRunReport, Timer
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.wf_run_pb2 import InactiveThreadRun, ThreadRun, WfRun
+from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
+from konik.statemachine import limits, messages, version
+from konik.statemachine.context import Context
+from konik.statemachine.entry import KeyChanged
+from konik.statemachine.metrics import counters
+from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
+from konik.statemachine.rejection import not_found
+from konik.statemachine.runs.incidents import reviews
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import (
+    INACTIVE_THREAD_RUNS,
+    MIGRATION_PLANS,
+    NODE_RUNS,
+    WF_RUNS,
+    inactive_thread_run_part,
+    migration_plan_key,
+    node_run_part,
+    wf_spec_key,
+)
+from konik.statemachine.timing import timers
+from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+
+TERMINAL: frozenset[LHStatus] = frozenset((COMPLETED, ERROR, EXCEPTION))
+FAILED: frozenset[LHStatus] = frozenset((ERROR, EXCEPTION))
+
+_COUNTED: Final[dict[tuple[LHStatus, LHStatus], str]] = {
+    (RUNNING, COMPLETED): "running_to_completed",
+    (RUNNING, ERROR): "running_to_error",
+    (RUNNING, EXCEPTION): "running_to_exception",
+    (RUNNING, HALTED): "running_to_halted",
+    (HALTED, RUNNING): "halted_to_running",
+}
+"""The changes of a WfRun's status that metric windows count."""
+
+
+class Run:
+    """A WfRun with the lookups that advancing it needs repeatedly. A transaction has at most one Run for each WfRun."""
+
+    __slots__ = ("_latest", "affects_others", "context", "is_mixed", "migration", "plan", "prefix", "threads", "wf_run")
+
+    def __init__(self, context: Context, prefix: bytes, wf_run: WfRun, plan: Plan) -> None:
+        self.context = context
+        self.prefix = prefix
+        self.wf_run = wf_run
+        self.plan = plan
+        self.threads: dict[int, ThreadRun] = {thread.number: thread for thread in wf_run.thread_runs[:]}
+        self.migration = self._find_migration()
+        self.is_mixed = self._has_several_versions()
+        """Whether its threads run several versions of the WfSpec, or a migration is in progress."""
+        self.affects_others = False
+        """Whether the current pass has done something that other threads may be waiting for."""
+        self._latest: tuple[NodeRun | None, bytes] = None, b""
+        """The NodeRun that was last found or saved, with its key. It is usually the next one to be saved."""
+        context.derived[prefix] = self
+
+    def _find_migration(self) -> WorkflowMigrationPlan | None:
+        """Returns the plan of the current migration, unless the plan or its target version was deleted."""
+        if not self.wf_run.HasField("workflow_migration_plan_id"):
+            return None
+        context = self.context
+        plan = context.load(MIGRATION_PLANS, migration_plan_key(context.tenant, self.wf_run.workflow_migration_plan_id))
+        if plan is None or context.txn.get(wf_spec_key(context.tenant, destination(plan))) is None:
+            return None
+        return plan
+
+    def _has_several_versions(self) -> bool:
+        if self.migration is not None or len(self.threads) <= 1:
+            return self.migration is not None
+        now = self.wf_run.wf_spec_id
+        return any(thread.wf_spec_id != now for thread in self.threads.values())
+
+    def follow(self, plan: WorkflowMigrationPlan | None) -> None:
+        """Starts a migration with that plan. None ends the migration."""
+        self.migration = plan
+        self.wf_run.migration_variables.clear()
+        if plan is None:
+            self.wf_run.ClearField("workflow_migration_plan_id")
+        else:
+            self.wf_run.workflow_migration_plan_id.CopyFrom(plan.workflow_migration_plan_id)
+        self.is_mixed = self._has_several_versions()
+
+    def changed_versions(self) -> None:
+        """Updates the indexes and the cached plan after a thread has migrated."""
+        self.context.reindex(self.prefix + keys.PART_WF_RUN)
+        self.plan = self._version(self.wf_run.wf_spec_id)
+        self.is_mixed = self._has_several_versions()
+
+    def _version(self, wf_spec_id: WfSpecId) -> Plan:
+        plan = self.context.plan(wf_spec_key(self.context.tenant, wf_spec_id))
+        if plan is None:
+            raise AssertionError(f"the WfSpec of WfRun {keys.wf_run_text(self.wf_run.id)} is gone")
+        return plan
+
+    @property
+    def now_ms(self) -> int:
+        return self.context.now_ms
+
+    def save(self) -> None:
+        self.context.save(WF_RUNS, self.prefix + keys.PART_WF_RUN, self.wf_run)
+
+    def require_capacity(self, size: int) -> None:
+        """Raises Rejection if the WfRun itself, which holds the outputs of its threads, has no room for another one."""
+        growth = limits.THREAD_MARGIN_BYTES * len(self.threads)
+        self.context.require_capacity(WF_RUNS, self.wf_run.ByteSize() + growth + size)
+
+    def masks(self, assignment: VariableAssignment) -> bool:
+        """Whether the assignment's value must be masked wherever it is stored."""
+        return assignment.masked or self.wf_run.masked
+
+    def plan_of(self, part: ThreadRun | NodeRun) -> Plan:
+        """Returns the version of the WfSpec that the thread runs, or that created the NodeRun."""
+        return self._version(part.wf_spec_id) if self.is_mixed else self.plan
+
+    def thread_plan(self, thread: ThreadRun) -> ThreadPlan:
+        return self.plan_of(thread).threads[thread.thread_spec_name]
+
+    def node_plan(self, node_run: NodeRun) -> NodePlan:
+        return self.plan_of(node_run).threads[node_run.thread_spec_name].nodes[node_run.node_name]
+
+    def node_run(self, thread: ThreadRun, position: int | None = None) -> NodeRun:
+        """The thread's current NodeRun, or the one at `position`."""
+        position = thread.current_node_position if position is None else position
+        found = self.find_node_run(thread.number, position)
+        if found is None:
+            raise AssertionError(f"thread {thread.number} has no NodeRun {position}")
+        return found
+
+    def find_node_run(self, thread_number: int, position: int) -> NodeRun | None:
+        key = self.prefix + node_run_part(thread_number, position)
+        found = self.context.load(NODE_RUNS, key)
+        self._latest = found, key
+        return found
+
+    def save_node_run(self, node_run: NodeRun) -> None:
+        if node_run is not self._latest[0]:
+            id = node_run.id
+            self._latest = node_run, self.prefix + node_run_part(id.thread_run_number, id.position)
+        self.context.save(NODE_RUNS, self._latest[1], node_run)
+
+    def add(self, thread: ThreadRun) -> None:
+        """Registers a thread just appended to the WfRun. Sorts by number, because a queued thread starts late."""
+        is_last = not self.threads or thread.number > next(reversed(self.threads))
+        self.threads[thread.number] = thread
+        if not is_last:
+            self.wf_run.thread_runs.sort(key=attrgetter("number"))
+            self.threads = dict(sorted(self.threads.items()))
+
+    def on_variable_changed(self) -> None:
+        """Notes that a variable has changed. Only WAIT_FOR_CONDITION nodes wait for that."""
+        self.affects_others |= self.is_mixed or self.plan.has_conditions
+
+    def set_status(self, status: LHStatus) -> None:
+        """Sets the status of the WfRun and counts the change. Threads have their own status."""
+        was = self.wf_run.status
+        if was == status:
+            return
+        self.wf_run.status = status
+        if (change := _COUNTED.get((was, status))) is not None:
+            counters.wf_run_changed(self.context, self.wf_run, change, self.wf_run.start_time)
+        if status in FAILED or was in FAILED:
+            reviews.review_wf_run(self.context, self.wf_run.id)
+
+    def wake_callers(self) -> None:
+        """Makes every node repeat the queries that wait for this run, such as AwaitWfRun."""
+        self.context.effects.append(KeyChanged(self.prefix))
+
+    def guid(self, id: NodeRunId) -> str:
+        """Returns the guid of a NodeRun's task or form.
+
+        It differs from those of a replaced run with the same id. A late report for that run therefore finds nothing,
+        and the new run's tasks have their own idempotency keys.
+        """
+        guid, generation = f"{id.thread_run_number}-{id.position}", self.wf_run.generation
+        return f"{guid}-r{generation}" if generation else guid
+
+    def end(self, status: LHStatus) -> None:
+        """Finishes the WfRun after its entrypoint thread, starts its retention timer, and wakes its parent."""
+        self.set_status(status)
+        set_timestamp(self.wf_run.end_time, self.now_ms)
+        self.wake_callers()
+        policy = self.plan.spec.retention_policy
+        if policy.HasField("seconds_after_wf_termination"):
+            due_ms = self.now_ms + policy.seconds_after_wf_termination * 1000
+            timer = Timer(wf_run_retention=self.wf_run.id, subject_created_ms=self.now_ms)
+            timers.start(self.context, due_ms, self.prefix + keys.PART_WF_RUN, timer)
+        if self.wf_run.id.HasField("parent_wf_run_id"):
+            wake_parent(self.context, self.wf_run.id, self.wf_run)
+        if self.wf_run.HasField("scheduled_by"):
+            report_to_schedule(self.context, self.wf_run, status)
+
+    def thread(self, number: int) -> ThreadRun:
+        """Returns a thread, whether active or not. Only `python/` changes threads that are stored outside the WfRun."""
+        return self.threads.get(number) or self.inactive(number).thread_run
+
+    def active_thread(self, number: int) -> ThreadRun | None:
+        """The thread of that number, unless it is archived, queued or dropped, or never existed."""
+        if number == 0 or not self.plan.is_python:
+            return self.threads.get(number)
+        if not 0 < number <= self.wf_run.greatest_threadrun_number:
+            return None
+        found = self.context.load(INACTIVE_THREAD_RUNS, self.prefix + inactive_thread_run_part(number))
+        return None if found is None else found.thread_run
+
+    def inactive(self, number: int) -> InactiveThreadRun:
+        found = self.context.load(INACTIVE_THREAD_RUNS, self.prefix + inactive_thread_run_part(number))
+        if found is None:
+            raise AssertionError(f"there is no thread {number}")
+        return found
+
+    def children(self, thread: ThreadRun) -> list[ThreadRun]:
+        """Returns the thread's direct children in the order of their creation, without archived and queued ones."""
+        if not thread.child_thread_ids:
+            return []
+        return [child for child in self.threads.values() if _is_child(child, thread.number)]
+
+    def has_queued_children(self, thread: ThreadRun) -> bool:
+        """Returns whether one of the thread's children is queued."""
+        queued = self.wf_run.thread_run_queue
+        return bool(queued) and not set(queued).isdisjoint(thread.child_thread_ids)
+
+    def parent(self, thread: ThreadRun) -> ThreadRun | None:
+        return self.thread(thread.parent_thread_id) if thread.HasField("parent_thread_id") else None
+
+
+def _is_child(thread: ThreadRun, parent: int) -> bool:
+    return thread.parent_thread_id == parent and thread.HasField("parent_thread_id")
+
+
+def destination(plan: WorkflowMigrationPlan) -> WfSpecId:
+    """Returns the version of the WfSpec that the plan migrates to."""
+    return WfSpecId(name=plan.old_wfSpec.name, major_version=plan.major_version, revision=plan.revision)
+
+
+WAKE = messages.MessageKind("MoveWfRun", WfRunId)
+
+
+def wake(context: Context, wf_run_id: WfRunId) -> None:
+    """Advances the WfRun after this transaction. Call it for every change that the WfRun may be waiting for."""
+    context.send(WAKE, wf_run_id)
+
+
+WAKE_THREAD = messages.MessageKind("MoveThreadRun", NodeRunId)
+
+
+def wake_thread(context: Context, node_run_id: NodeRunId) -> None:
+    """Like `wake`, for a change that only the NodeRun's thread can be waiting for."""
+    context.send(WAKE_THREAD, node_run_id)
+
+
+def wake_parent(context: Context, id: WfRunId, child: WfRun | None) -> None:
+    """Wakes the parent of a finished or deleted WfRun. In a Python parent, only the waiting thread is woken."""
+    parent = find(context, id.parent_wf_run_id)
+    if parent is None or not parent.plan.is_python:
+        wake(context, id.parent_wf_run_id)
+    elif child is not None and child.parent_trigger.HasField("waiting_node_run"):
+        wake_thread(context, child.parent_trigger.waiting_node_run)
+
+
+def awaiting_parent(child: Run) -> Run | None:
+    """Returns the WfRun that waits, or has waited, for this child. None if there is none, or if it was deleted.
+
+    A child outlives its parent, and its `parent_trigger` then also matches a later WfRun with the parent's id.
+    """
+    if not child.wf_run.parent_trigger.HasField("waiting_node_run"):
+        return None
+    context, id = child.context, child.wf_run.parent_trigger.waiting_node_run
+    parent = find(context, id.wf_run_id)
+    if parent is None or not version.CHECKED_PARENT.is_active(context.txn):
+        return parent
+    if (waiting := parent.find_node_run(id.thread_run_number, id.position)) is not None:
+        awaited = keys.wf_run(context.tenant, waiting.wait_for_child_wf.child_wf_run_id)
+        return parent if awaited == child.prefix else None
+    # Either `steps_kept` has deleted the NodeRun, or a later WfRun has not reached that position.
+    lead_ms = milliseconds(child.wf_run.start_time) - milliseconds(parent.wf_run.start_time)
+    return parent if lead_ms > 0 or (lead_ms == 0 and parent.plan.spec.retention_policy.steps_kept) else None
+
+
+REPORT_TO_SCHEDULE = messages.MessageKind("ReportScheduledRun", ScheduledRunReport)
+
+
+def report_to_schedule(context: Context, wf_run: WfRun, status: LHStatus) -> None:
+    """Tells the schedule that started the WfRun that it has finished, or with HALTED that it was deleted before."""
+    report = ScheduledRunReport(schedule_id=wf_run.scheduled_by.schedule_id, run=wf_run.id.id, status=status)
+    context.send(REPORT_TO_SCHEDULE, report)
+
+
+DELETE_WITH_CHILDREN = messages.MessageKind("DeleteWfRunWithChildren", NodeRunId)
+"""Deletes a finished WfRun, after the children that its NodeRuns from this one on have waited for."""
+
+
+def delete_awaited_child(context: Context, node_run: NodeRun) -> None:
+    """Deletes the finished child that this NodeRun has waited for, unless the child has a retention of its own."""
+    if not node_run.wait_for_child_wf.HasField("child_wf_run_id"):
+        return
+    child = find(context, node_run.wait_for_child_wf.child_wf_run_id)
+    if child is None or child.wf_run.parent_trigger.waiting_node_run != node_run.id:
+        return
+    if not child.plan.spec.retention_policy.HasField("seconds_after_wf_termination"):
+        context.send(DELETE_WITH_CHILDREN, NodeRunId(wf_run_id=child.wf_run.id))
+
+
+def find(context: Context, wf_run_id: WfRunId) -> Run | None:
+    """Returns the WfRun, or None. A WfRun that is being deleted has no threads, and counts as missing."""
+    prefix = keys.wf_run(context.tenant, wf_run_id)
+    wf_run = context.load(WF_RUNS, prefix + keys.PART_WF_RUN)
+    if wf_run is None or not wf_run.thread_runs:
+        return None
+    known: Run | None = context.derived.get(prefix)
+    if known is not None and known.wf_run is wf_run:
+        return known
+    plan = context.plan(wf_spec_key(context.tenant, wf_run.wf_spec_id))
+    if plan is None:
+        raise AssertionError(f"the WfSpec of WfRun {keys.wf_run_text(wf_run_id)} is gone")
+    return Run(context, prefix, wf_run, plan)
+
+
+def require(context: Context, wf_run_id: WfRunId) -> Run:
+    """Returns the WfRun.
+
+    Raises:
+        Rejection: NOT_FOUND.
+    """
+    run = find(context, wf_run_id)
+    if run is None:
+        raise not_found(f"Couldn't find WfRun {keys.wf_run_text(wf_run_id)}")
+    return run

@@ -1,0 +1,163 @@
+"""The route of every RPC: which partitions serve a request.
+
+A route depends only on the request and its caller. A gateway therefore needs no state to find it, and the partition
+that receives the request can check it (`ownership.py`).
+"""
+
+from collections.abc import Callable, Mapping
+from enum import Enum
+from operator import attrgetter
+from types import MappingProxyType
+from typing import Any, Final, NamedTuple
+
+from google.protobuf.message import Message
+
+from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
+from konik.api.pb.ids_pb2 import CorrelatedEventId, ScheduledWfRunId, WfRunId
+from konik.api.pb.queries_pb2 import SearchWfRunRequest
+from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
+from konik.statemachine.entry import ClientId
+from konik.statemachine.runs import ids
+from konik.statemachine.topology import slots
+
+
+class Reach(Enum):
+    """Which partitions serve a request."""
+
+    SLOT = "slot"
+    """The partition that owns the slot of the request's home."""
+    DEFINITIONS = "definitions"
+    """Partition 0."""
+    ANY = "any"
+    """Any one partition. It may still refuse the request with the slot of its home, as a partition always may."""
+    ALL = "all"
+    """Every partition. The answers of a query are merged, and a worker's stream polls all task queues."""
+
+
+class Route(NamedTuple):
+    """Where one request goes. `slot` has a meaning only with `Reach.SLOT`."""
+
+    reach: Reach
+    slot: int = 0
+
+
+DEFINITIONS: Final = Route(Reach.DEFINITIONS)
+ANY: Final = Route(Reach.ANY)
+ALL: Final = Route(Reach.ALL)
+
+
+def route(method: str, tenant: str, principal: str, client_id: ClientId | None, request: Any) -> Route:
+    """Returns the route of a call. `request` is parsed, and a method that derives an id needs a client id."""
+    rule = RULES[method]
+    found = rule(tenant, request)
+    if found is None and client_id is not None:
+        found = rule(tenant, type(request)(id=ids.of_client_id(tenant, principal, client_id)))
+    assert found is not None, f"a {method} without an id needs a client id before it is routed"
+    return found
+
+
+Rule = Callable[[str, Any], Route | None]
+"""Returns the route for a tenant and a request, or None if the home is an id that is derived from the client id."""
+
+
+def _always(route: Route) -> Rule:
+    return lambda tenant, request: route
+
+
+def _by(slot_of: Callable[[str, Any], int], field: str = "") -> Rule:
+    """Returns the rule for requests that hold the id of their home in `field`, or that are that id."""
+    if not field:
+        return lambda tenant, request: Route(Reach.SLOT, slot_of(tenant, request))
+    find = attrgetter(field)
+    return lambda tenant, request: Route(Reach.SLOT, slot_of(tenant, find(request)))
+
+
+def _run_wf(tenant: str, request: RunWfRequest) -> Route | None:
+    if request.HasField("parent_wf_run_id"):
+        return Route(Reach.SLOT, slots.of_wf_run(tenant, request.parent_wf_run_id))
+    return Route(Reach.SLOT, slots.of_wf_run(tenant, WfRunId(id=request.id))) if request.HasField("id") else None
+
+
+def _schedule_wf(tenant: str, request: ScheduleWfRequest) -> Route | None:
+    """The id that is derived for a schedule with options depends on its WfSpec, so only a partition can compute it."""
+    if request.HasField("id"):
+        return Route(Reach.SLOT, slots.of_schedule(tenant, ScheduledWfRunId(id=request.id)))
+    return ANY if request.HasField("options") else None
+
+
+def _put_correlated_event(tenant: str, request: PutCorrelatedEventRequest) -> Route:
+    id = CorrelatedEventId(key=request.key, external_event_def_id=request.external_event_def_id)
+    return Route(Reach.SLOT, slots.of_correlation(tenant, id))
+
+
+def _search_wf_run(tenant: str, request: SearchWfRunRequest) -> Route:
+    """All descendants of a run share its home."""
+    if request.HasField("parent_wf_run_id"):
+        return Route(Reach.SLOT, slots.of_wf_run(tenant, request.parent_wf_run_id))
+    return ALL
+
+
+def _bulk_jobs(tenant: str, request: Message) -> Route:
+    return Route(Reach.SLOT, slots.of_bulk_jobs(tenant))
+
+
+_METHODS_BY_RULE: Final[dict[Rule, str]] = {
+    # WfRuns and their parts.
+    _run_wf: "RunWf",
+    _search_wf_run: "SearchWfRun ListRuns",
+    _by(slots.of_wf_run): "GetWfRun AwaitWfRun",
+    _by(slots.of_wf_run, "id"): "DeleteWfRun",
+    _by(slots.of_wf_run, "wfRun_id"): "ApplyWorkflowMigrationPlan",
+    _by(slots.of_wf_run, "task_run_id.wf_run_id"): "ReportTask PutCheckpoint",
+    _by(slots.of_wf_run, "task_run.wf_run_id"): "GetCheckpoint",
+    _by(slots.of_wf_run, "wf_run_id"): """
+        StopWfRun ResumeWfRun AbortWfRun TerminateWfRun RescueThreadRun GetInactiveThreadRun ListThreadRuns
+        GetNodeRun ListNodeRuns GetTaskRun ListTaskRuns GetUserTaskRun ListUserTaskRuns GetVariable ListVariables
+        PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply
+        GetWorkflowEvent ListWorkflowEvents AwaitWorkflowEvent AwaitWorkflowEvents
+    """,
+    _by(slots.of_wf_run, "user_task_run_id.wf_run_id"): """
+        AssignUserTaskRun CompleteUserTaskRun CancelUserTaskRun SaveUserTaskRunProgress
+        PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment
+    """,
+    # Correlation keys, schedules and bulk jobs.
+    _put_correlated_event: "PutCorrelatedEvent",
+    _by(slots.of_correlation): "GetCorrelatedEvent",
+    _by(slots.of_correlation, "id"): "DeleteCorrelatedEvent",
+    _schedule_wf: "ScheduleWf",
+    _by(slots.of_schedule): "GetScheduledWfRun PauseSchedule ResumeSchedule TriggerSchedule CancelBackfill",
+    _by(slots.of_schedule, "id"): "BackfillSchedule RefreshTimeZone DeleteScheduledWfRun",
+    _bulk_jobs: "CreateBulkJob ResolveIncident GetBulkJob SearchBulkJob DeleteBulkJob",
+    # Changes and searches of definitions, and what only partition 0 records: workers, and the use of quotas.
+    _always(DEFINITIONS): """
+        PutWfSpec DeleteWfSpec SearchWfSpec MigrateWfSpec
+        PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan SearchWorkflowMigrationPlan
+        PutTaskDef DeleteTaskDef SearchTaskDef PutUserTaskDef DeleteUserTaskDef SearchUserTaskDef
+        PutStructDef DeleteStructDef SearchStructDef
+        PutExternalEventDef DeleteExternalEventDef SearchExternalEventDef
+        PutWorkflowEventDef DeleteWorkflowEventDef SearchWorkflowEventDef
+        PutTenant SearchTenant PutPrincipal DeletePrincipal SearchPrincipal PutQuota DeleteQuota SearchQuota
+        RegisterTaskWorker GetTaskWorkerGroup ListQuotaUsageMetrics GetMachineVersion
+    """,
+    # Reads of one definition, of which every partition has a copy.
+    _always(ANY): """
+        GetWfSpec GetLatestWfSpec GetWorkflowMigrationPlan GetTaskDef GetUserTaskDef GetLatestUserTaskDef
+        GetStructDef ValidateStructDefEvolution GetExternalEventDef GetWorkflowEventDef
+        GetTenant GetPrincipal GetQuota Whoami GetServerVersion
+    """,
+    # Indexes, counts, metric windows and task queues, which each partition keeps for its own objects.
+    _always(ALL): """
+        SearchVariable SearchNodeRun SearchTaskRun SearchUserTaskRun SearchScheduledWfRun ListSchedules
+        SearchExternalEvent SearchWorkflowEvent SearchCorrelatedEvent ListIncidents ListIncidentRuns
+        CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues GetTaskTimes
+        ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow
+        GetWfSpecMetricsWindow GetTaskDefMetricsWindow PollTask
+    """,
+}
+
+RULES: Final[Mapping[str, Rule]] = MappingProxyType(
+    {method: rule for rule, methods in _METHODS_BY_RULE.items() for method in methods.split()}
+)
+"""The rule of each RPC, by its name. Internal commands have none, because their sender chooses the partition."""
+
+assert len(RULES) == sum(len(methods.split()) for methods in _METHODS_BY_RULE.values()), "an RPC has two routes"
