@@ -11,11 +11,10 @@ from google.protobuf.message import Message
 
 from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.struct_def_pb2 import StructDef
-from konik.statemachine import limits
+from konik.statemachine import limits, meta
 from konik.statemachine.budget import FuelBudget
 from konik.statemachine.entry import Command, Effect
 from konik.statemachine.indexing import index_entries
-from konik.statemachine.meta import term
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import Permission
 from konik.statemachine.rejection import Code, Rejection
@@ -305,7 +304,7 @@ class Context(Reader):
         one's state uses other terms, so their ids differ too.
         """
         partition = routing.own_number(self.txn) if self.is_partitioned else 0
-        return f"{partition:02x}{term.current(self.txn):010x}{self.index:012x}{self.next_number():08x}"
+        return f"{partition:02x}{meta.term(self.txn):010x}{self.index:012x}{self.next_number():08x}"
 
     def flush(self) -> None:
         """Writes the changed objects and their index entries into the transaction."""

@@ -22,8 +22,8 @@ from konik.statemachine.partitions import surveys
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.timing import background, timers
-from konik.statemachine.topology import ownership
+from konik.statemachine.timing import timers
+from konik.statemachine.topology import routing
 
 NONCE_BYTES = 16
 
@@ -106,7 +106,7 @@ def remember(view: View, command: Command, result: Result, now_ms: int) -> None:
     """
     packed = _pack(command, result)
     view.put(_result_key(command.id), packed)
-    if command.client_id is not None and ownership.refused_slot(result) is None:
+    if command.client_id is not None and routing.refused_slot(result) is None:
         _remember_client(view, command, command.client_id, packed, now_ms)
         _expire_client_ids(view, command.tenant, now_ms, limits.CLIENT_IDS_EXPIRED_PER_COMMAND)
 
@@ -188,7 +188,7 @@ def _on_client_ids_expired(context: Context, subject: Empty, created_ms: int) ->
     """Deletes expired ids. Commands normally do this, but the tenant may never send another one."""
     txn, tenant, batch = context.txn, context.tenant, limits.CLIENT_IDS_EXPIRED_PER_BATCH
     if _expire_client_ids(txn, tenant, context.now_ms, batch) == batch:
-        background.schedule_next(context, _count_key(tenant), Timer(client_ids=subject))
+        timers.schedule_batch(context, _count_key(tenant), Timer(client_ids=subject))
     elif _number(txn, _count_key(tenant)):
         _start_expiry_timer(txn, tenant, context.now_ms)
     else:

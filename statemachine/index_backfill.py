@@ -15,7 +15,7 @@ from konik.statemachine.indexing import index_entries, index_keys
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import PARTS, TENANTS, Table, tenant_key
-from konik.statemachine.timing import background, timers
+from konik.statemachine.timing import timers
 
 
 def begin(context: Context, letter: bytes) -> None:
@@ -86,4 +86,4 @@ def _finish(context: Context, letter: bytes) -> None:
 
 def _schedule_batch(context: Context, letter: bytes, begin: bytes = b"") -> None:
     timer = Timer(index_filling=IndexFilling(index=letter, begin=begin))
-    background.schedule_next(context, keys.INDEX + letter, timer)
+    timers.schedule_batch(context, keys.INDEX + letter, timer)

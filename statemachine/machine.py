@@ -18,22 +18,34 @@ from google.protobuf.message import Message
 
 from konik.api.pb.internal_pb2 import Timer
 from konik.statemachine import (
+    budget,
     commands,
     dedup,
     engines,
     internal_errors,
     limits,
     messages,
+    meta,
     metrics,
     queries,
     runs,
-    tenant_activity,
     version,
 )
 from konik.statemachine.budget import FuelBudget
+from konik.statemachine.commands import security
 from konik.statemachine.context import Context, Counted, Plans, Reader, Sent
-from konik.statemachine.entry import Accepted, Batch, Command, Effect, Process, Result, TransactionOutput, ok, rejected
-from konik.statemachine.meta import genesis, term
+from konik.statemachine.entry import (
+    Accepted,
+    Batch,
+    Command,
+    Delivery,
+    Effect,
+    Process,
+    Result,
+    TransactionOutput,
+    ok,
+    rejected,
+)
 from konik.statemachine.metrics import counters
 from konik.statemachine.partitions import definitions, homes, outbox
 from konik.statemachine.queries.merging import merges
@@ -44,7 +56,6 @@ from konik.statemachine.release import THIS, Release
 from konik.statemachine.requests import Requests
 from konik.statemachine.runs import dispatch
 from konik.statemachine.runs.tasks import queue
-from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.statemachine.security import access, audit
 from konik.statemachine.security.subject import name_of
 from konik.statemachine.splits import phases
@@ -52,8 +63,8 @@ from konik.statemachine.splits.views import SplitViews
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFERRED
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.timing import entry_time, timers
-from konik.statemachine.topology import ownership, routes, routing
+from konik.statemachine.timing import timers
+from konik.statemachine.topology import routes, routing
 
 _INTERNAL = "An unexpected internal error occurred; the log of the server has the details."
 
@@ -111,12 +122,12 @@ class Machine:
     @property
     def time_ms(self) -> int:
         """The time of the last applied entry, in milliseconds since the epoch."""
-        return entry_time.now_ms(self._view)
+        return meta.now_ms(self._view)
 
     @property
     def term(self) -> int:
         """The Raft term of the last leader whose first entry is applied."""
-        return term.current(self._view)
+        return meta.term(self._view)
 
     @property
     def version(self) -> int:
@@ -146,7 +157,7 @@ class Machine:
         """Applies entry `index`, the first of a new leader's term, which drops all tickets of earlier terms."""
         if raft_term <= self.term:
             raise AssertionError(f"term {raft_term} begins after term {self.term}")
-        self._view.put(term.KEY, keys.long(raft_term))
+        self._view.put(meta.TERM_KEY, keys.long(raft_term))
         progress = _Progress(index, self.time_ms)
         context = self._context("", "", progress.time_ms, index, progress.used)
         self._transact_or_recover(progress, context, lambda context, _: queue.drop_all(context), None, None)
@@ -163,16 +174,16 @@ class Machine:
         5. A split takes its next step, if one is due.
         """
         version.check(entry.version, self._release.known, f"entry {index}")
-        if self._view.get(entry_time.KEY) is None:
-            genesis.write(self._view, entry.time_ms)
+        if self._view.get(meta.TIME_KEY) is None:
+            security.write_initial_state(self._view, entry.time_ms)
         now_ms = self.time_ms
         if entry.time_ms < now_ms:
             raise AssertionError(f"time decreases at entry {index}: from {now_ms} to {entry.time_ms}")
-        self._view.put(entry_time.KEY, keys.long(entry.time_ms))
+        self._view.put(meta.TIME_KEY, keys.long(entry.time_ms))
         for floor in entry.floors:
             dedup.raise_floor(self._view, floor)
         if version.TENANT_ACTIVITY.is_in(entry.version):
-            tenant_activity.note(self._view, entry.commands, entry.time_ms)
+            budget.note_tenants(self._view, entry.commands, entry.time_ms)
         progress = _Progress(index, entry.time_ms)
         self._budget.begin_phase()
         yield from self._fire_timers(progress)
@@ -219,7 +230,7 @@ class Machine:
             parsed = self._read(registered, request or b"", view)
             route = routes.RULES[method](tenant, parsed)
             if route and route.reach is routes.Reach.SLOT and table.owner(route.slot) != routing.own_number(view):
-                ownership.require(view, route.slot)
+                routing.require_slot(view, route.slot)
         name = (
             None
             if request is None

@@ -3,6 +3,7 @@
 import re
 from typing import Final
 
+from konik.api.pb.enums_pb2 import LHErrorType
 from konik.statemachine.limits import PRINCIPAL_ID_CHARACTERS_MAX, TENANT_ID_CHARACTERS_MAX
 from konik.statemachine.rejection import invalid
 
@@ -51,3 +52,7 @@ def require_workflow_event_name(text: str) -> None:
     """
     if not text or "/" in text:
         raise invalid("WorkflowEventDefName must not be empty and must not contain a slash")
+
+
+# The names of technical errors. Every other name is a business exception.
+TECHNICAL_FAILURES = frozenset(LHErrorType.keys())

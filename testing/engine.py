@@ -10,14 +10,12 @@ from sortedcontainers import SortedList  # pyright: ignore[reportMissingTypeStub
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS
 from konik.api.pb.internal_pb2 import OfferTickets
 from konik.api.pb.task_requests_pb2 import PollTaskResponse, ReportTaskRun, ScheduledTask
-from konik.statemachine import admission, version
-from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Effect, Result, rejected
+from konik.statemachine import admission, meta, version
+from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Delivery, Effect, Result, rejected
 from konik.statemachine.machine import Machine
-from konik.statemachine.meta import term
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS, Release
-from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
 from konik.statemachine.version import KNOWN
@@ -231,7 +229,7 @@ class Engine:
     def offer(self, *task_defs: str, raft_term: int | None = None, **more: Any) -> None:
         """Submits one ticket for each TaskDef. `more` may set node, nonce, worker, stream, version and revision."""
         offer = OfferTickets(node=more.get("node", NODE), nonce=more.get("nonce", NONCE))
-        offer.term = term.current(self.view) if raft_term is None else raft_term
+        offer.term = meta.term(self.view) if raft_term is None else raft_term
         for task_def in task_defs:
             self.tickets += 1
             offer.tickets.add(

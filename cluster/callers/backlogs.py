@@ -4,8 +4,8 @@ from collections.abc import Callable
 from itertools import islice
 from typing import Final
 
+from konik.statemachine.entry import QueueChanged
 from konik.statemachine.runs.tasks import queue
-from konik.statemachine.runs.tasks.delivery import QueueChanged
 from konik.statemachine.storage.transaction import View
 
 COUNTED_MAX: Final = 100

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.worker_pb2 import HeldAttempt
-from konik.statemachine.runs.tasks.delivery import Cancellation
+from konik.statemachine.entry import Cancellation
 from konik.statemachine.storage.tables import TASK_RUNS, task_run_key
 from konik.statemachine.storage.transaction import View
 

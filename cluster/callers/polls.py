@@ -35,9 +35,8 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster.callers.fairness import Budget
 from konik.cluster.callers.poll_limits import TICKETS_PER_COMMAND_MAX, Allowance, PollLimits
 from konik.cluster.clock import Clock, Scheduler
-from konik.statemachine.entry import Process, Result
+from konik.statemachine.entry import Delivery, Process, Result
 from konik.statemachine.rejection import Code
-from konik.statemachine.runs.tasks.delivery import Delivery
 
 BATCH_SECONDS = 0.005
 """How long tickets and delivery reports may wait, so that one command carries several."""

@@ -20,13 +20,15 @@ from konik.cluster.consensus.driver import Driver
 from konik.cluster.entries import command
 from konik.cluster.peers import frames
 from konik.statemachine.entry import (
+    Cancellation,
     CommandId,
+    Delivery,
     Effect,
     KeyChanged,
     Process,
+    QueueChanged,
 )
 from konik.statemachine.release import Release
-from konik.statemachine.runs.tasks.delivery import Cancellation, Delivery, QueueChanged
 from konik.statemachine.storage.transaction import View
 
 

@@ -20,16 +20,16 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, Node, ThreadVarDef
 from konik.cluster.format0 import messages
+from konik.statemachine import meta
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Process
-from konik.statemachine.meta import term
 from konik.statemachine.registry import METHODS, Method
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.tasks import attempts, queue, task_runs
 from konik.statemachine.storage import keys, tables
-from konik.statemachine.timing.timestamps import set_timestamp
+from konik.statemachine.storage.encoding import set_timestamp
 
 _UNCHANGED: Final = (
     "konik.ConfigureCluster",
@@ -219,7 +219,7 @@ def _holders(context: Context, process: Process, wanted: list[AttemptRef]) -> li
 def _offer_tickets(context: Context, request: Any) -> Empty:
     process = Process(request.node, request.nonce)
     queue.confirm_delivery(context, process, _holders(context, process, request.delivered))
-    if request.term == term.current(context.txn):
+    if request.term == meta.term(context.txn):
         queue.poll(context, process, request.tickets)
     return Empty()
 

@@ -19,15 +19,15 @@ from konik.cluster.raft.membership import is_membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.errors import StoreError
 from konik.cluster.store.store import Store
+from konik.statemachine import meta
 from konik.statemachine.context import Context, Plans
-from konik.statemachine.entry import Batch, Command, Result
+from konik.statemachine.entry import Batch, Command, Delivery, Result
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS
-from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.statemachine.storage import keys, tables
-from konik.statemachine.timing import entry_time, timers
-from konik.statemachine.timing.timestamps import milliseconds
+from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.timing import timers
 
 log = structlog.get_logger()
 
@@ -50,7 +50,7 @@ def replay(tail: Sequence[Entry], target: MigrationTarget) -> None:
 
 def _drop_timers_of_deleted_runs(store: Store) -> None:
     """Format 0 kept such timers and format 1 deletes some, so which ones remain would depend on the checkpoint."""
-    context = Context(store, Plans(), TENANT, "", entry_time.now_ms(store), index=0, counter=0)
+    context = Context(store, Plans(), TENANT, "", meta.now_ms(store), index=0, counter=0)
     for key, raw in store.scan(*timers.RANGE):
         timer = tables.TIMERS.parse(raw)
         subject = getattr(timer, timer.WhichOneof("subject") or "")

@@ -29,14 +29,14 @@ from konik.cluster.format0.messages import QueuedAttempt
 from konik.cluster.store.errors import UnknownStateFormat
 from konik.cluster.store.image import MAP_BYTES, PAGE_BYTES, TABLES, Checkpoint, Image
 from konik.cluster.store.store import Store
-from konik.statemachine import limits
+from konik.statemachine import limits, meta
 from konik.statemachine.context import Context, Plans
 from konik.statemachine.dedup import NONCE_BYTES
 from konik.statemachine.security.access import DEFAULT_TENANT
 from konik.statemachine.storage import keys, tables
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import Table
-from konik.statemachine.timing import entry_time, timers
-from konik.statemachine.timing.timestamps import milliseconds
+from konik.statemachine.timing import timers
 
 BATCH_KEYS: Final = 50_000
 BATCH_BYTES: Final = 32 << 20
@@ -115,7 +115,7 @@ def convert_state(source: Image, target: MigrationTarget) -> None:
         table = bytes([byte])
         if table not in _CONVERTERS and source.has_in(table, keys.after(table)):
             raise _unknown(table)
-    plans, now_ms, done = Plans(), entry_time.now_ms(source), 0
+    plans, now_ms, done = Plans(), meta.now_ms(source), 0
     for table, convert in _CONVERTERS.items():
         for key, value in source.scan(table, keys.after(table)):
             context = Context(target.store, plans, TENANT, "", now_ms, index=0, counter=0)

@@ -30,9 +30,8 @@ from konik.statemachine.entry import ClientId, Result, refused
 from konik.statemachine.registry import METHODS, SURVEYS, traits_of
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routes
-from konik.statemachine.topology.ownership import refused_slot
 from konik.statemachine.topology.routes import Reach, Route
-from konik.statemachine.topology.routing import DEFINITIONS, Routing
+from konik.statemachine.topology.routing import DEFINITIONS, Routing, refused_slot
 
 STARTING: Final = refused(Code.UNAVAILABLE, "this node has not heard from any partition yet; try again")
 

@@ -23,7 +23,7 @@ from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE, Result, refused
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
-from konik.statemachine.topology.ownership import refused_slot
+from konik.statemachine.topology.routing import refused_slot
 
 RETRY_SECONDS: Final = 0.05
 """The pause after a replica has refused a request because it is stopping. Its status may not say so yet."""

@@ -16,11 +16,9 @@ from konik.cluster.callers.proposer import Proposer
 from konik.cluster.clock import Clock, Scheduler, Timer
 from konik.cluster.consensus.network import Peer
 from konik.cluster.maintenance.members import Members
-from konik.statemachine import dedup, version
+from konik.statemachine import dedup, meta, version
 from konik.statemachine.entry import Process, Result
-from konik.statemachine.meta import cluster_config, randomness
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.timing import entry_time
 
 NODE_LOSS_SECONDS = 5.0
 """How long a member must be unreachable before its undelivered tasks are reassigned."""
@@ -146,7 +144,7 @@ class LeaderDuties:
         configured.CopyFrom(self._configured())
         if not version.THREAD_LIMIT_SETTING.is_in(self._version):
             configured.ClearField("fail_at_thread_limit")  # Version 1 drops the field, so it would never be stored.
-        if not self._configuring and configured != cluster_config.members(self._view):
+        if not self._configuring and configured != meta.members(self._view):
             self._configuring = True
             request = configured.SerializeToString(deterministic=True)
             self._proposer.submit_own("konik.ConfigureCluster", request, self._on_configured)
@@ -159,7 +157,7 @@ class LeaderDuties:
 
         A new cluster does not wait for founders that have not started, since its first clients need that version.
         """
-        if entry_time.now_ms(self._view) == 0:
+        if meta.now_ms(self._view) == 0:
             processes = {node: peer for node, peer in processes.items() if peer is not None} or processes
         present = [peer.machine_version for peer in processes.values() if peer is not None]
         if len(present) == len(processes) and min(present) > self._version:
@@ -177,7 +175,7 @@ class LeaderDuties:
         """Draws a new random secret once per term, so that a restored cluster does not repeat the old one's values."""
         if not self._has_set_secret and version.RANDOM_IDS.is_in(self._version):
             self._has_set_secret = True
-            request = SetRandomSecret(secret=self._random_bytes(randomness.SECRET_BYTES))
+            request = SetRandomSecret(secret=self._random_bytes(meta.SECRET_BYTES))
             self._proposer.submit_own("konik.SetRandomSecret", request.SerializeToString())
 
     def _check_sessions(self, processes: Mapping[str, Peer | None], now: float) -> None:

@@ -17,8 +17,7 @@ from konik.statemachine.partitions import definitions
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing
-from konik.statemachine.topology.ownership import refused_slot
-from konik.statemachine.topology.routing import Routing
+from konik.statemachine.topology.routing import Routing, refused_slot
 
 START_SECONDS_MAX: Final = 15.0
 START_POLL_SECONDS: Final = 0.05

@@ -23,11 +23,10 @@ from konik.cluster.node import Replica
 from konik.cluster.recovery import backup_file
 from konik.cluster.replica.frontend import Frontend
 from konik.cluster.replica.metrics import LAST_BACKUP
-from konik.statemachine import version
+from konik.statemachine import meta, version
 from konik.statemachine.partitions import backups
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.splits import records
-from konik.statemachine.timing import entry_time
 from konik.statemachine.topology import routing
 
 PAUSE_SECONDS_MAX: Final = 5.0
@@ -228,7 +227,7 @@ class Backups:
             node=replica.config.node,
             index=snapshot.index,
             term=snapshot.term,
-            time_ms=entry_time.now_ms(store.image),
+            time_ms=meta.now_ms(store.image),
             machine_version=version.active(store.image),
             version=release.VERSION,
             size=snapshot.size,

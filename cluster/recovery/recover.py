@@ -39,13 +39,12 @@ from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint
 from konik.cluster.store.snapshot import DATA_FILE
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.cluster.store.store import Store
-from konik.statemachine import version
+from konik.statemachine import meta, version
 from konik.statemachine.entry import Accepted
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import definitions
 from konik.statemachine.release import THIS
 from konik.statemachine.splits import plans, records
-from konik.statemachine.timing import entry_time
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import Routing
 
@@ -99,7 +98,7 @@ def _finish_starting(store: Store) -> None:
     Partition 0 would tell the parent to, but its longer log may have recorded the end of the split already.
     """
     if (split := records.load(store)) is not None and split.phase == Split.STARTING:
-        split.phase, split.due_ms = Split.CLEANING, entry_time.now_ms(store)
+        split.phase, split.due_ms = Split.CLEANING, meta.now_ms(store)
         records.save(store, split)
 
 
@@ -247,8 +246,8 @@ class Survivor:
 
         old, remains = self.final.routing, self.remains
         total = self.final.hash + table_hash(table) - (0 if old is routing.SINGLE else table_hash(old.table))
-        meta = {MEMBERS: remains.members.pack()}
-        return replace(checkpoint, index=remains.index, term=remains.term, hash=total % MODULUS, meta=meta)
+        members = {MEMBERS: remains.members.pack()}
+        return replace(checkpoint, index=remains.index, term=remains.term, hash=total % MODULUS, meta=members)
 
 
 def _read_state(state: Path, identity: Identity, new: Config) -> tuple[Checkpoint, int, bool]:
@@ -270,7 +269,7 @@ def _read_state(state: Path, identity: Identity, new: Config) -> tuple[Checkpoin
         if store.recount() != found.hash:
             raise StoreError(f"{state} has a wrong checksum")
         version.check(version.active(store), THIS.known, "the state")
-        return found, entry_time.now_ms(store), routing.current(store) is not routing.SINGLE or plans.in_progress(store)
+        return found, meta.now_ms(store), routing.current(store) is not routing.SINGLE or plans.in_progress(store)
     finally:
         image.close()
 

@@ -43,8 +43,7 @@ from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint
 from konik.cluster.store.snapshot import DATA_FILE
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.cluster.store.store import Store
-from konik.statemachine import version
-from konik.statemachine.meta import cluster_config
+from konik.statemachine import meta, version
 from konik.statemachine.partitions import backups
 from konik.statemachine.release import THIS
 from konik.statemachine.topology import routing
@@ -228,7 +227,7 @@ def _assign(directory: Path, config: Config, placed: Routing | None) -> _Unpacke
         found = image.checkpoint()
         assert found is not None
         placed = placed or _placed(routing.current(image), config)
-        changes: dict[bytes, bytes | None] = {cluster_config.KEY: None}
+        changes: dict[bytes, bytes | None] = {meta.MEMBERS_KEY: None}
         if placed is not SINGLE:
             changes[routing.TABLE_KEY] = placed.table.SerializeToString(deterministic=True)
         total = found.hash

@@ -21,7 +21,7 @@ from konik.cluster.clock import Clock
 from konik.cluster.replica.services import Services
 from konik.cluster.tickets import protocol
 from konik.cluster.tickets.protocol import HEARTBEAT_SECONDS, SILENT_SECONDS_MAX, Message
-from konik.statemachine.runs.tasks.delivery import Delivery
+from konik.statemachine.entry import Delivery
 
 RECOUNTED_PER_HEARTBEAT: Final = 8
 """How many backlogs are counted again without a signal. Tasks that move away in a split leave the queue without one."""

@@ -35,9 +35,9 @@ from konik.statemachine.runs import deletion
 from konik.statemachine.runs.incidents import resolution
 from konik.statemachine.security.subject import wf_spec_of_job
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import BULK_JOBS, WF_RUNS, bulk_job_key, wf_run_key
-from konik.statemachine.timing import background, timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+from konik.statemachine.timing import timers
 from konik.statemachine.topology import routing
 
 _STATUSES: Final = (COMPLETED, HALTED, ERROR, EXCEPTION)
@@ -101,7 +101,7 @@ def _oldest_running(context: Context) -> BulkJobId | None:
 
 
 def _schedule_batch(context: Context, work: BulkWork) -> None:
-    background.schedule_next(context, keys.BULK_JOB + keys.text(context.tenant), Timer(bulk_work=work))
+    timers.schedule_batch(context, keys.BULK_JOB + keys.text(context.tenant), Timer(bulk_work=work))
 
 
 @timers.on("bulk_work")

@@ -28,9 +28,9 @@ from konik.statemachine.partitions import outbox
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import MIGRATION_PLANS, WF_SPECS, migration_plan_key, wf_spec_key
-from konik.statemachine.timing import background, timers
-from konik.statemachine.timing.timestamps import milliseconds
+from konik.statemachine.timing import timers
 
 
 @command("MigrateWfSpec", MigrateWfSpecRequest, (ACL_WORKFLOW, WRITE_METADATA), "old_wf_spec")
@@ -89,7 +89,7 @@ _START: Final = messages.MessageKind("StartMigration", MigrationStart, _start)
 
 def _go_on(context: Context, work: MigrationWork, created_ms: int) -> None:
     timer = Timer(migration_work=work, subject_created_ms=created_ms)
-    background.schedule_next(context, migration_plan_key(context.tenant, work.plan), timer)
+    timers.schedule_batch(context, migration_plan_key(context.tenant, work.plan), timer)
 
 
 @timers.on("migration_work")

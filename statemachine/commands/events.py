@@ -12,16 +12,21 @@ from konik.api.pb.event_requests_pb2 import (
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent, ExternalEventDef
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventId
 from konik.api.pb.internal_pb2 import Timer
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.runs_pb2 import PutRequestRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import StoredAnswer, Traits, command
-from konik.statemachine.rejection import already_exists, invalid
-from konik.statemachine.runs import dispatch
+from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid
+from konik.statemachine.runs import dispatch, wf_runs
 from konik.statemachine.runs.events import correlation, external_events, queues
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
     EXTERNAL_EVENT_DEFS,
@@ -31,10 +36,9 @@ from konik.statemachine.storage.tables import (
     external_event_key,
 )
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
-from konik.statemachine.values.wf_run_ids import ancestors
+from konik.statemachine.values.value import ancestors
 
 
 @command("PutExternalEvent", PutExternalEventRequest, (ACL_EXTERNAL_EVENT, RUN), "external_event_def_id")
@@ -144,3 +148,89 @@ def _on_correlated_event_expired(context: Context, subject: CorrelatedEventId, c
         queues.advance(context, subject, queue)
     elif event is not None and milliseconds(event.created_at) == created_ms:
         context.remove(CORRELATED_EVENTS, event_key)
+
+
+@command(
+    "PutRequest", PutRequestRequest, (ACL_EXTERNAL_EVENT, RUN), "external_event_def_id", since=version.PYTHON_WORKFLOWS
+)
+def put_request(context: Context, request: PutRequestRequest) -> StoredAnswer:
+    """Stores a request for a WfRun, and returns it. A request whose guid the run already has is only returned.
+
+    Raises NOT_FOUND, or FAILED_PRECONDITION if no handler can answer.
+    """
+    run, definition = wf_runs.require(context, request.wf_run_id), request.external_event_def_id
+    event = PutExternalEventRequest(wf_run_id=run.wf_run.id, external_event_def_id=definition, content=request.content)
+    if request.HasField("guid"):
+        event.guid = request.guid
+        id = ExternalEventId(wf_run_id=run.wf_run.id, external_event_def_id=definition, guid=request.guid)
+        if context.load(EXTERNAL_EVENTS, key := external_event_key(context.tenant, id)) is not None:
+            return StoredAnswer(EXTERNAL_EVENTS, key)
+    _require_handler(run, definition.name)
+    return put_external_event(context, event)
+
+
+def _require_handler(run: Run, name: str) -> None:
+    id, main = keys.wf_run_text(run.wf_run.id), run.threads[0]
+    if not any(
+        each.replies and each.external_event_def_id.name == name for each in run.plan.entrypoint.spec.interrupt_defs
+    ):
+        raise failed_precondition(f"WfRun {id} of {run.wf_run.wf_spec_id.name} has no handler for the request {name}")
+    if main.status in TERMINAL:
+        raise failed_precondition(f"WfRun {id} has finished, so it cannot answer the request {name}")
+    if len(run.wf_run.pending_interrupts) >= limits.REQUESTS_QUEUED_MAX:
+        message = f"WfRun {id} has {limits.REQUESTS_QUEUED_MAX} requests and interrupts that wait; try again later"
+        raise Rejection(Code.RESOURCE_EXHAUSTED, message)
+
+
+def has_start_event(request: RunWfRequest) -> bool:
+    """Returns whether the request carries an event. Raises INVALID_ARGUMENT if that lacks its name."""
+    if request.HasField("event_def_id"):
+        return True
+    if request.HasField("event_content") or request.HasField("event_guid"):
+        raise invalid("event_content and event_guid need the event_def_id")
+    return False
+
+
+def has_delivered_start_event(run: Run, request: RunWfRequest) -> bool:
+    """Returns whether an earlier request has given the run an event with this request's guid."""
+    if not request.HasField("event_guid"):
+        return False
+    id = ExternalEventId(wf_run_id=run.wf_run.id, external_event_def_id=request.event_def_id, guid=request.event_guid)
+    return run.context.load(EXTERNAL_EVENTS, external_event_key(run.context.tenant, id)) is not None
+
+
+def deliver_start_event(run: Run, request: RunWfRequest) -> None:
+    """Stores the request's event for a new or existing run. A run that can never take it is refused."""
+    name, id = request.event_def_id.name, run.wf_run.id
+    run.context.require((ACL_EXTERNAL_EVENT, RUN), name)
+    if has_delivered_start_event(run, request):
+        return
+    if not _takes(run.plan, name):
+        spec = run.plan.spec.id
+        raise invalid(
+            f"version {spec.major_version}.{spec.revision} of {spec.name} neither waits for the event {name!r} nor "
+            "has a handler for it"
+        )
+    if run.wf_run.status in TERMINAL:
+        raise failed_precondition(
+            f"WfRun {keys.wf_run_text(id)} has finished, so it cannot take the event {name}. "
+            "Use another id, or replace finished runs with if_exists 'use-running'"
+        )
+    event = PutExternalEventRequest(
+        wf_run_id=id,
+        external_event_def_id=request.event_def_id,
+        content=request.event_content,
+        guid=request.event_guid if request.HasField("event_guid") else None,
+    )
+    put_external_event(run.context, event)
+
+
+def _takes(plan: Plan, name: str) -> bool:
+    return any(
+        name in thread.interrupts
+        or any(
+            node.kind == "external_event" and node.node.external_event.external_event_def_id.name == name
+            for node in thread.nodes.values()
+        )
+        for thread in plan.threads.values()
+    )

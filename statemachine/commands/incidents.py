@@ -12,7 +12,7 @@ from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records
 from konik.statemachine.storage.tables import INCIDENTS
-from konik.statemachine.topology import ownership, slots
+from konik.statemachine.topology import routing, slots
 
 _ACTIONS = (ResolveIncidentRequest.RESCUE, ResolveIncidentRequest.SKIP, ResolveIncidentRequest.ABORT)
 
@@ -29,7 +29,7 @@ def _own_totals(reader: Reader, request: ResolveIncidentRequest) -> IncidentTota
 @command("ResolveIncident", ResolveIncidentRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", since=version.INCIDENTS)
 def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJob:
     """Starts the job. Raises INVALID_ARGUMENT, NOT_FOUND, or FAILED_PRECONDITION if there is nothing to rescue."""
-    ownership.require(context.txn, slots.of_bulk_jobs(context.tenant))
+    routing.require_slot(context.txn, slots.of_bulk_jobs(context.tenant))
     if request.action not in _ACTIONS:
         raise invalid("action must be RESCUE, SKIP or ABORT")
     if not request.wf_spec_name or not request.id:

@@ -15,12 +15,12 @@ from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python import migration
 from konik.statemachine.plan import migrations
-from konik.statemachine.plan.checks.extensions import refuse_extensions
+from konik.statemachine.plan.checks.python import refuse_extensions
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import TERMINAL
-from konik.statemachine.storage.canonical import same
+from konik.statemachine.storage.encoding import same, set_timestamp
 from konik.statemachine.storage.tables import (
     MIGRATION_PLANS,
     WF_RUNS,
@@ -29,7 +29,6 @@ from konik.statemachine.storage.tables import (
     wf_run_key,
     wf_spec_key,
 )
-from konik.statemachine.timing.timestamps import set_timestamp
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.expressions.walk import walk
 from konik.statemachine.values.ingest import ingest

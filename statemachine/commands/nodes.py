@@ -22,11 +22,10 @@ from konik.api.pb.internal_pb2 import (
     Timer,
     WithdrawTickets,
 )
-from konik.statemachine import dedup, index_backfill, messages, version
+from konik.statemachine import dedup, index_backfill, messages, meta, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Process, ProcessLost
 from konik.statemachine.limits import ENDED_PROCESS_KEPT_MS
-from konik.statemachine.meta import cluster_config, randomness, term
 from konik.statemachine.metrics import counters
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
@@ -38,7 +37,7 @@ from konik.statemachine.timing import timers
 
 @internal("konik.ConfigureCluster", ConfigureCluster)
 def configure_cluster(context: Context, request: ConfigureCluster) -> Empty:
-    context.txn.put(cluster_config.KEY, request.SerializeToString(deterministic=True))
+    context.txn.put(meta.MEMBERS_KEY, request.SerializeToString(deterministic=True))
     return Empty()
 
 
@@ -59,9 +58,9 @@ def raise_version(context: Context, request: RaiseVersion) -> Empty:
 
 @internal("konik.SetRandomSecret", SetRandomSecret, since=version.RANDOM_IDS)
 def set_random_secret(context: Context, request: SetRandomSecret) -> Empty:
-    if len(request.secret) != randomness.SECRET_BYTES:
-        raise invalid(f"the secret has {len(request.secret)} bytes instead of {randomness.SECRET_BYTES}")
-    context.txn.put(randomness.KEY, request.secret)
+    if len(request.secret) != meta.SECRET_BYTES:
+        raise invalid(f"the secret has {len(request.secret)} bytes instead of {meta.SECRET_BYTES}")
+    context.txn.put(meta.SECRET_KEY, request.secret)
     return Empty()
 
 
@@ -80,7 +79,7 @@ def offer_tickets(context: Context, request: OfferTickets) -> Empty:
     """
     process = Process(request.node, request.nonce)
     queue.confirm_delivery(context, process, request.delivered[:])  # Lists are faster to iterate.
-    if request.term == term.current(context.txn):
+    if request.term == meta.term(context.txn):
         queue.poll(context, process, request.tickets[:])
     return Empty()
 

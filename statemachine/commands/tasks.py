@@ -19,8 +19,8 @@ from konik.api.pb.enums_pb2 import (
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.internal_pb2 import AttemptRef
 from konik.api.pb.security_pb2 import ACL_TASK, RUN
-from konik.api.pb.task_requests_pb2 import ReportTaskRun
-from konik.api.pb.task_run_pb2 import TaskAttempt
+from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun
+from konik.api.pb.task_run_pb2 import Checkpoint, TaskAttempt
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
@@ -29,9 +29,9 @@ from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.tasks import attempts, history, revisions, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds
 from konik.statemachine.values.errors import InvalidValue, MalformedJson
 from konik.statemachine.values.ingest import ingest, ingest_output
 
@@ -184,3 +184,26 @@ def _on_backoff_elapsed(context: Context, subject: TaskRunId, created_ms: int) -
         return
     attempts.end_backoff(task)
     task.save()
+
+
+@command("PutCheckpoint", PutCheckpointRequest, (ACL_TASK, RUN), "task_run_id", traits=Traits(from_worker=True))
+def put_checkpoint(context: Context, request: PutCheckpointRequest) -> PutCheckpointResponse:
+    """Stores the checkpoint and restarts the attempt's timeout.
+
+    If the attempt has finished, tells the worker to stop.
+    """
+    task = task_runs.find(context, request.task_run_id)
+    if task is None:
+        raise invalid("there is no such TaskRun: was its WfRun deleted?")
+    if not task.is_running(request.task_attempt):
+        return PutCheckpointResponse(flow_control_continue_type=PutCheckpointResponse.STOP_TASK)
+    checkpoint = Checkpoint(logs=request.logs if request.HasField("logs") else None)
+    checkpoint.id.task_run.CopyFrom(request.task_run_id)
+    checkpoint.id.checkpoint_number = task.task_run.total_checkpoints
+    try:
+        checkpoint.value.CopyFrom(ingest(request.value, None, "value", context))
+    except InvalidValue as error:
+        raise invalid(f"Invalid checkpoint: {error}") from error
+    set_timestamp(checkpoint.created_at, context.now_ms)
+    task.add_checkpoint(checkpoint)
+    return PutCheckpointResponse(created_checkpoint=checkpoint)

@@ -8,7 +8,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import version
 from konik.statemachine.context import Context
-from konik.statemachine.engines.littlehorse import stop_resume
+from konik.statemachine.engines.littlehorse import halts
 from konik.statemachine.engines.python.control import abort, pause, rescue, termination
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import failed_precondition, invalid
@@ -26,7 +26,7 @@ def stop_wf_run(context: Context, request: StopWfRunRequest) -> Empty:
     run = wf_runs.require(context, request.wf_run_id)
     thread = _thread(run, request.thread_run_number)
     if thread is not None:
-        (pause.pause if run.plan.is_python else stop_resume.stop)(run, thread)
+        (pause.pause if run.plan.is_python else halts.stop)(run, thread)
     return Empty()
 
 
@@ -39,7 +39,7 @@ def resume_wf_run(context: Context, request: ResumeWfRunRequest) -> Empty:
     run = wf_runs.require(context, request.wf_run_id)
     thread = _thread(run, request.thread_run_number)
     if thread is not None:
-        (pause.resume if run.plan.is_python else stop_resume.resume)(run, thread)
+        (pause.resume if run.plan.is_python else halts.resume)(run, thread)
     return Empty()
 
 

@@ -23,11 +23,10 @@ from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import user_tasks, wf_runs
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.nodes.user_task import cancellation_name
-from konik.statemachine.runs.user_tasks import actions, user_task
-from konik.statemachine.runs.user_tasks.user_task import OPEN, require, save
+from konik.statemachine.runs.user_tasks import OPEN, require, save
 from konik.statemachine.storage.tables import USER_TASK_DEFS, USER_TASK_RUNS, user_task_def_key
 from konik.statemachine.values.errors import EvaluationError, InvalidValue
 from konik.statemachine.values.ingest import ingest
@@ -52,7 +51,7 @@ def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) ->
     task = require(context, request.user_task_run_id)
     if task.HasField("user_id") and not request.override_claim:
         raise failed_precondition("the task is assigned to a user already; set override_claim to take it away")
-    actions.assign(_thread_position(context, task), task, user_id, user_group)
+    user_tasks.assign(_thread_position(context, task), task, user_id, user_group)
     return Empty()
 
 
@@ -78,11 +77,13 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     run = wf_runs.find(context, task.id.wf_run_id)
     _check(context, task.user_task_def_id, request, takes_null=run is not None and run.plan.is_python)
     if request.user_id and request.user_id != task.user_id:
-        user_task.set_assignee(context, task, request.user_id, task.user_group if task.HasField("user_group") else None)
+        user_tasks.set_assignee(
+            context, task, request.user_id, task.user_group if task.HasField("user_group") else None
+        )
     for field, value in _ingest_results(context, request.results).items():
         task.results[field].CopyFrom(value)
     task.status = DONE
-    user_task.add_event(context, task).completed.SetInParent()
+    user_tasks.add_event(context, task).completed.SetInParent()
     save(context, task)
     wf_runs.wake_thread(context, task.node_run_id)
     return Empty()
@@ -122,7 +123,7 @@ def cancel_user_task_run(context: Context, request: CancelUserTaskRunRequest) ->
         cancellation_name(_thread_position(context, task))
     except EvaluationError as error:
         raise invalid(f"the name of the exception cannot be evaluated: {error}") from error
-    user_task.cancel(context, task)
+    user_tasks.cancel(context, task)
     wf_runs.wake_thread(context, task.node_run_id)
     return Empty()
 
@@ -140,7 +141,7 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
     if task.status not in OPEN:
         raise failed_precondition("the UserTaskRun has ended already")
     task.results.clear()
-    saved = user_task.add_event(context, task).saved
+    saved = user_tasks.add_event(context, task).saved
     saved.user_id = request.user_id
     for field, value in _ingest_results(context, request.results).items():
         task.results[field].CopyFrom(value)
@@ -161,7 +162,7 @@ def put_user_task_run_comment(context: Context, request: PutUserTaskRunCommentRe
     _check_comment(request.user_id, request.comment)
     task = require(context, request.user_task_run_id)
     id = 1 + sum(event.HasField("comment_added") for event in task.events)
-    written = user_task.add_event(context, task).comment_added
+    written = user_tasks.add_event(context, task).comment_added
     written.user_comment_id, written.user_id, written.comment = id, request.user_id, request.comment
     return _save_with_reserve(context, task)
 
@@ -172,7 +173,7 @@ def edit_user_task_run_comment(context: Context, request: EditUserTaskRunComment
     _require_id(request.user_comment_id)
     _check_comment(request.user_id, request.comment)
     task = _with_comment(context, request.user_task_run_id, request.user_comment_id)
-    edited = user_task.add_event(context, task).comment_edited
+    edited = user_tasks.add_event(context, task).comment_edited
     edited.user_comment_id, edited.user_id = request.user_comment_id, request.user_id
     edited.comment = request.comment
     return _save_with_reserve(context, task)
@@ -185,7 +186,7 @@ def delete_user_task_run_comment(context: Context, request: DeleteUserTaskRunCom
     if not request.user_id.strip():
         raise failed_precondition("user_id is missing")
     task = _with_comment(context, request.user_task_run_id, request.user_comment_id)
-    deleted = user_task.add_event(context, task).comment_deleted
+    deleted = user_tasks.add_event(context, task).comment_deleted
     deleted.user_comment_id, deleted.user_id = request.user_comment_id, request.user_id
     return _save_with_reserve(context, task)
 

@@ -19,18 +19,18 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, RUN, WRITE_METADATA
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import limits, version
-from konik.statemachine.commands import start_events
+from konik.statemachine.commands import events
 from konik.statemachine.context import Context
+from konik.statemachine.definitions import latest_key
 from konik.statemachine.names import is_name
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.definitions import latest_key
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
-from konik.statemachine.runs import deletion, ids, replacement, threads, variables, wf_runs
+from konik.statemachine.runs import deletion, ids, replacement, starts, variables, wf_runs
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
-from konik.statemachine.topology import ownership, slots
-from konik.statemachine.values.wf_run_ids import ancestors
+from konik.statemachine.topology import routing, slots
+from konik.statemachine.values.value import ancestors
 
 _TRACE_PARENT: Final = re.compile(r"00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}")
 
@@ -50,7 +50,7 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     if request.HasField("parent_wf_run_id"):
         id.parent_wf_run_id.CopyFrom(request.parent_wf_run_id)
     elif not request.HasField("id") and context.is_partitioned:
-        ownership.require(context.txn, slots.of_wf_run(context.tenant, id))
+        routing.require_slot(context.txn, slots.of_wf_run(context.tenant, id))
     if request.if_exists in (IF_EXISTS_REPLACE, IF_EXISTS_USE_RUNNING):
         context.require((ACL_WORKFLOW, WRITE_METADATA), request.wf_spec_name)
     if (existing := context.load(WF_RUNS, wf_run_key(context.tenant, id))) is not None:
@@ -63,7 +63,7 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     if existing is not None:
         wf_run.generation = existing.generation + 1
         replacement.remove(wf_runs.require(context, id))
-    threads.start_wf_run(context, plan, wf_run, inputs)
+    starts.start_wf_run(context, plan, wf_run, inputs)
     return _started(context, request, id)
 
 
@@ -72,7 +72,7 @@ def _uses(context: Context, request: RunWfRequest, existing: WfRun) -> bool:
     if request.if_exists != IF_EXISTS_USE_RUNNING:
         return request.if_exists == IF_EXISTS_USE
     is_running = existing.status not in wf_runs.TERMINAL
-    return is_running or start_events.was_delivered(wf_runs.require(context, existing.id), request)
+    return is_running or events.has_delivered_start_event(wf_runs.require(context, existing.id), request)
 
 
 def _may_read(context: Context, request: RunWfRequest) -> bool:
@@ -90,8 +90,8 @@ def _without_data(wf_run: WfRun) -> WfRun:
 
 def _started(context: Context, request: RunWfRequest, id: WfRunId) -> StoredAnswer:
     """Gives the new or existing run the request's event, if it has one, and answers with the run."""
-    if start_events.has_event(request):
-        start_events.deliver(wf_runs.require(context, id), request)
+    if events.has_start_event(request):
+        events.deliver_start_event(wf_runs.require(context, id), request)
     return StoredAnswer(WF_RUNS, wf_run_key(context.tenant, id))
 
 

@@ -11,12 +11,12 @@ from konik.api.pb.task_requests_pb2 import (
     TaskWorkerGroup,
     TaskWorkerMetadata,
 )
-from konik.statemachine import limits
+from konik.statemachine import limits, meta
 from konik.statemachine.context import Context
-from konik.statemachine.meta import cluster_config
 from konik.statemachine.registry import Traits, command, stream
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     TASK_DEFS,
     TASK_WORKER_GROUPS,
@@ -27,7 +27,6 @@ from konik.statemachine.storage.tables import (
     task_workers_prefix,
 )
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 stream("PollTask", PollTaskRequest, (ACL_TASK, READ), "task_def_id")
 
@@ -65,7 +64,7 @@ def register_task_worker(context: Context, request: RegisterTaskWorkerRequest) -
         _start_silence_timer(context, TaskWorkerRef(task_def=name, worker_id=id), context.now_ms)
     set_timestamp(worker.latest_heartbeat, context.now_ms)
     context.save(TASK_WORKERS, key, worker)
-    return RegisterTaskWorkerResponse(your_hosts=cluster_config.hosts(context.txn), is_cluster_healthy=True)
+    return RegisterTaskWorkerResponse(your_hosts=meta.hosts(context.txn), is_cluster_healthy=True)
 
 
 def _ensure_group(context: Context, task_def: str) -> None:

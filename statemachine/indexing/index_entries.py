@@ -8,8 +8,8 @@ from typing import Any
 from konik.statemachine.indexing.index_keys import letter
 from konik.statemachine.indexing.indexes import INDEXED, Facts, Indexed, IndexedContext
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import Table
-from konik.statemachine.timing.timestamps import milliseconds
 
 
 def status(table: Table[Any], message: Any) -> Any:

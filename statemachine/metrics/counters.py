@@ -18,9 +18,9 @@ from konik.statemachine.limits import METRIC_MINUTE_MS
 from konik.statemachine.metrics import subject
 from konik.statemachine.metrics.subject import Subject
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import METRIC_WINDOWS
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds
 
 
 def wf_run_changed(context: Context, wf_run: WfRun, change: str, since: Timestamp) -> None:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from konik.api.pb.enums_pb2 import QUOTA_USAGE_METRIC, TASK_METRIC, WORKFLOW_METRIC, MetricWindowType
 from konik.api.pb.ids_pb2 import MetricWindowId, QuotaId
 from konik.statemachine.storage import keys
-from konik.statemachine.timing.timestamps import set_timestamp
+from konik.statemachine.storage.encoding import set_timestamp
 
 
 class Subject(NamedTuple):

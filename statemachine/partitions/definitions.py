@@ -2,7 +2,7 @@
 
 Tenants, principals, quotas and the routing table count as definitions here. A transaction of partition 0 that changes
 any of them adds one update, which stays in the log until every partition has applied it. A partition that is new, or
-that cannot continue the log after a recovery, gets a full copy. `commands/partitions/copies.py` applies the updates.
+that cannot continue the log after a recovery, gets a full copy. `commands/partitions.py` applies the updates.
 """
 
 from collections.abc import Iterator

@@ -4,8 +4,7 @@ from collections.abc import Iterator
 from typing import Final, Generic, TypeVar
 
 from konik.api.pb.courier_pb2 import DefinitionUpdate, OutgoingMessage, SpoolSummary
-from konik.statemachine import limits
-from konik.statemachine.meta import term
+from konik.statemachine import limits, meta
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Readable, Transaction, View
 
@@ -50,7 +49,7 @@ class Spool(Generic[R]):
     def append(self, txn: Transaction, record: R) -> None:
         """Gives the record the next sequence number, and stores it."""
         summary = self.summary(txn)
-        record.sequence = summary.last = max(summary.last + 1, term.current(txn) << _TERM_SHIFT)
+        record.sequence = summary.last = max(summary.last + 1, meta.term(txn) << _TERM_SHIFT)
         raw = record.SerializeToString(deterministic=True)
         txn.put(self._table + keys.long(record.sequence), raw)
         summary.records += 1

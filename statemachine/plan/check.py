@@ -9,14 +9,17 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
 from konik.statemachine import limits
 from konik.statemachine.names import require_name
-from konik.statemachine.plan.checks.edges import check_edges
-from konik.statemachine.plan.checks.exits import check_exits
-from konik.statemachine.plan.checks.extensions import refuse_extensions
-from konik.statemachine.plan.checks.failure_handlers import check_failure_handlers
-from konik.statemachine.plan.checks.input_index import check_input_index
-from konik.statemachine.plan.checks.interrupts import check_each_event_has_one_use, check_interrupts
-from konik.statemachine.plan.checks.python import check_python
-from konik.statemachine.plan.checks.variables import check_struct_defs, check_variables, convert_defaults
+from konik.statemachine.plan.checks.python import check_input_index, check_python, refuse_extensions
+from konik.statemachine.plan.checks.threads import (
+    check_each_event_has_one_use,
+    check_edges,
+    check_exits,
+    check_failure_handlers,
+    check_interrupts,
+    check_struct_defs,
+    check_variables,
+    convert_defaults,
+)
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.plan.nodes import RULES

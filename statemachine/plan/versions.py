@@ -11,12 +11,12 @@ from collections.abc import Iterable, Iterator
 from konik.api.pb.metadata_requests_pb2 import MINOR_REVISION_UPDATES, NO_UPDATES, AllowedUpdateType
 from konik.api.pb.wf_spec_pb2 import PUBLIC_VAR, Node, ThreadVarDef, WfSpec
 from konik.statemachine.names import INPUT
-from konik.statemachine.plan.checks.exits import thread_output
+from konik.statemachine.plan.checks.threads import thread_output
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.nodes import RULES
 from konik.statemachine.plan.scope import scopes
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid
-from konik.statemachine.storage.canonical import canonical, same
+from konik.statemachine.storage.encoding import canonical, same
 from konik.statemachine.values import types
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.static.inference import UNKNOWN, StaticType

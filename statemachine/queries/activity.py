@@ -23,6 +23,7 @@ from konik.statemachine.metrics.subject import Subject
 from konik.statemachine.queries.shared.pagination import everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.storage import counts, keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
     METRIC_WINDOWS,
     TASK_DEFS,
@@ -31,7 +32,6 @@ from konik.statemachine.storage.tables import (
     metric_windows_prefix,
     task_workers_prefix,
 )
-from konik.statemachine.timing.timestamps import milliseconds
 
 _MINUTES: Final = 60
 

@@ -22,8 +22,8 @@ from konik.statemachine.metrics.subject import Subject
 from konik.statemachine.queries.shared.lookups import require_natural
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import METRIC_WINDOWS, metric_window_key
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 _MINUTES: Final = {MINUTES_5: 5, HOURS_2: 2 * 60, DAYS_1: 24 * 60}
 

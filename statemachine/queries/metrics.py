@@ -24,8 +24,8 @@ from konik.statemachine.queries.shared.pagination import between, created, fill,
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid, not_found
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import METRIC_WINDOWS, metric_window_key, metric_windows_prefix
-from konik.statemachine.timing.timestamps import milliseconds
 
 _HOUR_MS = 3_600_000
 

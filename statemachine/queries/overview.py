@@ -1,9 +1,12 @@
 """Summaries of many objects in one answer, for lists and charts."""
 
-from konik.api.pb.enums_pb2 import TASK_SUCCESS
+from google.protobuf.empty_pb2 import Empty
+
+from konik.api.pb.enums_pb2 import TASK_SCHEDULED, TASK_SUCCESS
 from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId, WfRunId
 from konik.api.pb.overview_pb2 import (
     ListSchedulesRequest,
+    MachineVersion,
     Percentiles,
     RunList,
     RunSummary,
@@ -11,19 +14,24 @@ from konik.api.pb.overview_pb2 import (
     TaskTimes,
     UpcomingRun,
 )
-from konik.api.pb.queries_pb2 import SearchWfRunRequest
-from konik.api.pb.security_pb2 import ACL_TASK, ACL_WORKFLOW, READ
+from konik.api.pb.queries_pb2 import Count, CountNodeRunRequest, CountTaskRunRequest, SearchWfRunRequest
+from konik.api.pb.security_pb2 import ACL_TASK, ACL_WORKFLOW, READ, Principal
 from konik.api.pb.shares_pb2 import TaskTime
+from konik.api.pb.version_pb2 import LittleHorseVersion
+from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_BYTES_MAX, RUNS_LISTED_MAX, TASK_RUNS_TIMED_MAX
 from konik.statemachine.queries.schedules import shown
 from konik.statemachine.queries.shared.lookups import get
-from konik.statemachine.queries.shared.pagination import everything, fill, limit_of
+from konik.statemachine.queries.shared.pagination import everything, fill, in_key, limit_of
 from konik.statemachine.queries.steps import current_steps
 from konik.statemachine.queries.wf_runs import find
 from konik.statemachine.registry import query
-from konik.statemachine.storage import keys
+from konik.statemachine.rejection import invalid
+from konik.statemachine.security import access
+from konik.statemachine.storage import counts, keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     SCHEDULED_WF_RUNS,
     TASK_DEFS,
@@ -34,7 +42,6 @@ from konik.statemachine.storage.tables import (
     wf_run_key,
 )
 from konik.statemachine.timing import cron
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 
 @query("ListRuns", SearchWfRunRequest, (ACL_WORKFLOW, READ), "wf_spec_name")
@@ -116,3 +123,48 @@ def _percentiles(times_ms: list[int]) -> Percentiles:
     ordered, last = sorted(times_ms), len(times_ms) - 1
     p50, p95, p99 = (ordered[last * percent // 100] for percent in (50, 95, 99))
     return Percentiles(p50_ms=p50, p95_ms=p95, p99_ms=p99)
+
+
+@query("CountNodeRun", CountNodeRunRequest, (ACL_WORKFLOW, READ), "wf_spec_filter.wf_spec_name")
+def count_node_run(reader: Reader, request: CountNodeRunRequest) -> Count:
+    """Counts the stored NodeRuns, in any status, of the tenant, of a WfSpec, or of some of its versions.
+
+    Raises INVALID_ARGUMENT for a revision without its major version.
+    """
+    wanted = request.wf_spec_filter
+    major = wanted.wf_spec_major_version if wanted.HasField("wf_spec_major_version") else None
+    revision = wanted.wf_spec_revision if wanted.HasField("wf_spec_revision") else None
+    if major is None and revision is not None:
+        raise invalid("a wf_spec_revision needs the wf_spec_major_version")
+    if not (in_key(major) and in_key(revision)):
+        return Count()
+    name = wanted.wf_spec_name if request.HasField("wf_spec_filter") else None
+    prefix = counts.node_runs(reader.tenant, name, *(number for number in (major, revision) if number is not None))
+    return Count(value=sum(counts.number(raw) for _, raw in reader.scan(prefix, keys.after(prefix))))
+
+
+@query("CountTaskRun", CountTaskRunRequest, (ACL_TASK, READ), "task_def_name")
+def count_task_run(reader: Reader, request: CountTaskRunRequest) -> Count:
+    """Counts the TaskRuns that wait for a worker. Raises INVALID_ARGUMENT for another status or a missing TaskDef."""
+    if not request.task_def_name:
+        raise invalid("task_def_name is missing")
+    if request.status != TASK_SCHEDULED:
+        raise invalid("only TaskRuns with status TASK_SCHEDULED are counted")
+    return Count(value=counts.number(reader.txn.get(counts.waiting_task_runs(reader.tenant, request.task_def_name))))
+
+
+@query("Whoami", Empty, None)
+def whoami(reader: Reader, request: Empty) -> Principal:
+    """Returns the caller's Principal, which is `anonymous` for an unknown name."""
+    return access.resolve(reader.txn, reader.principal)
+
+
+@query("GetServerVersion", Empty, None)
+def get_server_version(reader: Reader, request: Empty) -> LittleHorseVersion:
+    """Returns the version of LittleHorse's API that Konik serves. Clients compare it with their own."""
+    return LittleHorseVersion(major_version=1, minor_version=3, patch_version=0)
+
+
+@query("GetMachineVersion", Empty, None)
+def get_machine_version(reader: Reader, request: Empty) -> MachineVersion:
+    return MachineVersion(active=version.active(reader.txn), supported=reader.release.known)

@@ -12,15 +12,16 @@ from konik.api.pb.schedules_pb2 import Firing, ScheduleState
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine import index_backfill, version
 from konik.statemachine.context import Reader
+from konik.statemachine.definitions import latest_key
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_RESULTS_MAX
-from konik.statemachine.plan.definitions import latest_key
 from konik.statemachine.queries.shared.lookups import get
-from konik.statemachine.queries.shared.masks import MASK, hide_declared, hide_inputs, visible
+from konik.statemachine.queries.shared.masks import hide_declared, hide_inputs, visible
 from konik.statemachine.queries.shared.pagination import Pair, in_key
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     SCHEDULE_STATES,
     SCHEDULED_WF_RUNS,
@@ -30,7 +31,7 @@ from konik.statemachine.storage.tables import (
     wf_spec_key,
 )
 from konik.statemachine.timing import cron, timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+from konik.statemachine.values.value import MASK
 
 
 @query("GetScheduledWfRun", ScheduledWfRunId, (ACL_WORKFLOW, READ))

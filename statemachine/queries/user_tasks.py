@@ -13,9 +13,9 @@ from konik.api.pb.security_pb2 import ACL_USER_TASK, READ
 from konik.api.pb.user_task_pb2 import UserTaskDef, UserTaskRun
 from konik.api.pb.user_task_requests_pb2 import GetLatestUserTaskDefRequest
 from konik.statemachine.context import Reader
+from konik.statemachine.definitions import StoredDefinitions
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
-from konik.statemachine.plan.definitions import StoredDefinitions
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.pagination import beginning_with, created, everything, fill, in_key
 from konik.statemachine.registry import query

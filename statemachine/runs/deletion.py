@@ -19,6 +19,7 @@ from konik.statemachine.runs.tasks import attempts
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.wf_runs import TERMINAL, Run, report_to_schedule, wake_parent, wake_thread
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
     INCIDENT_MEMBERSHIPS,
     NODE_RUNS,
@@ -31,7 +32,6 @@ from konik.statemachine.storage.tables import (
     wf_run_key,
 )
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds
 
 
 def delete(context: Context, wf_run_id: WfRunId) -> None:

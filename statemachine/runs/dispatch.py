@@ -7,7 +7,7 @@ from konik.statemachine.engines.littlehorse import advance, failure_handlers, in
 from konik.statemachine.engines.python import scheduler
 from konik.statemachine.engines.python.control import termination, timeouts
 from konik.statemachine.runs import failures, wf_runs
-from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import at_node
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key

@@ -1,4 +1,4 @@
-"""Failures as Python exceptions: their classes, their size limits and their masking."""
+"""The failures of nodes: their names, their classes as Python exceptions, their size limits and their masking."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -8,10 +8,38 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits
+from konik.statemachine.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import Rejection
-from konik.statemachine.runs.failure import RESERVED, NodeFailure, as_failure
 from konik.statemachine.values.errors import EvaluationError
+
+
+class NodeFailure(Exception):
+    """The failure of a thread's current node."""
+
+    def __init__(self, name: str, message: str, content: VariableValue | None = None) -> None:
+        super().__init__(name, message)
+        self.name = name
+        self.message = message.encode()[: limits.FAILURE_MESSAGE_BYTES_MAX].decode(errors="ignore")
+        self.content = content
+
+    @property
+    def status(self) -> LHStatus:
+        """The status of a NodeRun or thread that ends with this failure."""
+        return ERROR if self.name in TECHNICAL_FAILURES else EXCEPTION
+
+
+def recorded(failure: Failure) -> NodeFailure:
+    """Converts a stored Failure back to a NodeFailure, to handle or propagate it."""
+    return NodeFailure(failure.failure_name, failure.message, failure.content if failure.HasField("content") else None)
+
+
+def as_failure(error: NodeFailure | EvaluationError | Rejection) -> NodeFailure:
+    """Converts an error at a node to a NodeFailure. A Rejection means that an object would have been too large."""
+    if isinstance(error, NodeFailure):
+        return error
+    return NodeFailure("VAR_SUB_ERROR", error.message if isinstance(error, Rejection) else str(error))
+
 
 _ROOTS: Final = ("Exception", "BaseException")
 _TIMEOUT: Final = ("TimeoutError", "OSError")
@@ -37,7 +65,7 @@ def of(error: NodeFailure | EvaluationError | Rejection, plan: Plan) -> Failure:
             return cause.failure
         cause = cause.__cause__
     failure = as_failure(error)
-    if failure.name in RESERVED:
+    if failure.name in TECHNICAL_FAILURES:
         return technical(failure.name, failure.message)
     return business(plan, failure.name, failure.message, failure.content)
 
@@ -52,7 +80,7 @@ def business(
 ) -> Failure:
     """A step has raised a named failure. Without `classes`, the module's class for that name provides them."""
     known = tuple(classes) or plan.programs.module.failure_classes(name) or ()
-    added = ("Failure", "TaskException") if known and name not in RESERVED else ("TaskException",)
+    added = ("Failure", "TaskException") if known and name not in TECHNICAL_FAILURES else ("TaskException",)
     failure = _make(name, message, _merged(known, *added), f"{name}: {message}" if message else name)
     if content is not None:
         failure.content.CopyFrom(content)
@@ -100,7 +128,7 @@ def value_error(text: str) -> Failure:
 
 
 def status_of(failure: Failure) -> LHStatus:
-    return ERROR if failure.failure_name in RESERVED else EXCEPTION
+    return ERROR if failure.failure_name in TECHNICAL_FAILURES else EXCEPTION
 
 
 def mask(failure: Failure) -> None:

@@ -1,18 +1,14 @@
 """The ids of new WfRuns: the rule for ids that callers choose, and the ids that are generated."""
 
 import re
-from hashlib import blake2b
 from typing import Final
 
-from konik.statemachine import limits, version
+from konik.statemachine import limits, meta, version
 from konik.statemachine.context import Context
-from konik.statemachine.entry import ClientId
-from konik.statemachine.meta import randomness
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
-
-_ID_BYTES: Final = 16
+from konik.statemachine.topology.routes import ID_BYTES, derived_id, id_from
 
 _CHOSEN: Final = re.compile(r"[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*")
 """A shell needs no quotes for these characters. With a letter or digit, an id is never the URL segment `.` or `..`."""
@@ -33,7 +29,7 @@ def generate(context: Context) -> str:
     counter = context.new_id()
     if not version.RANDOM_IDS.is_active(context.txn):
         return counter
-    return randomness.seed(context.txn, b"run id " + counter.encode())[:_ID_BYTES].hex()
+    return meta.seed(context.txn, b"run id " + counter.encode())[:ID_BYTES].hex()
 
 
 def for_request(context: Context) -> str:
@@ -45,14 +41,5 @@ def for_request(context: Context) -> str:
     if command is None or not traits_of(command.method).derives_id or not version.RANDOM_IDS.is_active(context.txn):
         return generate(context)
     if command.client_id is not None:
-        return of_client_id(command.tenant, command.principal, command.client_id)
-    return _digest(b"\0" + keys.text(command.id.node) + command.id.nonce + keys.long(command.id.number))
-
-
-def of_client_id(tenant: str, principal: str, client_id: ClientId) -> str:
-    """Returns the id that `for_request` gives a command with this client id."""
-    return _digest(b"".join(map(keys.rare_text, (tenant, principal, client_id.text, str(client_id.created_ms)))))
-
-
-def _digest(unique: bytes) -> str:
-    return blake2b(unique, digest_size=_ID_BYTES).hexdigest()
+        return derived_id(command.tenant, command.principal, command.client_id)
+    return id_from(b"\0" + keys.text(command.id.node) + command.id.nonce + keys.long(command.id.number))

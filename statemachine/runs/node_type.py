@@ -5,16 +5,21 @@ Each type is a module in `nodes/` that registers itself under the name of its ca
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import Any
 
 from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine.context import Context
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.tables import node_run_key
+from konik.statemachine.timing import timers
 
 
 @dataclass(slots=True)
@@ -81,3 +86,38 @@ def register(node_type: NodeType) -> NodeType:
         raise ValueError(f"the node type {node_type.kind} is registered twice")
     NODE_TYPES[node_type.kind] = node_type
     return node_type
+
+
+TimerHandler = Callable[[Context, NodeRun], bool]
+
+
+def start_timer(at: At, due_ms: int, subject: str) -> None:
+    """Starts a timer that calls the handler registered for `subject`."""
+    timer = Timer(subject_created_ms=milliseconds(at.node_run.arrival_time))
+    getattr(timer, subject).CopyFrom(at.node_run.id)
+    timers.start(at.run.context, due_ms, node_run_key(at.run.context.tenant, at.node_run.id), timer)
+
+
+def on_timer(subject: str, node_type: str) -> Callable[[TimerHandler], TimerHandler]:
+    """Registers `handler(context, node_run)`. If it returns True, the NodeRun is saved and its thread is woken.
+
+    The handler is not called if the NodeRun has finished or its WfRun was deleted. Comparing the arrival time also
+    excludes a new WfRun with the same id that has reached the same position.
+    """
+
+    def register(handler: TimerHandler) -> TimerHandler:
+        @timers.on(subject, wf_run_of=attrgetter("wf_run_id"))
+        def fire(context: Context, id: NodeRunId, created_ms: int) -> None:
+            run = wf_runs.find(context, id.wf_run_id)
+            node_run = None if run is None else run.find_node_run(id.thread_run_number, id.position)
+            if run is None or node_run is None or node_run.status in TERMINAL:
+                return
+            if milliseconds(node_run.arrival_time) != created_ms or node_run.WhichOneof("node_type") != node_type:
+                return
+            if handler(context, node_run):
+                run.save_node_run(node_run)
+                wf_runs.wake_thread(context, id)
+
+        return handler
+
+    return register

@@ -16,10 +16,11 @@ from konik.statemachine.limits import VALUE_BYTES_MAX
 from konik.statemachine.names import INPUT
 from konik.statemachine.plan.compiled import EdgePlan, ThreadPlan
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs import outputs, variable_waiters, wf_runs
+from konik.statemachine.runs import variable_waiters, wf_runs
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import VARIABLES, variable_part
-from konik.statemachine.timing.timestamps import set_timestamp
 from konik.statemachine.values.errors import EvaluationError, InvalidValue
 from konik.statemachine.values.expressions.mutate import apply_mutations
 from konik.statemachine.values.ingest import ingest
@@ -54,7 +55,7 @@ class Scope:
         return self.binding(name).variable.value
 
     def node_output(self, node_name: str) -> VariableValue:
-        output = self._left_output if node_name == self._left else outputs.recall(self._run, self._thread, node_name)
+        output = self._left_output if node_name == self._left else _recall_output(self._run, self._thread, node_name)
         if output is None:
             raise EvaluationError(f"Specified node {node_name} has no output")
         return output
@@ -244,3 +245,22 @@ def assign(run: Run, scope: Scope, values: Mapping[str, VariableValue]) -> None:
             wf_runs.wake(run.context, binding.run.wf_run.id)
         if not binding.is_private:
             variable_waiters.notify(run.context, binding.variable.id)
+
+
+def keep_output(run: Run, thread: ThreadRun, node_name: str, output: VariableValue) -> None:
+    """Stores the output of a completed node."""
+    run.context.txn.put(_output_key(run, thread, node_name), output.SerializeToString(deterministic=True))
+
+
+def _recall_output(run: Run, thread: ThreadRun, node_name: str) -> VariableValue | None:
+    """Returns the output of the node's latest completed run, or None."""
+    raw = run.context.txn.get(_output_key(run, thread, node_name))
+    if raw is None:
+        return None
+    output = VariableValue()
+    output.ParseFromString(raw)
+    return output
+
+
+def _output_key(run: Run, thread: ThreadRun, node_name: str) -> bytes:
+    return run.prefix + keys.PART_NODE_OUTPUT + keys.number(thread.number) + keys.text(node_name)

@@ -16,8 +16,8 @@ from konik.statemachine.entry import KeyChanged
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
 from konik.statemachine.rejection import not_found
-from konik.statemachine.runs.incidents import reviews
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     INACTIVE_THREAD_RUNS,
     MIGRATION_PLANS,
@@ -29,7 +29,6 @@ from konik.statemachine.storage.tables import (
     wf_spec_key,
 )
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 TERMINAL: frozenset[LHStatus] = frozenset((COMPLETED, ERROR, EXCEPTION))
 FAILED: frozenset[LHStatus] = frozenset((ERROR, EXCEPTION))
@@ -169,7 +168,7 @@ class Run:
         if (change := _COUNTED.get((was, status))) is not None:
             counters.wf_run_changed(self.context, self.wf_run, change, self.wf_run.start_time)
         if status in FAILED or was in FAILED:
-            reviews.review_wf_run(self.context, self.wf_run.id)
+            _review_incident(self.context, self.wf_run.id)
 
     def wake_callers(self) -> None:
         """Makes every node repeat the queries that wait for this run, such as AwaitWfRun."""
@@ -335,3 +334,12 @@ def require(context: Context, wf_run_id: WfRunId) -> Run:
     if run is None:
         raise not_found(f"Couldn't find WfRun {keys.wf_run_text(wf_run_id)}")
     return run
+
+
+REVIEW_INCIDENT: Final = messages.MessageKind("ReviewIncidentOfWfRun", WfRunId)
+
+
+def _review_incident(context: Context, id: WfRunId) -> None:
+    """Call it when a WfRun fails or is rescued."""
+    if version.INCIDENTS.is_active(context.txn):
+        context.send(REVIEW_INCIDENT, id)

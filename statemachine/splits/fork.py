@@ -19,7 +19,7 @@ from konik.statemachine.entry import Forked
 from konik.statemachine.limits import METRIC_MINUTE_MS
 from konik.statemachine.partitions import definitions
 from konik.statemachine.runs.incidents.records import incidents_prefix
-from konik.statemachine.splits import census, plans, records, sweep
+from konik.statemachine.splits import census, hiding, plans, records
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.tables import DEFERRED, INCIDENTS, TENANTS
 from konik.statemachine.storage.transaction import View
@@ -47,7 +47,7 @@ def run(context: Context, split: SplitState) -> None:
     child |= dict.fromkeys(_addressed_to_parent(state))
     child[routing.NUMBER_KEY] = keys.number(plan.child)
     child[records.STATE_KEY] = _of_child(split, context.now_ms).SerializeToString(deterministic=True)
-    split.phase, split.cursor, split.keys_read, split.due_ms = Split.STARTING, sweep.START, 0, 0
+    split.phase, split.cursor, split.keys_read, split.due_ms = Split.STARTING, hiding.START, 0, 0
     context.effects.append(Forked(plan.child, child))
 
 
@@ -66,7 +66,7 @@ def _of_child(split: SplitState, now_ms: int) -> SplitState:
     return SplitState(
         plan=split.plan,
         phase=Split.CLEANING,
-        cursor=sweep.START,
+        cursor=hiding.START,
         due_ms=now_ms,
         is_child=True,
         first_window_ms=now_ms - now_ms % METRIC_MINUTE_MS,

@@ -12,11 +12,10 @@ Commands only record facts. The steps run at the end of an entry, where the stat
 
 from konik.api.pb.forks_pb2 import AdvanceSplit, Founder, ReportCopy, SplitState
 from konik.api.pb.splits_pb2 import Split
-from konik.statemachine import limits
+from konik.statemachine import limits, meta
 from konik.statemachine.context import Context
-from konik.statemachine.meta import term
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.splits import census, fork, records, sweep
+from konik.statemachine.splits import census, fork, hiding, records
 from konik.statemachine.splits.plans import FINISHED
 from konik.statemachine.topology import routing
 
@@ -55,7 +54,7 @@ def step(context: Context, split: SplitState) -> None:
     if split.phase == Split.PREPARING:
         _prepare(context, split)
     else:
-        sweep.run_batch(context.txn, split)
+        hiding.run_batch(context.txn, split)
         if not split.cursor:
             split.phase, split.due_ms = Split.DONE, 0
     records.save(context.txn, split)
@@ -74,7 +73,7 @@ def _prepare(context: Context, split: SplitState) -> None:
 
 def _is_ready(context: Context, founder: Founder) -> bool:
     """A report of an earlier term may be from before a restore, and name a directory that does not exist."""
-    return bool(founder.directory) and founder.term == term.current(context.txn)
+    return bool(founder.directory) and founder.term == meta.term(context.txn)
 
 
 def _obstacle(context: Context, split: SplitState) -> str:

@@ -3,13 +3,12 @@
 from collections.abc import Sequence
 from typing import Final
 
-from konik.api.pb.forks_pb2 import SplitPlan, SplitRecord
+from konik.api.pb.forks_pb2 import SplitPlan, SplitRecord, SplitState
 from konik.api.pb.routing_pb2 import RoutingTable, SlotRange
 from konik.api.pb.splits_pb2 import Split
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import definitions
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.splits import progress
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.topology import routing, slots
@@ -44,8 +43,8 @@ def begin(context: Context, parent: int, voters: Sequence[str]) -> Split:
             return last.progress
         raise failed_precondition(f"partition {last.plan.parent} is being split; wait until that has finished")
     plan = _plan(last.plan.id + 1, context.routing.table, parent, voters)
-    _save(context, SplitRecord(plan=plan, progress=progress.planned(plan)))
-    return progress.planned(plan)
+    _save(context, SplitRecord(plan=plan, progress=planned(plan)))
+    return planned(plan)
 
 
 def record(context: Context, reported: Split) -> None:
@@ -104,3 +103,24 @@ def _rotated(nodes: Sequence[str], child: int) -> list[str]:
 
 def _save(context: Context, record: SplitRecord) -> None:
     context.txn.put(KEY, record.SerializeToString(deterministic=True))
+
+
+def planned(plan: SplitPlan) -> Split:
+    """Returns the progress of a split that the parent has not heard of yet."""
+    return Split(
+        id=plan.id,
+        partition=plan.parent,
+        new_partition=plan.child,
+        first_slot=plan.first_slot,
+        end_slot=plan.end_slot,
+        copying=plan.table.placements[plan.child].nodes,
+    )
+
+
+def of(parent: SplitState, child: SplitState | None) -> Split:
+    """`child` is None if the child has not been asked. A split is done only when both halves are."""
+    split, other = planned(parent.plan), child or SplitState(phase=Split.CLEANING)
+    split.phase = other.phase if parent.phase == Split.DONE else parent.phase
+    split.keys_read, split.reason = parent.keys_read + other.keys_read, parent.reason
+    split.copying[:] = [founder.node for founder in parent.founders if not founder.directory]
+    return split

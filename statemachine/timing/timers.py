@@ -4,22 +4,22 @@ A timer never fires early. One that is started with a due time in the past fires
 never runs backwards for its handler, and timers that start timers cannot keep an entry from finishing.
 
 Most obsolete timers are not deleted; their handlers ignore them. A timer carries the creation time of its subject, so
-that the handler can tell the subject from a newer object with the same id. `runs/node_timers.py` does this check for all
+that the handler can tell the subject from a newer object with the same id. `runs/node_type.py` does this check for all
 timers of NodeRuns. Timers that are due far ahead would waste space for long, so a WfRun keeps a pointer to each of
 those and deletes them with itself.
 """
 
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import Timer
-from konik.statemachine import limits
+from konik.statemachine import limits, meta
 from konik.statemachine.context import Context
+from konik.statemachine.limits import BACKGROUND_PAUSE_MS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TIMERS
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.timing import entry_time
 
 Handler = Callable[[Context, Any, int], None]
 
@@ -68,7 +68,7 @@ def key(due_ms: int, owner: bytes) -> bytes:
 def start(context: Context, due_ms: int, owner: bytes, timer: Timer) -> None:
     timer.tenant = context.tenant
     if due_ms <= context.now_ms:
-        due_ms = entry_time.now_ms(context.txn) + 1
+        due_ms = meta.now_ms(context.txn) + 1
     timer_key = key(due_ms, owner)
     context.txn.put(timer_key, timer.SerializeToString(deterministic=True))
     if due_ms - context.now_ms >= limits.TIMER_FAR_MS and owner[:1] == keys.WF_RUN:
@@ -127,3 +127,20 @@ def _subject(timer: Timer) -> str:
     if subject is None:
         raise ValueError("a timer without a subject")
     return subject
+
+
+# Paces background work. It runs in batches, one at a time in the whole cluster, with a pause after each.
+#
+# A timer in the state holds the position of a job's next batch. The job therefore continues under any leader. After an
+# outage only one batch of it is due, so there is no burst to catch up.
+
+_LAST_DUE_KEY: Final = keys.META + b"turn"
+"""The due time of the last batch that has been scheduled."""
+
+
+def schedule_batch(context: Context, owner: bytes, timer: Timer) -> None:
+    """Starts the timer for a job's next batch, after all batches already scheduled. See `timers.key` for `owner`."""
+    last_ms = int.from_bytes(context.txn.get(_LAST_DUE_KEY) or b"", "big")
+    due_ms = max(last_ms, meta.now_ms(context.txn)) + BACKGROUND_PAUSE_MS
+    context.txn.put(_LAST_DUE_KEY, keys.long(due_ms))
+    start(context, due_ms, owner, timer)

@@ -10,7 +10,7 @@ from konik.api.pb.schedules_pb2 import TimeZone
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.rejection import invalid
-from konik.statemachine.timing.timestamps import set_timestamp
+from konik.statemachine.storage.encoding import set_timestamp
 
 _DAY_S = 24 * 3600
 

@@ -6,6 +6,7 @@ that receives the request can check it (`ownership.py`).
 
 from collections.abc import Callable, Mapping
 from enum import Enum
+from hashlib import blake2b
 from operator import attrgetter
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
@@ -17,7 +18,7 @@ from konik.api.pb.ids_pb2 import CorrelatedEventId, ScheduledWfRunId, WfRunId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.statemachine.entry import ClientId
-from konik.statemachine.runs import ids
+from konik.statemachine.storage import keys
 from konik.statemachine.topology import slots
 
 
@@ -51,7 +52,7 @@ def route(method: str, tenant: str, principal: str, client_id: ClientId | None, 
     rule = RULES[method]
     found = rule(tenant, request)
     if found is None and client_id is not None:
-        found = rule(tenant, type(request)(id=ids.of_client_id(tenant, principal, client_id)))
+        found = rule(tenant, type(request)(id=derived_id(tenant, principal, client_id)))
     assert found is not None, f"a {method} without an id needs a client id before it is routed"
     return found
 
@@ -161,3 +162,15 @@ RULES: Final[Mapping[str, Rule]] = MappingProxyType(
 """The rule of each RPC, by its name. Internal commands have none, because their sender chooses the partition."""
 
 assert len(RULES) == sum(len(methods.split()) for methods in _METHODS_BY_RULE.values()), "an RPC has two routes"
+
+
+ID_BYTES: Final = 16
+
+
+def derived_id(tenant: str, principal: str, client_id: ClientId) -> str:
+    """Returns the id that `for_request` gives a command with this client id."""
+    return id_from(b"".join(map(keys.rare_text, (tenant, principal, client_id.text, str(client_id.created_ms)))))
+
+
+def id_from(unique: bytes) -> str:
+    return blake2b(unique, digest_size=ID_BYTES).hexdigest()

@@ -22,11 +22,11 @@ from konik.api.pb.enums_pb2 import (
 )
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.statemachine.limits import WF_RUN_ID_ANCESTORS_MAX
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.keys import wf_run_text
-from konik.statemachine.timing.timestamps import milliseconds
 from konik.statemachine.values import types
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.text.number_text import double_text, parse_double, parse_int, truncate
+from konik.statemachine.values.text.numbers import double_text, parse_double, parse_int, truncate
 from konik.statemachine.values.value import (
     is_null,
     kind,
@@ -37,8 +37,8 @@ from konik.statemachine.values.value import (
     of_int,
     of_str,
     of_wf_run_id,
+    parse_wf_run_id,
 )
-from konik.statemachine.values.wf_run_ids import parse_wf_run_id
 
 _TRUTH: Final = {"true": True, "false": False}
 _BLANKS: Final = "".join(map(chr, range(0x21)))

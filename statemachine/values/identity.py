@@ -3,7 +3,7 @@
 from collections.abc import Hashable
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine.storage.canonical import canonical
+from konik.statemachine.storage.encoding import canonical
 
 
 def identity(value: VariableValue) -> Hashable:

@@ -11,8 +11,7 @@ from konik.statemachine.values.conform import conform
 from konik.statemachine.values.errors import EvaluationError, InvalidValue, MalformedJson
 from konik.statemachine.values.struct_defs import StructDefs, pin, struct_defs_named
 from konik.statemachine.values.text import json_text
-from konik.statemachine.values.value import NULL, of_json_arr, of_json_obj, parts, require_depth
-from konik.statemachine.values.wf_run_ids import ancestors
+from konik.statemachine.values.value import NULL, ancestors, of_json_arr, of_json_obj, parts, require_depth
 
 _FIRST_SECOND = -62_135_596_800
 """0001-01-01T00:00:00Z, the earliest timestamp that protobuf allows."""

@@ -19,7 +19,7 @@ from konik.api.pb.enums_pb2 import (
 )
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine.limits import VALUE_BYTES_MAX, VALUE_DEPTH_MAX
+from konik.statemachine.limits import VALUE_BYTES_MAX, VALUE_DEPTH_MAX, WF_RUN_ID_ANCESTORS_MAX
 from konik.statemachine.values.errors import EvaluationError
 
 NULL: Final = VariableValue()
@@ -152,3 +152,29 @@ def require_size(value: VariableValue, what: str) -> None:
     size = value.ByteSize()
     if size > VALUE_BYTES_MAX:
         raise EvaluationError(f"{what} has {size} bytes; {VALUE_BYTES_MAX} at most")
+
+
+MASK: Final = VariableValue(str="*****")
+
+
+def parse_wf_run_id(text: str) -> WfRunId | None:
+    """Parses an id without validating its parts. Returns None if it has too many ancestors."""
+    parts = text.split("_", WF_RUN_ID_ANCESTORS_MAX + 1)
+    if len(parts) > WF_RUN_ID_ANCESTORS_MAX + 1:
+        return None
+    wf_run_id = WfRunId()
+    at = wf_run_id
+    for part in reversed(parts[1:]):
+        at.id = part
+        at = at.parent_wf_run_id
+    at.id = parts[0]
+    return wf_run_id
+
+
+def ancestors(wf_run_id: WfRunId) -> int:
+    """Counts the id's ancestors."""
+    count = 0
+    while wf_run_id.HasField("parent_wf_run_id"):
+        wf_run_id = wf_run_id.parent_wf_run_id
+        count += 1
+    return count

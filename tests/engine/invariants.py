@@ -23,12 +23,13 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import meta
 from konik.statemachine.context import Context, Plans
 from konik.statemachine.engines.littlehorse import advance, halts
 from konik.statemachine.indexing import index_entries, indexes
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.incidents import records
-from konik.statemachine.runs.user_tasks.user_task import OPEN
+from konik.statemachine.runs.user_tasks import OPEN
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import counts, keys, tables
 from konik.statemachine.storage.tables import (
@@ -38,7 +39,7 @@ from konik.statemachine.storage.tables import (
     WF_RUNS,
     Table,
 )
-from konik.statemachine.timing import entry_time, timers
+from konik.statemachine.timing import timers
 from konik.testing.engine import MemoryView
 
 TENANT = "default"
@@ -178,7 +179,7 @@ def check_rest(view: MemoryView) -> None:
     if _table(view, keys.DEFERRED):
         return
     for key, wf_run in objects(view, WF_RUNS):
-        context = Context(view, Plans(), TENANT, "", entry_time.now_ms(view), 0, 0)
+        context = Context(view, Plans(), TENANT, "", meta.now_ms(view), 0, 0)
         run = wf_runs.find(context, wf_run.id)
         assert run is not None
         advance.advance(run)

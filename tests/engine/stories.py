@@ -40,12 +40,11 @@ from konik.api.pb.task_requests_pb2 import (
 )
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Result, refused
+from konik.statemachine import meta
+from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Delivery, Result, refused
 from konik.statemachine.machine import Machine
-from konik.statemachine.meta import term
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code
-from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.statemachine.version import FIRST, KNOWN
 from konik.testing.engine import NONCE, MemoryView
 from tests.engine import operators
@@ -254,7 +253,7 @@ def _delete(story: Story) -> None:
 def _offer(story: Story) -> None:
     process = story.process()
     offer = OfferTickets(node=process[0], nonce=process[1])
-    offer.term = story.chance.choice((term.current(story.view), term.current(story.view), 0))
+    offer.term = story.chance.choice((meta.term(story.view), meta.term(story.view), 0))
     for _ in range(story.chance.randrange(4)):
         story.tickets += 1
         ticket = offer.tickets.add(tenant="default", task_def=story.chance.choice(TASKS), worker_id="w")

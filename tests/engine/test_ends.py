@@ -32,7 +32,7 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.registry import METHODS
 from konik.statemachine.security.access import ANONYMOUS
 from konik.statemachine.storage import keys, tables
-from konik.statemachine.values.wf_run_ids import parse_wf_run_id
+from konik.statemachine.values.value import parse_wf_run_id
 from konik.testing.engine import NODE, NONCE
 from tests.engine.invariants import OWN_TABLES
 from tests.engine.reading import status_of

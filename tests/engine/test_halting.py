@@ -20,9 +20,9 @@ from konik.api.pb.wf_run_pb2 import (
     ThreadHaltReason,
 )
 from konik.statemachine.context import Context, Plans
-from konik.statemachine.engines.littlehorse import advance, halts
+from konik.statemachine.engines.littlehorse import advance, halts, threads
 from konik.statemachine.plan.compiled import ThreadPlan
-from konik.statemachine.runs import dispatch, threads, wf_runs
+from konik.statemachine.runs import dispatch, wf_runs
 from konik.statemachine.runs.wf_runs import Run
 from tests.engine.reading import history, node_status, status_of, thread, thread_status
 from tests.engine.workshop import Cluster
@@ -74,7 +74,7 @@ def handler_plan(run: Run) -> ThreadPlan:
 def child(cluster: Cluster) -> int:
     """Thread 0 has a child that waits for the task `repair`; its number."""
     with inside(cluster) as run:
-        return threads.start(run, handler_plan(run), CHILD, run.threads[0], {}).number
+        return threads.start_handler(run, handler_plan(run), CHILD, run.threads[0], {}).number
 
 
 def reasons(cluster: Cluster, number: int) -> list[str | None]:
@@ -145,7 +145,7 @@ def test_an_interrupted_thread_goes_on_when_the_handler_has_completed(shop: Clus
     shop.do("risky")
     with inside(shop) as run:
         first = run.threads[0]
-        handler = threads.start(run, handler_plan(run), INTERRUPT, first, {}).number
+        handler = threads.start_handler(run, handler_plan(run), INTERRUPT, first, {}).number
         del first.halt_reasons[:]
         first.halt_reasons.add(interrupted=Interrupted(interrupt_thread_id=handler))
     assert (thread_status(shop, 0), thread_status(shop, handler)) == ("HALTED", "RUNNING")

@@ -6,9 +6,8 @@ from littlehorse.workflow import WorkflowThread
 
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.api.pb.internal_pb2 import ForgetNode, LoseNode, OfferTickets, WithdrawTickets
-from konik.statemachine import dedup
+from konik.statemachine import dedup, meta
 from konik.statemachine.entry import Batch, Process, ProcessLost, TransactionOutput
-from konik.statemachine.meta import term
 from konik.statemachine.storage import keys
 from konik.statemachine.version import KNOWN
 from konik.testing.engine import NODE, NONCE
@@ -26,7 +25,7 @@ def step(cluster: Cluster, method: str, request: Message) -> TransactionOutput:
 
 
 def offer(cluster: Cluster, node: str, *streams: int) -> None:
-    request = OfferTickets(node=node, nonce=NONCE, term=term.current(cluster.view))
+    request = OfferTickets(node=node, nonce=NONCE, term=meta.term(cluster.view))
     for stream in streams:
         request.tickets.add(tenant="default", task_def="work", worker_id="w", stream=stream, number=1)
     cluster.call("konik.OfferTickets", request)

@@ -30,7 +30,7 @@ from konik.api.pb.security_pb2 import PutTenantRequest
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
-from konik.statemachine.timing.timestamps import set_timestamp
+from konik.statemachine.storage.encoding import set_timestamp
 from konik.testing.engine import Refused
 from tests.engine.workshop import Cluster
 

@@ -19,8 +19,8 @@ from konik.api.pb.security_pb2 import PutTenantRequest
 from konik.api.pb.task_requests_pb2 import (
     PollTaskResponse,
 )
+from konik.statemachine.entry import Delivery
 from konik.statemachine.rejection import Code
-from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.testing.engine import NODE, NONCE
 from tests.engine.reading import attempts, status_of, task_run
 from tests.engine.workshop import Cluster

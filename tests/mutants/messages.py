@@ -10,8 +10,8 @@ SIMULATION = "sim/partitions/test_partitions.py::test_nothing_is_lost_or_applied
 
 INBOX = "konik.statemachine.partitions.inbox"
 LOG = "konik.statemachine.partitions.definitions"
-BATCHES = "konik.statemachine.commands.partitions.batches"
-COPIES = "konik.statemachine.commands.partitions.copies"
+BATCHES = "konik.statemachine.commands.partitions"
+COPIES = "konik.statemachine.commands.partitions"
 LANES = "konik.cluster.courier"
 
 _MESSAGES = (
@@ -74,7 +74,7 @@ _MESSAGES = (
     Mutant(
         "a recovered partition repeats no sequence number",
         "konik.statemachine.partitions.spool",
-        "max(summary.last + 1, term.current(txn) << _TERM_SHIFT)",
+        "max(summary.last + 1, meta.term(txn) << _TERM_SHIFT)",
         "summary.last + 1",
         MESSAGES + "test_a_sender_that_was_recovered_from_an_older_state_repeats_no_number",
     ),

@@ -830,7 +830,7 @@ _FORMATS = (
     ),
     Mutant(
         "a key of the state keeps its name",
-        "konik.statemachine.timing.entry_time",
+        "konik.statemachine.meta",
         'b"time"',
         'b"entry-time"',
         RELEASES + "[71a44a8-backup]",

@@ -52,14 +52,14 @@ MUTANTS = (
     ),
     Mutant(
         "a placement replaces only the one that its sender has seen",
-        "konik.statemachine.commands.partitions.placements",
+        "konik.statemachine.commands.partitions",
         "if table.placements[number] != before:",
         "if False:",
         COMMANDS + "test_a_late_command_of_a_former_leader_changes_nothing",
     ),
     Mutant(
         "no placement changes during a split",
-        "konik.statemachine.commands.partitions.placements",
+        "konik.statemachine.commands.partitions",
         "if plans.in_progress(context.txn):",
         "if False:",
         COMMANDS + "test_the_table_stays_as_it_is_during_a_split",

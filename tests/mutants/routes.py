@@ -9,14 +9,14 @@ MUTANTS = (
     Mutant(
         "a partition refuses a call for a foreign slot",
         "konik.statemachine.machine",
-        "ownership.require(view, route.slot)",
+        "routing.require_slot(view, route.slot)",
         "pass",
         ROUTES + "test_a_partition_refuses_every_call_for_a_slot_of_another",
     ),
     Mutant(
         "the wrong partition's refusal is not stored under the client id",
         "konik.statemachine.dedup",
-        " and ownership.refused_slot(result) is None",
+        " and routing.refused_slot(result) is None",
         "",
         ROUTES + "test_a_refusal_is_kept_for_the_number_of_the_command_but_not_for_its_client_id",
     ),

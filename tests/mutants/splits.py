@@ -110,7 +110,7 @@ MUTANTS = (
     Mutant(
         "a founder's report counts only in its term",
         PURE + "phases",
-        " and founder.term == term.current(context.txn)",
+        " and founder.term == meta.term(context.txn)",
         "",
         SPLITS + "test_the_parent_forks_only_when_every_replica_is_ready_in_this_term",
     ),

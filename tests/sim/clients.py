@@ -19,9 +19,8 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest, PollTaskResponse, Re
 from konik.cluster.callers.polls import PollStream
 from konik.cluster.replica import frontend
 from konik.cluster.store.errors import StoreError
-from konik.statemachine.entry import ClientId, Process, Result
+from konik.statemachine.entry import ClientId, Delivery, Process, Result
 from konik.statemachine.rejection import Code
-from konik.statemachine.runs.tasks.delivery import Delivery
 from tests.sim.workload import ABORTED, FIRST, TASK_TIMEOUT_SECONDS, WAITING, WF_SPECS
 from tests.sim.world import Violation
 

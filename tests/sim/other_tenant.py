@@ -25,9 +25,9 @@ from konik.statemachine.entry import ClientId, Result
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import BULK_JOBS, WF_RUNS
 from konik.statemachine.storage.transaction import Readable
-from konik.statemachine.timing.timestamps import milliseconds
 from tests.sim.clients import Call
 from tests.sim.counts import stored
 from tests.sim.guarantees import query

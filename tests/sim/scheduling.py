@@ -18,9 +18,9 @@ from konik.api.pb.schedules_pb2 import Firing
 from konik.sdk import SCHEDULED_TIME, sleep, workflow
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import WF_RUNS
 from konik.statemachine.timing import cron
-from konik.statemachine.timing.timestamps import milliseconds
 from tests.sim.clients import Call
 from tests.sim.counts import stored
 from tests.sim.guarantees import query

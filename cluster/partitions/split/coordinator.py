@@ -19,7 +19,7 @@ from konik.cluster.node import Replica
 from konik.cluster.partitions.interface import Partitions
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.rejection import Code
-from konik.statemachine.splits import plans, progress
+from konik.statemachine.splits import plans
 from konik.statemachine.topology.routing import DEFINITIONS
 
 BEGIN_OPERATION, GET_OPERATION = "begin_split", "get_split"
@@ -38,7 +38,7 @@ def one_round(record: SplitRecord) -> Generator[tuple[int, str, Message], bytes,
     if record.progress.phase != Split.PREPARING:
         child = SplitState.FromString((yield plan.child, "konik.AdvanceSplit", AdvanceSplit(plan=plan)))
     request = AdvanceSplit(plan=plan, child_serves=child is not None)
-    found = progress.of(SplitState.FromString((yield plan.parent, "konik.AdvanceSplit", request)), child)
+    found = plans.of(SplitState.FromString((yield plan.parent, "konik.AdvanceSplit", request)), child)
     if found != record.progress:
         yield DEFINITIONS, "konik.RecordSplit", found
     if found.phase == Split.ROLLED_BACK:

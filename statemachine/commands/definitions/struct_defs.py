@@ -22,9 +22,8 @@ from konik.statemachine.plan.intake import admitted_schema
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import invalid, not_found
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.canonical import same
+from konik.statemachine.storage.encoding import same, set_timestamp
 from konik.statemachine.storage.tables import STRUCT_DEFS, struct_def_key, struct_def_prefix
-from konik.statemachine.timing.timestamps import set_timestamp
 from konik.statemachine.values.expressions.walk import walk
 from konik.statemachine.values.schemas import incompatible_fields
 from konik.statemachine.values.struct_defs import LATEST

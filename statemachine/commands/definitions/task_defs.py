@@ -13,7 +13,7 @@ from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import already_exists, not_found
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.canonical import same
+from konik.statemachine.storage.encoding import same, set_timestamp
 from konik.statemachine.storage.tables import (
     TASK_DEFS,
     TASK_WORKER_GROUPS,
@@ -22,7 +22,6 @@ from konik.statemachine.storage.tables import (
     task_worker_group_key,
     task_workers_prefix,
 )
-from konik.statemachine.timing.timestamps import set_timestamp
 
 
 @command("PutTaskDef", PutTaskDefRequest, (ACL_TASK, WRITE_METADATA))

@@ -16,8 +16,8 @@ from konik.api.pb.ids_pb2 import ExternalEventDefId, StructDefId, TaskDefId, WfR
 from konik.api.pb.wf_spec_pb2 import RunChildWfNode, UserTaskNode, WfSpec
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
+from konik.statemachine.definitions import child_key, latest_key
 from konik.statemachine.indexing import indexes
-from konik.statemachine.plan.definitions import child_key, latest_key
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, wf_spec_key

@@ -8,14 +8,13 @@ from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.user_task_requests_pb2 import DeleteUserTaskDefRequest, PutUserTaskDefRequest
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
+from konik.statemachine.definitions import StoredDefinitions
 from konik.statemachine.names import require_name
-from konik.statemachine.plan.definitions import StoredDefinitions
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import invalid, not_found
-from konik.statemachine.storage.canonical import same
+from konik.statemachine.storage.encoding import same, set_timestamp
 from konik.statemachine.storage.tables import USER_TASK_DEFS, user_task_def_key
-from konik.statemachine.timing.timestamps import set_timestamp
 
 
 @command("PutUserTaskDef", PutUserTaskDefRequest, (ACL_USER_TASK, WRITE_METADATA))

@@ -15,17 +15,17 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import version
 from konik.statemachine.commands.definitions.usage import require_unused, wf_spec_version
 from konik.statemachine.context import Context, Reader
+from konik.statemachine.definitions import StoredDefinitions, fingerprint_key, latest_key
 from konik.statemachine.limits import DELETED_WF_SPEC_LOOK_MS
 from konik.statemachine.plan.check import check
-from konik.statemachine.plan.checks.json_paths import dialect_for
-from konik.statemachine.plan.definitions import StoredDefinitions, fingerprint_key, latest_key
+from konik.statemachine.plan.checks.references import dialect_for
 from konik.statemachine.plan.versions import copy_sources, succeed
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import not_found
 from konik.statemachine.storage import counts
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, WF_SPECS, deleted_wf_spec_key, wf_spec_key
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 
 @command("PutWfSpec", PutWfSpecRequest, (ACL_WORKFLOW, WRITE_METADATA))

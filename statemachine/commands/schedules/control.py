@@ -11,7 +11,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.queries.schedules import add_parent, shown_state
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 
 
 @command("PauseSchedule", ScheduledWfRunId, (ACL_WORKFLOW, RUN), since=version.SCHEDULE_STATE)

@@ -14,11 +14,12 @@ from konik.statemachine import version
 from konik.statemachine.commands.schedules import firings, runs
 from konik.statemachine.commands.schedules.schedule import Schedule, require
 from konik.statemachine.context import Context
-from konik.statemachine.plan.definitions import latest_key
+from konik.statemachine.definitions import latest_key
 from konik.statemachine.queries.schedules import masked_inputs, shown, state_of
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import already_exists, invalid
 from konik.statemachine.runs import ids
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     SCHEDULE_STATES,
     SCHEDULED_WF_RUNS,
@@ -26,8 +27,7 @@ from konik.statemachine.storage.tables import (
     scheduled_wf_run_key,
 )
 from konik.statemachine.timing import cron, zones
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
-from konik.statemachine.topology import ownership, slots
+from konik.statemachine.topology import routing, slots
 
 
 @command("ScheduleWf", ScheduleWfRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", traits=Traits(derives_id=True))
@@ -83,7 +83,7 @@ def _definition(
         definition.id.id = request.id if request.HasField("id") else _derived_id(context, definition)
     else:
         definition.id.id = request.id if request.HasField("id") else _generated_id(context)
-    ownership.require(context.txn, slots.of_schedule(context.tenant, definition.id))
+    routing.require_slot(context.txn, slots.of_schedule(context.tenant, definition.id))
     return definition
 
 

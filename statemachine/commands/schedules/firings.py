@@ -12,22 +12,22 @@ from konik.api.pb.schedules_pb2 import (
     ScheduledBy,
     ScheduleState,
 )
-from konik.statemachine import limits, version
+from konik.statemachine import limits, meta, version
 from konik.statemachine.commands.schedules import runs
 from konik.statemachine.commands.schedules.schedule import Schedule
 from konik.statemachine.context import Context
 from konik.statemachine.queries.schedules import state_in_timer
 from konik.statemachine.runs import ids
 from konik.statemachine.runs.wf_runs import REPORT_TO_SCHEDULE
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     SCHEDULE_STATES,
     SCHEDULED_WF_RUNS,
     schedule_state_key,
     scheduled_wf_run_key,
 )
-from konik.statemachine.timing import entry_time, timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
-from konik.statemachine.topology import ownership, slots
+from konik.statemachine.timing import timers
+from konik.statemachine.topology import routing, slots
 
 
 @timers.on("scheduled_start")
@@ -43,7 +43,7 @@ def _on_timer(context: Context, timer: ScheduledStart, created_ms: int) -> None:
         schedule.start_timer(schedule.time_after(time_ms))
         context.send(runs.START_UNTRACKED, schedule.request(time_ms))
         return
-    now_ms = entry_time.now_ms(context.txn)
+    now_ms = meta.now_ms(context.txn)
     if definition.HasField("options") and context.now_ms == time_ms < now_ms - limits.SCHEDULE_LAG_MS_MAX:
         # A handler runs at its timer's due time. A run that started then would have used up its timeouts.
         schedule.start_timer(time_ms)
@@ -119,7 +119,7 @@ def _new_run_id(context: Context, cause: Firing.Cause) -> WfRunId:
     """A triggered run gets an id in this partition, so that it exists when the caller has the answer."""
     while True:
         id = WfRunId(id=ids.generate(context))
-        if cause != Firing.TRIGGER or ownership.owns(context.txn, slots.of_wf_run(context.tenant, id)):
+        if cause != Firing.TRIGGER or routing.owns(context.txn, slots.of_wf_run(context.tenant, id)):
             return id
 
 

@@ -11,11 +11,11 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, messages
 from konik.statemachine.commands.wf_runs import run_wf
 from konik.statemachine.context import Context
+from konik.statemachine.definitions import latest_key
 from konik.statemachine.engines.python.control import abort, termination
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.definitions import latest_key
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs import failures, threads, variables, wf_runs
+from konik.statemachine.runs import failures, starts, variables, wf_runs
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 
@@ -64,7 +64,7 @@ def _on_refusal(context: Context, request: ScheduledRunRequest) -> None:
     id = _run_id(request.run)
     if wf_runs.find(context, id) is not None:
         raise invalid(f"the id {id.id} is taken")
-    threads.start_wf_run(context, plan, WfRun(id=id), _valid_inputs(context, plan, request.run))
+    starts.start_wf_run(context, plan, WfRun(id=id), _valid_inputs(context, plan, request.run))
     run = wf_runs.require(context, id)
     message = f"Schedule {request.scheduled_by.schedule_id.id} could not start this run: {request.error_message}"
     termination.terminate(run, failures.technical("VAR_ERROR", message))

@@ -5,18 +5,19 @@ from konik.api.pb.internal_pb2 import ScheduledStart, Timer
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleState
+from konik.statemachine import meta
 from konik.statemachine.context import Context
 from konik.statemachine.queries.schedules import state_of
 from konik.statemachine.rejection import failed_precondition, not_found
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     SCHEDULE_STATES,
     SCHEDULED_WF_RUNS,
     schedule_state_key,
     scheduled_wf_run_key,
 )
-from konik.statemachine.timing import entry_time, timers, zones
+from konik.statemachine.timing import timers, zones
 from konik.statemachine.timing.cron import Cron
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 
 class Schedule:
@@ -57,7 +58,7 @@ class Schedule:
         start = ScheduledStart(id=self.definition.id, moment_ms=time_ms)
         self._pin(start)
         timer = Timer(scheduled_start=start, subject_created_ms=milliseconds(self.definition.created_at))
-        timers.start(self.context, max(time_ms, entry_time.now_ms(self.context.txn) + 1), self.key, timer)
+        timers.start(self.context, max(time_ms, meta.now_ms(self.context.txn) + 1), self.key, timer)
 
     def stop_timer(self) -> None:
         """Removes the timer. That of a missed time has another key, and is ignored when it fires."""

@@ -31,14 +31,14 @@ from collections.abc import Callable
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, HALTING, RUNNING, LHStatus
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.littlehorse import failure_handlers, halts, inactive, interrupts, migration
+from konik.statemachine.engines.littlehorse import failure_handlers, halts, interrupts, migration, threads
 from konik.statemachine.rejection import Rejection
-from konik.statemachine.runs import outputs, threads, variables
-from konik.statemachine.runs.failure import NodeFailure, as_failure
+from konik.statemachine.runs import starts, variables
+from konik.statemachine.runs.failures import NodeFailure, as_failure
 from konik.statemachine.runs.node_type import NODE_TYPES, At
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
-from konik.statemachine.timing.timestamps import set_timestamp
+from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition
 
@@ -61,7 +61,7 @@ def advance(run: Run, thread: ThreadRun | None = None) -> None:
     else:
         if run.threads[0].status not in TERMINAL:
             fail_wf_run(run, _PASS_LIMIT_MESSAGE)
-    inactive.archive_expired(run)
+    threads.archive_expired(run)
     _update_status(run)
     run.save()
 
@@ -79,7 +79,7 @@ def _is_idle(run: Run, thread: ThreadRun) -> bool:
 
 def _pass(run: Run, idle: set[int]) -> bool:
     """Steps every thread that is not idle. Returns whether another pass is needed."""
-    inactive.archive_if_crowded(run)
+    threads.archive_if_crowded(run)
     needs_pass = interrupts.launch_handlers(run)
     needs_pass |= failure_handlers.launch_handlers(run)
     thread_runs = run.wf_run.thread_runs
@@ -167,7 +167,7 @@ def _complete(at: At) -> bool:
         return True
     output = node_type.output(at)
     if at.plan.keeps_output and output is not None:
-        outputs.keep(at.run, at.thread, at.plan.name, output)
+        variables.keep_output(at.run, at.thread, at.plan.name, output)
     return _leave(at, Scope(at.run, at.thread, at.plan.name, output), with_mutations=True)
 
 
@@ -216,7 +216,7 @@ def activate(run: Run, thread: ThreadRun, node_name: str) -> bool:
     thread.current_node_position += 1
     plan = run.thread_plan(thread).nodes[node_name]
     node_type = NODE_TYPES[plan.kind]
-    node_run = threads.new_node_run(run, thread, plan)
+    node_run = starts.new_node_run(run, thread, plan)
     try:
         node_type.arrive(At(run, thread, node_run, plan))
     except (NodeFailure, EvaluationError, Rejection) as error:

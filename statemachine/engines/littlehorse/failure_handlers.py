@@ -1,5 +1,7 @@
 """Handles the failure of a node: starts a handler thread, or fails the thread and propagates the failure."""
 
+from collections.abc import Iterable
+
 from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_run_pb2 import (
@@ -12,14 +14,37 @@ from konik.api.pb.wf_run_pb2 import (
     ThreadHaltReason,
     ThreadRun,
 )
-from konik.statemachine.engines.littlehorse import halts
-from konik.statemachine.runs import threads, variables
-from konik.statemachine.runs.failure import NodeFailure, handler_for, recorded
+from konik.api.pb.wf_spec_pb2 import FailureHandlerDef
+from konik.statemachine.engines.littlehorse import halts, threads
+from konik.statemachine.names import TECHNICAL_FAILURES
+from konik.statemachine.runs import variables
+from konik.statemachine.runs.failures import NodeFailure, recorded
 from konik.statemachine.runs.node_type import NODE_TYPES, At
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
-from konik.statemachine.timing.timestamps import set_timestamp
+from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.value import require_size
+
+# A handler for a category also catches its members.
+_CATEGORIES = {
+    "VAR_ERROR": frozenset(("VAR_ERROR", "VAR_SUB_ERROR", "VAR_MUTATION_ERROR")),
+    "TASK_ERROR": frozenset(("TASK_ERROR", "TASK_FAILURE", "TIMEOUT")),
+}
+
+
+def handler_for(name: str, handlers: Iterable[FailureHandlerDef]) -> FailureHandlerDef | None:
+    """Returns the first handler, in declaration order, that catches a failure of that name."""
+    return next((handler for handler in handlers if _catches(handler, name)), None)
+
+
+def _catches(handler: FailureHandlerDef, name: str) -> bool:
+    caught = handler.WhichOneof("failure_to_catch")
+    if caught is None:
+        return True
+    if caught == "specific_failure":
+        return name in _CATEGORIES.get(handler.specific_failure, (handler.specific_failure,))
+    wants_error = handler.any_failure_of_type == FailureHandlerDef.FAILURE_TYPE_ERROR
+    return wants_error == (name in TECHNICAL_FAILURES)
 
 
 def fail_node(
@@ -100,7 +125,7 @@ def _launch(run: Run, thread: ThreadRun, handler_name: str) -> None:
     plan = run.plan_of(thread).threads[handler_name]
     inputs = variables.handler_input(plan, recorded(failure).content)
     try:
-        handler = threads.start(run, plan, FAILURE_HANDLER, thread, inputs)
+        handler = threads.start_handler(run, plan, FAILURE_HANDLER, thread, inputs)
     except NodeFailure:
         fail_thread(run, thread, recorded(failure))
         return

@@ -9,8 +9,9 @@ from collections.abc import Callable
 from google.protobuf.message import Message
 
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, HALTING, RUNNING
-from konik.api.pb.wf_run_pb2 import INTERRUPT, ParentHalted, ThreadHaltReason, ThreadRun
+from konik.api.pb.wf_run_pb2 import INTERRUPT, ManualHalt, ParentHalted, ThreadHaltReason, ThreadRun
 from konik.statemachine.metrics import counters
+from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.node_type import NODE_TYPES, At
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
 
@@ -161,3 +162,23 @@ def _on_failure_handled(run: Run, thread: ThreadRun) -> None:
 
 
 _ON_RESOLVED: dict[str, Callable[[Run, ThreadRun], None]] = {"handling_failure": _on_failure_handled}
+
+
+def stop(run: Run, thread: ThreadRun) -> None:
+    if not is_stopped(thread):
+        halt(run, thread, ThreadHaltReason(manual_halt=ManualHalt()))
+        run.save()
+        wf_runs.wake(run.context, run.wf_run.id)
+
+
+def resume(run: Run, thread: ThreadRun) -> None:
+    if is_stopped(thread):
+        others = [reason for reason in thread.halt_reasons if not reason.HasField("manual_halt")]
+        del thread.halt_reasons[:]
+        thread.halt_reasons.extend(others)
+        run.save()
+        wf_runs.wake(run.context, run.wf_run.id)
+
+
+def is_stopped(thread: ThreadRun) -> bool:
+    return any(reason.HasField("manual_halt") for reason in thread.halt_reasons)

@@ -10,10 +10,10 @@ from konik.api.pb.wf_run_pb2 import (
     ThreadHaltReason,
     ThreadRun,
 )
-from konik.statemachine.engines.littlehorse import failure_handlers, halts
-from konik.statemachine.runs import threads, variables
+from konik.statemachine.engines.littlehorse import failure_handlers, halts, threads
+from konik.statemachine.runs import variables
 from konik.statemachine.runs.events import external_events
-from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key
 
@@ -59,7 +59,7 @@ def _launch(run: Run, thread: ThreadRun, pending: PendingInterrupt) -> None:
     plan = run.plan_of(thread).threads[pending.handler_spec_name]
     inputs = variables.handler_input(plan, None if event is None else event.content)
     try:
-        handler = threads.start(run, plan, INTERRUPT, thread, inputs)
+        handler = threads.start_handler(run, plan, INTERRUPT, thread, inputs)
     except NodeFailure as failure:
         failure_handlers.fail_thread(run, thread, failure)
         return

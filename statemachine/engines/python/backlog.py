@@ -11,13 +11,13 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Timer
-from konik.statemachine import limits, messages, tenant_activity
+from konik.statemachine import budget, limits, messages, meta
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python import wakeups
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.timing import entry_time, timers
+from konik.statemachine.timing import timers
 
 
 def has_fuel(context: Context) -> bool:
@@ -38,7 +38,7 @@ def defer(run: Run, number: int) -> None:
 
 def weigh_turn(context: Context, fuel: int) -> None:
     """Charges a long turn several times over if other tenants had to wait for it. It was charged once already."""
-    if fuel >= limits.LONG_TURN_FUEL_MIN and tenant_activity.is_shared(context.txn, entry_time.now_ms(context.txn)):
+    if fuel >= limits.LONG_TURN_FUEL_MIN and budget.is_shared(context.txn, meta.now_ms(context.txn)):
         context.fuel += (limits.LONG_TURN_WEIGHT - 1) * fuel
 
 
@@ -53,7 +53,7 @@ def _rest(context: Context) -> None:
     key = _rest_key(context)
     if context.txn.get(key) is None:
         spent = context.budget.spent(context.tenant) + context.fuel
-        until_ms = entry_time.now_ms(context.txn) + 1 + spent // limits.FUEL_PER_RESTED_MS
+        until_ms = meta.now_ms(context.txn) + 1 + spent // limits.FUEL_PER_RESTED_MS
         context.txn.put(key, keys.long(until_ms))
         timers.start(context, until_ms, key, Timer(rest_is_over=Empty()))
 

@@ -14,11 +14,11 @@ from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.programs.meter import LimitExceeded
 from konik.statemachine.programs.session import ProgramFailed, Session
-from konik.statemachine.queries.shared.masks import MASK
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
+from konik.statemachine.values.value import MASK
 
 WARNING = 30
 

@@ -2,8 +2,8 @@
 
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import meta
 from konik.statemachine.context import Reader
-from konik.statemachine.meta import randomness
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import VARIABLES, variable_part
@@ -105,4 +105,4 @@ class RunHost(ReadOnlyHost):
     def seed(self) -> bytes:
         """The start time tells a run from a deleted one that had the same id."""
         started = self._run.wf_run.start_time.SerializeToString(deterministic=True)
-        return randomness.seed(self._reader.txn, self._prefix + started)
+        return meta.seed(self._reader.txn, self._prefix + started)

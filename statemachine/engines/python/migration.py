@@ -22,9 +22,8 @@ from konik.statemachine.plan.handover import WAITS, Handover, handover
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
-from konik.statemachine.runs import indexed_inputs, variables
+from konik.statemachine.runs import indexed_inputs, user_tasks, variables
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.user_tasks import user_task
 from konik.statemachine.runs.wf_runs import Run, destination
 from konik.statemachine.storage.tables import VARIABLES, variable_part, wf_spec_key
 
@@ -137,7 +136,7 @@ def _is_answered(at: At) -> bool:
     """A paused run can stand at a form that has its answer, which must not be lost."""
     if at.plan.kind != "user_task":
         return False
-    return user_task.require(at.run.context, at.node_run.user_task.user_task_run_id).status == DONE
+    return user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id).status == DONE
 
 
 def _plan_of(run: Run) -> WorkflowMigrationPlan:

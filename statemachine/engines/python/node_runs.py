@@ -6,9 +6,9 @@ from konik.statemachine import limits
 from konik.statemachine.engines.python import external_events
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import At
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import node_run_part
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 
 def complete(at: At) -> None:

@@ -21,8 +21,8 @@ from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.tasks import attempts, queue, task_runs
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys, tables
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds
 
 
 def on_step(run: Run, thread: ThreadRun) -> None:

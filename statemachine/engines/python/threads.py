@@ -11,11 +11,11 @@ from konik.statemachine import limits
 from konik.statemachine.engines.python import wakeups
 from konik.statemachine.runs import failures, variables
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.threads import new_node_run
+from konik.statemachine.runs.starts import new_node_run
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import INACTIVE_THREAD_RUNS, inactive_thread_run_part
-from konik.statemachine.timing.timestamps import set_timestamp
 
 
 def current_node(run: Run, thread: ThreadRun) -> At:

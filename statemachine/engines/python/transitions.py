@@ -15,7 +15,7 @@ from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.threads import new_node_run
+from konik.statemachine.runs.starts import new_node_run
 from konik.statemachine.runs.wf_runs import Run
 
 

@@ -8,10 +8,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+from google.protobuf.message import Message
+
 from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, Node, ThreadSpec, WfSpec
 from konik.statemachine import limits
-from konik.statemachine.plan.checks.interrupts import check_each_event_has_one_use
+from konik.statemachine.plan.checks.threads import check_each_event_has_one_use
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.nodes import RULES
 from konik.statemachine.plan.places import within
@@ -194,3 +197,42 @@ def _started_by(thread: ThreadSpec) -> set[str]:
             start = node.start_multiple_threads
             started.update(start.group.branches or (start.thread_spec_name,))
     return started
+
+
+def check_input_index(spec: WfSpec) -> None:
+    """Raises INVALID_ARGUMENT for an index that is too large, or names an unknown or masked input."""
+    index = spec.input_index
+    if len(index.fields) > limits.INPUTS_INDEXED_MAX or len(index.unindexed) > limits.INPUTS_UNINDEXED_MAX:
+        raise invalid(
+            f"input_index may list {limits.INPUTS_INDEXED_MAX} fields and {limits.INPUTS_UNINDEXED_MAX} unindexed paths"
+        )
+    paths = [field.path for field in index.fields]
+    if any(len(path.encode()) > limits.INPUT_PATH_BYTES_MAX for path in (*paths, *index.unindexed)):
+        raise invalid(f"a path in input_index is longer than {limits.INPUT_PATH_BYTES_MAX} bytes")
+    declared = {
+        each.var_def.name: each.var_def for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs
+    }
+    for field in index.fields:
+        name, *inside = field.path.split(".")
+        if paths.count(field.path) > 1:
+            raise invalid(f"input_index lists {field.path} twice")
+        if name not in declared:
+            raise invalid(f"input_index lists {field.path}, but the entrypoint thread has no variable {name}")
+        if declared[name].type_def.masked:
+            raise invalid(f"input_index lists {field.path}, but {name} is masked, and a search would reveal its value")
+        if len(field.keys) != len(inside):
+            raise invalid(f"input_index needs one key for each field in the path {field.path}")
+
+
+FIRST_EXTENSION_NUMBER: Final = 1000
+
+
+def refuse_extensions(message: Message) -> None:
+    """Raises INVALID_ARGUMENT if an extension field is set anywhere in the message, except in a value."""
+    for place, part in walk(message, ""):
+        if isinstance(part, VariableValue):
+            continue
+        for field, _ in part.ListFields():
+            if field.number >= FIRST_EXTENSION_NUMBER:
+                name = f"{place}.{field.name}" if place else field.name
+                raise invalid(f"{name} can only be used in a WfSpec that has a module")

@@ -1,11 +1,14 @@
-"""ENTRYPOINT and NOP nodes, which need no checks and have no output."""
+"""Checks the nodes that do no work: ENTRYPOINT, NOP and EXIT."""
 
-from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.pb.wf_spec_pb2 import FailureDef, Node
+from konik.statemachine.names import TECHNICAL_FAILURES, is_name
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
+from konik.statemachine.rejection import invalid
+from konik.statemachine.values.static import inference
 from konik.statemachine.values.static.inference import VOID, StaticType
 
 
-def check(node: Node, scope: ThreadScope) -> None:
+def _accept(node: Node, scope: ThreadScope) -> None:
     """Accepts the node as it is."""
 
 
@@ -13,4 +16,29 @@ def no_output(node: Node, scope: ThreadScope) -> StaticType:
     return VOID
 
 
-RULES = NodeRules(check, no_output)
+NOP = NodeRules(_accept, no_output)
+
+
+def _check_exit(node: Node, scope: ThreadScope) -> None:
+    if node.exit.WhichOneof("result") == "failure_def":
+        _check_failure(node.exit.failure_def, scope)
+
+
+def _exit_output(node: Node, scope: ThreadScope) -> StaticType:
+    """The type of the content; void if there is none. Content that refers to a void output is not void but unknown."""
+    if node.exit.WhichOneof("result") != "return_content":
+        return inference.VOID
+    content = inference.type_of_assignment(node.exit.return_content, scope)
+    return inference.UNKNOWN if content is inference.VOID else content
+
+
+def _check_failure(failure: FailureDef, scope: ThreadScope) -> None:
+    if failure.failure_name in TECHNICAL_FAILURES:
+        raise invalid(f"Failure name {failure.failure_name} is reserved!")
+    if not is_name(failure.failure_name):
+        raise invalid(f"Invalid name for exception: {failure.failure_name}")
+    if failure.HasField("content"):
+        inference.type_of_assignment(failure.content, scope)
+
+
+EXIT = NodeRules(_check_exit, _exit_output)

@@ -14,7 +14,7 @@ from konik.statemachine.programs.meter import LimitExceeded, Meter
 from konik.statemachine.storage.keys import wf_run_text
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.text import json_text
-from konik.statemachine.values.wf_run_ids import parse_wf_run_id
+from konik.statemachine.values.value import parse_wf_run_id
 
 Document: TypeAlias = Any
 

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 from google.protobuf.message import Message
 
 from konik.api.pb.shares_pb2 import Share
-from konik.statemachine.queries.shared.shares import ShareReader
+from konik.statemachine.queries.shared.pagination import ShareReader
 from konik.statemachine.rejection import Code
 
 

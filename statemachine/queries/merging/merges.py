@@ -16,7 +16,7 @@ from konik.statemachine.queries import metrics
 from konik.statemachine.queries.merging import summaries, windows
 from konik.statemachine.queries.merging.merge import Merge, Shares, Unsettled
 from konik.statemachine.queries.merging.pages import paged
-from konik.statemachine.queries.shared.shares import ShareReader
+from konik.statemachine.queries.shared.pagination import ShareReader
 from konik.statemachine.registry import Method
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage.transaction import Readable

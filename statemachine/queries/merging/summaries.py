@@ -12,10 +12,10 @@ from konik.statemachine.limits import PAGE_RESULTS_MAX, TASK_RUNS_TIMED_MAX
 from konik.statemachine.queries import overview, schedules, steps
 from konik.statemachine.queries.merging import pages
 from konik.statemachine.queries.merging.merge import Merge, Shares
-from konik.statemachine.queries.shared.shares import ShareReader
+from konik.statemachine.queries.shared.pagination import ShareReader
 from konik.statemachine.runs.incidents import records
 from konik.statemachine.storage import keys
-from konik.statemachine.timing.timestamps import milliseconds
+from konik.statemachine.storage.encoding import milliseconds
 
 COUNT = Merge(lambda shares: Count(value=sum(Count.FromString(share.response).value for share in shares.each)))
 

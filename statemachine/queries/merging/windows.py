@@ -13,9 +13,9 @@ from konik.statemachine.metrics import counters
 from konik.statemachine.queries import activity, metric_sums, metrics
 from konik.statemachine.queries.merging import pages
 from konik.statemachine.queries.merging.merge import Merge, Shares, Unsettled
-from konik.statemachine.queries.shared.shares import ShareReader
+from konik.statemachine.queries.shared.pagination import ShareReader
 from konik.statemachine.rejection import Code
-from konik.statemachine.timing.timestamps import milliseconds
+from konik.statemachine.storage.encoding import milliseconds
 
 
 def listed(handler: Callable[[Reader, Any], MetricsList]) -> Merge:

@@ -8,11 +8,11 @@ from typing import Final
 from konik.api.pb.queries_pb2 import InputMatch, SearchWfRunRequest
 from konik.api.pb.wf_spec_pb2 import IndexedInput
 from konik.statemachine.context import Reader
+from konik.statemachine.definitions import every_version
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import INPUTS_INDEXED_MAX, VERSIONS_COMPARED_MAX
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.definitions import every_version
-from konik.statemachine.queries.definitions.wf_specs import require_version
+from konik.statemachine.queries.definitions import require_version
 from konik.statemachine.queries.shared.pagination import created
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.storage import keys

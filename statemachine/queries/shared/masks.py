@@ -21,11 +21,9 @@ from konik.api.pb.workflow_migration_pb2 import MigrationVars
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.struct_defs import StructDefs
+from konik.statemachine.values.value import MASK
 
 M = TypeVar("M", bound=Message)
-
-
-MASK: Final = VariableValue(str="*****")
 
 
 def visible(answer: M) -> M:

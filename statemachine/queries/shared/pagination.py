@@ -9,13 +9,26 @@ from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
+from konik.api.pb.shares_pb2 import Share
 from konik.statemachine import index_backfill
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import PAGE_BYTES_MAX, PAGE_MISSES_MAX, PAGE_RESULTS_DEFAULT, PAGE_RESULTS_MAX
-from konik.statemachine.queries.shared.shares import ShareReader
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
-from konik.statemachine.timing.timestamps import milliseconds
+from konik.statemachine.storage.encoding import milliseconds
+
+
+class ShareReader(Reader):
+    """A Reader for which `pagination.fill` adds its results to `share`, with their sort keys."""
+
+    def __init__(self, reader: Reader) -> None:
+        vars(self).update(vars(reader))
+        self.share = Share(now_ms=reader.now_ms)
+
+    def add(self, key: bytes, row: bytes) -> None:
+        self.share.keys.append(key)
+        self.share.rows.append(row)
+
 
 Pair = tuple[bytes, bytes]
 Scan = Callable[[bytes, bytes], Iterator[Pair]]

@@ -9,18 +9,18 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, VariableMatch
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR
 from konik.statemachine.context import Reader
+from konik.statemachine.definitions import every_version
 from konik.statemachine.engines.python import mirror
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import INDEX_TEXT_BYTES_MAX, VERSIONS_COMPARED_MAX
 from konik.statemachine.names import INPUT
-from konik.statemachine.plan.definitions import every_version
 from konik.statemachine.plan.places import within
-from konik.statemachine.queries.definitions.wf_specs import require_version
+from konik.statemachine.queries.definitions import require_version
 from konik.statemachine.queries.shared.joins import Entries
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.canonical import canonical
+from konik.statemachine.storage.encoding import canonical
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.text.render import index_text

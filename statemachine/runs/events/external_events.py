@@ -10,6 +10,7 @@ from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     EXTERNAL_EVENT_DEFS,
     EXTERNAL_EVENTS,
@@ -18,7 +19,6 @@ from konik.statemachine.storage.tables import (
     external_event_part,
 )
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 _SEQUENCE_BYTES = 20
 """The length of the key suffix that sorts unclaimed events by arrival: time, log index and a counter."""

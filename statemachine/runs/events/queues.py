@@ -18,6 +18,7 @@ from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs import dispatch, wf_runs
 from konik.statemachine.runs.events import external_events, handovers, remote_waits
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
     EVENT_QUEUES,
@@ -29,7 +30,6 @@ from konik.statemachine.storage.tables import (
     external_event_key,
 )
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds
 
 
 def full(name: str, place: str, limit: int) -> Rejection:

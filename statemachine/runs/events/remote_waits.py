@@ -15,10 +15,10 @@ from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import external_events
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import node_run_key
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
-from konik.statemachine.topology import ownership, routing, slots
+from konik.statemachine.topology import routing, slots
 
 CLOSE: Final = messages.MessageKind("CloseWait", WaitClosing)
 CLOSED: Final = messages.MessageKind("WaitIsClosed", WaitClosed)
@@ -37,7 +37,7 @@ def is_open(context: Context, node_run: NodeRun) -> bool:
     if waiting.HasField("closed_at") or node_run.HasField("cancellation"):
         return False
     id = CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
-    return not ownership.owns(context.txn, slots.of_correlation(context.tenant, id))
+    return not routing.owns(context.txn, slots.of_correlation(context.tenant, id))
 
 
 def postpones(context: Context, node_run: NodeRun, timer: Timer) -> bool:

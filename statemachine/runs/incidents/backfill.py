@@ -8,12 +8,14 @@ from konik.api.pb.internal_pb2 import IncidentFilling, Timer
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.indexing import indexes
-from konik.statemachine.runs.incidents import reviews, steps
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.incidents import steps
+from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TENANTS, WF_RUNS, tenant_key, wf_run_key
-from konik.statemachine.timing import background, timers
-from konik.statemachine.timing.timestamps import milliseconds
+from konik.statemachine.timing import timers
 
 _KEY: Final = keys.META + b"incidents filling"
 """Exists during the backfill, and holds the time at which it began."""
@@ -49,11 +51,11 @@ def _review(context: Context, id: WfRunId, began_ms: int) -> None:
     assert wf_run is not None, "an index entry without its WfRun"
     # A WfRun that failed later has been reviewed, and an operator may have taken it out of its incident since.
     if wf_run.status in FAILED and milliseconds(wf_run.end_time) <= began_ms:
-        context.send(reviews.WF_RUN, id)
+        context.send(wf_runs.REVIEW_INCIDENT, id)
     elif wf_run.status not in TERMINAL:
         for node_run in steps.waiting(context, wf_run):
             if steps.retried_attempt(steps.task_run_of(context, node_run)) is not None:
-                context.send(reviews.TASK_RUN, node_run.task.task_run_id)
+                context.send(task_runs.REVIEW_INCIDENT, node_run.task.task_run_id)
 
 
 def _next_tenant(context: Context, start: bytes) -> None:
@@ -69,4 +71,4 @@ def _next_tenant(context: Context, start: bytes) -> None:
 
 
 def _schedule_batch(context: Context, begin: bytes) -> None:
-    background.schedule_next(context, _KEY, Timer(incident_filling=IncidentFilling(begin=begin)))
+    timers.schedule_batch(context, _KEY, Timer(incident_filling=IncidentFilling(begin=begin)))

@@ -7,11 +7,12 @@ from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, Step
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.incidents import patterns, records, reviews, steps
+from konik.statemachine.runs.incidents import patterns, records, steps
+from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import TASK_RUNS, task_run_key
-from konik.statemachine.timing.timestamps import set_timestamp
 
 FAILURE: Final = b"\0"
 """The cause that is the WfRun's own failure. The cause for a retried task is its encoded guid, which is not empty."""
@@ -19,7 +20,7 @@ FAILURE: Final = b"\0"
 _INTENDED: Final = frozenset(("Aborted", "Terminated"))
 
 
-@reviews.WF_RUN.on_receipt()
+@wf_runs.REVIEW_INCIDENT.on_receipt()
 def _on_wf_run_changed(context: Context, id: WfRunId) -> None:
     run = wf_runs.find(context, id)
     if run is None:
@@ -37,7 +38,7 @@ def _on_wf_run_changed(context: Context, id: WfRunId) -> None:
     records.join(context, FAILURE, _incident(run, Incident.FAILED, step, error, error_class), member)
 
 
-@reviews.TASK_RUN.on_receipt()
+@task_runs.REVIEW_INCIDENT.on_receipt()
 def _on_task_run_changed(context: Context, id: TaskRunId) -> None:
     run = wf_runs.find(context, id.wf_run_id)
     if run is None:

@@ -17,8 +17,8 @@ from konik.api.pb.internal_pb2 import IncidentMembership
 from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS, INCIDENTS
-from konik.statemachine.timing.timestamps import milliseconds
 
 OTHER_ERRORS: Final = "(other errors)"
 """The pattern of the incidents that take the WfRuns for which a WfSpec has no further incident left."""

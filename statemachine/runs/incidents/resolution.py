@@ -19,8 +19,8 @@ from konik.statemachine.runs.incidents import membership, records, steps
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import BULK_JOBS, INCIDENT_MEMBERSHIPS, bulk_job_key
-from konik.statemachine.timing.timestamps import milliseconds
 
 
 def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:

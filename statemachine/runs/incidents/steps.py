@@ -12,7 +12,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.engines.python import wakeups
-from konik.statemachine.runs.failure import RESERVED
+from konik.statemachine.names import TECHNICAL_FAILURES
 from konik.statemachine.runs.tasks.task_runs import OPEN, RETRIED
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
 from konik.statemachine.storage import keys
@@ -171,7 +171,7 @@ def failure_of(reader: Reader, wf_run: WfRun, origin: NodeRun) -> tuple[str, str
     error_class, message = failure.classes[0] if failure.classes else failure.failure_name, failure.message
     if task_run is not None:
         message = message.removeprefix(f"Task {task_run.task_def_id.name} failed: ")
-    if failure.failure_name in RESERVED or f"{message}:".startswith(f"{error_class}:"):
+    if failure.failure_name in TECHNICAL_FAILURES or f"{message}:".startswith(f"{error_class}:"):
         return error_class, message
     return failure.failure_name, ": ".join(filter(None, (failure.failure_name, message)))
 

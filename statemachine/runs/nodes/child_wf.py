@@ -6,12 +6,11 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
+from konik.statemachine.definitions import child_key
 from konik.statemachine.names import is_name
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.definitions import child_key
-from konik.statemachine.queries.shared.masks import MASK
-from konik.statemachine.runs import ids, threads, wf_runs
-from konik.statemachine.runs.failure import NodeFailure, recorded
+from konik.statemachine.runs import ids, starts, wf_runs
+from konik.statemachine.runs.failures import NodeFailure, recorded
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL
@@ -19,8 +18,7 @@ from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import evaluate
-from konik.statemachine.values.value import is_null, of_wf_run_id
-from konik.statemachine.values.wf_run_ids import ancestors
+from konik.statemachine.values.value import MASK, ancestors, is_null, of_wf_run_id
 
 
 def _run(at: At) -> None:
@@ -39,7 +37,7 @@ def _run(at: At) -> None:
     id = _id(at, scope)
     child = WfRun(id=id, trace_parent=at.run.wf_run.trace_parent)
     child.parent_trigger.triggering_node_run.CopyFrom(at.node_run.id)
-    threads.start_wf_run(at.run.context, plan, child, inputs)
+    starts.start_wf_run(at.run.context, plan, child, inputs)
     started.child_wf_run_id.CopyFrom(id)
     started.wf_spec_id.CopyFrom(plan.spec.id)
 

@@ -6,9 +6,9 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.context import Context
-from konik.statemachine.runs import node_timers
+from konik.statemachine.runs import node_type
 from konik.statemachine.runs.events import correlation, external_events, remote_waits
-from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key
@@ -25,7 +25,7 @@ def _arrive(at: At) -> None:
     waiting.mask_correlation_key = node.mask_correlation_key
     if node.HasField("timeout_seconds"):
         seconds = _value(at, node.timeout_seconds, INT, "the timeout").int
-        node_timers.start(at, at.run.now_ms + seconds * 1000, "event_timeout")
+        node_type.start_timer(at, at.run.now_ms + seconds * 1000, "event_timeout")
     if node.HasField("correlation_key"):
         waiting.correlation_key = _value(at, node.correlation_key, STR, "the correlation key").str
         correlation.wait(at.run.context, at.node_run)
@@ -66,7 +66,7 @@ def _ended(at: At) -> None:
     correlation.stop_waiting(at.run.context, at.node_run)
 
 
-@node_timers.on("event_timeout", "external_event")
+@node_type.on_timer("event_timeout", "external_event")
 def _on_timeout(context: Context, node_run: NodeRun) -> bool:
     if remote_waits.postpones(context, node_run, Timer(event_timeout=node_run.id)):
         return False

@@ -7,10 +7,10 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.runs import node_timers
+from konik.statemachine.runs import node_type
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.values import types
 from konik.statemachine.values.casts import coerce, to_text
 from konik.statemachine.values.errors import EvaluationError
@@ -56,7 +56,7 @@ def _iso_ms(text: str) -> int:
 def _schedule(at: At, due_ms: int) -> None:
     set_timestamp(at.node_run.sleep.maturation_time, due_ms)
     at.run.save_node_run(at.node_run)
-    node_timers.start(at, due_ms, "sleep")
+    node_type.start_timer(at, due_ms, "sleep")
 
 
 def _proceed(at: At) -> bool:
@@ -70,7 +70,7 @@ def _proceed(at: At) -> bool:
     return False
 
 
-@node_timers.on("sleep", "sleep")
+@node_type.on_timer("sleep", "sleep")
 def _on_timer(context: Context, node_run: NodeRun) -> bool:
     """Ignores an outdated timer. Each change of the wake-up time starts a new timer and leaves the old one running."""
     node_run.sleep.matured = context.now_ms >= milliseconds(node_run.sleep.maturation_time)

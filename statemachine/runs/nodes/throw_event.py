@@ -6,13 +6,13 @@ from konik.statemachine.entry import KeyChanged
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import (
     WORKFLOW_EVENT_DEFS,
     WORKFLOW_EVENTS,
     workflow_event_def_key,
     workflow_event_key,
 )
-from konik.statemachine.timing.timestamps import set_timestamp
 from konik.statemachine.values.conform import conform
 from konik.statemachine.values.expressions.evaluate import evaluate
 

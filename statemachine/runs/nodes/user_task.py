@@ -5,14 +5,13 @@ from typing import Any
 from konik.api.pb.expressions_pb2 import UTActionTrigger
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs import user_tasks
+from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, NodeType, register
-from konik.statemachine.runs.user_tasks import actions, user_task
-from konik.statemachine.runs.user_tasks.actions import text
-from konik.statemachine.runs.user_tasks.user_task import OPEN
+from konik.statemachine.runs.user_tasks import OPEN, text
 from konik.statemachine.runs.variables import Scope
+from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
-from konik.statemachine.timing.timestamps import set_timestamp
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.text import json_text
 
@@ -32,8 +31,8 @@ def _arrive(at: At) -> None:
     task.user_task_def_id.name = node.user_task_def_name
     task.user_task_def_id.version = node.user_task_def_version
     set_timestamp(task.scheduled_time, at.run.now_ms)
-    actions.assign(at, task, user_id, user_group)
-    actions.schedule(at, task, UTActionTrigger.ON_ARRIVAL)
+    user_tasks.assign(at, task, user_id, user_group)
+    user_tasks.schedule_actions(at, task, UTActionTrigger.ON_ARRIVAL)
     context.create(USER_TASK_RUNS, user_task_run_key(context.tenant, task.id), task)
     at.node_run.user_task.user_task_run_id.CopyFrom(task.id)
     at.run.save_node_run(at.node_run)
@@ -83,7 +82,7 @@ def _stop(at: At) -> bool:
     if at.node_run.user_task.HasField("user_task_run_id"):
         task = _task(at)
         if task.status in OPEN:
-            user_task.cancel(at.run.context, task)
+            user_tasks.cancel(at.run.context, task)
     return True
 
 

@@ -13,6 +13,7 @@ is an error of a `non_retryable` class. An attempt that no worker started is rep
 (`replace_lost`).
 """
 
+from hashlib import blake2b
 from typing import Final
 
 from google.protobuf.timestamp_pb2 import Timestamp
@@ -26,15 +27,16 @@ from konik.api.pb.enums_pb2 import (
     TASK_TIMEOUT,
     TaskStatus,
 )
+from konik.api.pb.expressions_pb2 import ExponentialBackoffRetryPolicy
 from konik.api.pb.internal_pb2 import Timer
 from konik.statemachine import limits, version
+from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
-from konik.statemachine.runs.incidents import reviews
-from konik.statemachine.runs.tasks import backoff, queue
-from konik.statemachine.runs.tasks.delivery import Cancellation
+from konik.statemachine.runs.tasks import queue, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 _ERROR: Final = ("taskattempt_running_to_error", "taskrun_created_to_error")
 _COUNTED: Final[dict[TaskStatus, tuple[str, str]]] = {status: _ERROR for status in FINAL} | {
@@ -67,7 +69,7 @@ def end(task: Task, status: TaskStatus, ended_ms: int) -> None:
     else:
         _count(task, of_task_run, task.task_run.scheduled_at)
     if task.number:
-        reviews.review_task_run(task.context, task.task_run.id)
+        task_runs.review_incident(task.context, task.task_run.id)
 
 
 def _may_retry(task: Task) -> bool:
@@ -107,7 +109,7 @@ def cancel(task: Task) -> None:
     task_run.cancelled = True
     task.save()
     if task.number:
-        reviews.review_task_run(context, task_run.id)
+        task_runs.review_incident(context, task_run.id)
     if task_run.status == TASK_RUNNING:
         context.effects.append(
             Cancellation(context.tenant, task_run.id.SerializeToString(deterministic=True), task.number)
@@ -121,14 +123,14 @@ def cancel(task: Task) -> None:
 def end_backoff(task: Task) -> None:
     """Queues the latest attempt, whose backoff has elapsed."""
     task.attempt.ClearField("due_time")
-    schedule(task, pending_ms=backoff.delay_ms(task, task.number - 1))
+    schedule(task, pending_ms=backoff_ms(task, task.number - 1))
 
 
 def skip_backoff(task: Task) -> None:
     """Queues the latest attempt now, if it waits for a backoff whose end is recorded."""
     if task.attempt.HasField("due_time"):
         _stop_backoff(task)
-        schedule(task, pending_ms=backoff.delay_ms(task, task.number - 1))
+        schedule(task, pending_ms=backoff_ms(task, task.number - 1))
         task.save()
 
 
@@ -151,10 +153,38 @@ def _schedule_retry(task: Task) -> None:
         task.add_attempt()
         schedule(task)
         return
-    due_ms = task.context.now_ms + backoff.delay_ms(task, task.number)
+    due_ms = task.context.now_ms + backoff_ms(task, task.number)
     task.add_attempt()
     task.set_status(TASK_PENDING)
     if version.RETRY_DUE_TIME.is_active(task.context.txn):
         set_timestamp(task.attempt.due_time, min(due_ms, limits.TIME_MS_MAX))
     timer = Timer(task_retry=task.task_run.id, subject_created_ms=milliseconds(task.task_run.scheduled_at))
     timers.start(task.context, due_ms, task.key, timer)
+
+
+def backoff_ms(task: Task, failed: int) -> int:
+    """Returns the delay after attempt number `failed`.
+
+    Jitter only has to spread the retries of different tasks, so it is a hash of the attempt's identity.
+    """
+    policy = task.task_run.exponential_backoff
+    delay = _exponential_ms(policy, failed)
+    if not policy.jitter:
+        return delay
+    identity = task.key + keys.long(milliseconds(task.task_run.scheduled_at)) + keys.number(failed)
+    drawn = int.from_bytes(blake2b(identity, digest_size=4).digest(), "big")
+    return delay - (int(delay * policy.jitter) * drawn >> 32)
+
+
+def _exponential_ms(policy: ExponentialBackoffRetryPolicy, failed: int) -> int:
+    """Returns base × multiplier^failed, up to the policy's maximum.
+
+    The power is computed by repeated squaring, because `**` uses the C library and may differ between machines.
+    """
+    delay, factor, left = float(policy.base_interval_ms), float(policy.multiplier), failed
+    while left and delay < policy.max_delay_ms:
+        if left & 1:
+            delay *= factor
+        factor *= factor
+        left >>= 1
+    return int(min(delay, policy.max_delay_ms))

@@ -5,13 +5,13 @@ from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
-from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.tasks import attempts, revisions
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import TASK_DEFS, TASK_RUNS, task_def_key, task_run_part
-from konik.statemachine.timing.timestamps import set_timestamp
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.conform import conform
 from konik.statemachine.values.errors import EvaluationError

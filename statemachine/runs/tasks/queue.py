@@ -32,15 +32,14 @@ from struct import Struct
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.internal_pb2 import AttemptRef, Ticket, TicketRef, WaitingTicket
 from konik.statemachine.context import Context
-from konik.statemachine.entry import Process
+from konik.statemachine.entry import Delivery, Process, QueueChanged
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs.tasks import revisions, task_runs
-from konik.statemachine.runs.tasks.delivery import Delivery, QueueChanged
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import ASSIGNED, TASK_QUEUE, TICKETS
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
-from konik.statemachine.topology import ownership, routing, slots
+from konik.statemachine.topology import routing, slots
 
 _TICKET_ID = Struct(">QQ")
 """Encodes a ticket's stream and request number in a key."""
@@ -190,7 +189,7 @@ def pop_moved(context: Context, process: Process, tickets: Collection[TicketRef]
     named, moved = {_ticket_key(keys.ASSIGNED, process, ticket) for ticket in tickets}, []
     for key, assigned in _assignments(context, process):
         slot = slots.of_wf_run(assigned.tenant, assigned.task_run_id.wf_run_id)
-        if (key in named or not named) and not ownership.owns(context.txn, slot):
+        if (key in named or not named) and not routing.owns(context.txn, slot):
             context.txn.delete(key)
             moved.append(assigned)
     return moved

@@ -9,6 +9,7 @@ Retries are in `attempts.py`.
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Final
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
@@ -27,12 +28,13 @@ from konik.api.pb.enums_pb2 import (
 from konik.api.pb.ids_pb2 import CheckpointId, TaskRunId
 from konik.api.pb.internal_pb2 import AttemptRef, Timer
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
-from konik.statemachine import limits
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.tasks import history
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     CHECKPOINTS,
     HEARTBEATS,
@@ -43,7 +45,6 @@ from konik.statemachine.storage.tables import (
     task_run_key,
 )
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds, set_timestamp
 
 # The statuses of an unfinished TaskRun. A thread that is halting waits for these.
 OPEN = frozenset((TASK_PENDING, TASK_SCHEDULED, TASK_RUNNING))
@@ -189,3 +190,12 @@ def find(context: Context, id: TaskRunId) -> Task | None:
     key = task_run_key(context.tenant, id)
     task_run = context.load(TASK_RUNS, key)
     return None if task_run is None else Task(context, key, task_run)
+
+
+REVIEW_INCIDENT: Final = messages.MessageKind("ReviewIncidentOfTaskRun", TaskRunId)
+
+
+def review_incident(context: Context, id: TaskRunId) -> None:
+    """Call it when a TaskRun gets another attempt, and when a TaskRun that had several ends or is cancelled."""
+    if version.INCIDENTS.is_active(context.txn):
+        context.send(REVIEW_INCIDENT, id)

@@ -6,6 +6,7 @@ error that names the operation and the type.
 
 import math
 from collections.abc import Callable
+from decimal import MAX_EMAX, MIN_EMIN, Context, Decimal
 from typing import Final, NamedTuple
 
 from konik.api.pb.enums_pb2 import BOOL, BYTES, DOUBLE, INT, JSON_ARR, JSON_OBJ, STR, VariableType
@@ -30,11 +31,10 @@ from konik.statemachine.values import containers, types
 from konik.statemachine.values.casts import coerce, to_double, to_int, to_text
 from konik.statemachine.values.conform import assign
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.expressions.power import power
 from konik.statemachine.values.struct_defs import StructDefs
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
-from konik.statemachine.values.text.number_text import INT_MIN, truncate, wrap
+from konik.statemachine.values.text.numbers import INT_MIN, truncate, wrap
 from konik.statemachine.values.value import (
     bounded,
     enum_name,
@@ -289,3 +289,32 @@ _OPERATIONS: Final[dict[VariableMutationType, _Row]] = {
         None,
     ),
 }
+
+
+_EXACT: Final = Context(prec=40, Emin=MIN_EMIN, Emax=MAX_EMAX, traps=[])
+"""It has more than twice the digits of a double, so rounding gives the same double everywhere."""
+
+
+def power(base: float, exponent: float) -> float:
+    """Returns `base` to the power of `exponent`, or NaN or infinity if there is no such number.
+
+    As in Java, 1 to an infinite power is NaN, and anything to the power of 0 is 1.
+    """
+    if exponent == 0:
+        return 1.0
+    if not math.isfinite(exponent) and abs(base) == 1:
+        return math.nan
+    if base == 0 or not math.isfinite(base) or not math.isfinite(exponent):
+        return _special_case(base, exponent)
+    if base < 0 and exponent % 1 != 0:
+        return math.nan
+    size = float(_EXACT.power(_EXACT.plus(Decimal(abs(base))), Decimal(exponent)))
+    return -size if base < 0 and exponent % 2 == 1 else size
+
+
+def _special_case(base: float, exponent: float) -> float:
+    """Handles zeros and infinities, for which the C standard defines exact results."""
+    try:
+        return math.pow(base, exponent)
+    except ValueError:
+        return math.inf

@@ -5,7 +5,7 @@ from typing import Final, TypeGuard
 
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
-from konik.statemachine.values.text.number_text import double_text, parse_double
+from konik.statemachine.values.text.numbers import double_text, parse_double
 
 
 class Missing:

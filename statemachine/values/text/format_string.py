@@ -13,7 +13,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.limits import VALUE_BYTES_MAX
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.text import json_text, number_format
+from konik.statemachine.values.text import json_text, numbers
 from konik.statemachine.values.value import bounded, kind_name
 
 _TOKEN: Final = re.compile(
@@ -51,7 +51,7 @@ def _parts(template: str, arguments: Sequence[VariableValue]) -> Iterator[str]:
 
 def _filled(token: re.Match[str], arguments: Sequence[VariableValue]) -> str:
     placeholder = _PLACEHOLDER.fullmatch(token["placeholder"]) if token["end"] else None
-    style = None if placeholder is None else number_format.style(placeholder["style"] or "")
+    style = None if placeholder is None else numbers.style(placeholder["style"] or "")
     if placeholder is None or style is None:
         place = f"what begins at character {token.start()} of the template"
         examples = "{0} or {0,number,#.00}"
@@ -62,14 +62,14 @@ def _filled(token: re.Match[str], arguments: Sequence[VariableValue]) -> str:
     return _argument_text(arguments[index], style, must_be_number=placeholder["number"] is not None)
 
 
-def _argument_text(argument: VariableValue, style: number_format.Style, must_be_number: bool) -> str:
+def _argument_text(argument: VariableValue, style: numbers.Style, must_be_number: bool) -> str:
     match argument.WhichOneof("value"):
         case None:
             return "null"
         case "int":
-            return number_format.written(argument.int, style)
+            return numbers.written(argument.int, style)
         case "double":
-            return number_format.written(argument.double, style)
+            return numbers.written(argument.double, style)
         case _ if must_be_number:
             raise EvaluationError(f"Error formatting variable: {kind_name(argument)} is not a number")
         case "struct" | "array" | "map":

@@ -8,7 +8,7 @@ from konik.statemachine.entry import ClientId, Result
 from konik.statemachine.partitions import surveys
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code
-from konik.statemachine.topology import ownership, routes
+from konik.statemachine.topology import routes, routing
 from konik.testing.engine import Refused
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.workshop import Cluster
@@ -34,7 +34,7 @@ def call(
         request = type(request).FromString(concluded)
     first = cluster.owner(route.slot) if route.reach is routes.Reach.SLOT else cluster.partitions[0]
     result = _send(first, method, request, client_id)
-    if (slot := ownership.refused_slot(result)) is not None:
+    if (slot := routing.refused_slot(result)) is not None:
         result = _send(cluster.owner(slot), method, request, client_id)
     if result.code is not Code.OK:
         raise Refused(result)

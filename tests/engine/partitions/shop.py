@@ -28,7 +28,7 @@ from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.api.pb.task_run_pb2 import LHTaskError
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.statemachine.rejection import Code
-from konik.statemachine.timing.timestamps import set_timestamp
+from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.topology import routes
 from konik.testing.engine import Refused
 from tests.engine.partitions.harness import Partitioned

@@ -5,9 +5,9 @@ from contextlib import suppress
 from konik.api.pb.forks_pb2 import BeginSplit, ReportCopy, SplitRecord
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.partitions.split.coordinator import one_round
+from konik.statemachine import meta
 from konik.statemachine.entry import Forked
 from konik.statemachine.machine import Machine
-from konik.statemachine.meta import term
 from konik.statemachine.rejection import Code
 from konik.statemachine.splits import plans, records
 from konik.statemachine.storage import keys
@@ -50,7 +50,7 @@ class Splitting:
                 response = result.body
 
     def report(self, node: str = NODE, directory: bytes = b"directory", error: str = "") -> None:
-        raft_term = term.current(self.parent.view)
+        raft_term = meta.term(self.parent.view)
         report = ReportCopy(split=self.plan.id, node=node, directory=directory, error=error, term=raft_term)
         self.parent.call("konik.ReportCopy", report)
 
@@ -88,7 +88,7 @@ def child_of(parent: Cluster) -> Cluster:
     child.view.write(parent.view.pairs | forked.changes)
     child.machine = Machine(child.view, lambda index, command, error: child.unexpected.append(error))
     child.index, child.now_ms, child.number, child.tickets = parent.index, parent.now_ms, parent.number, parent.tickets
-    child.begin_term(term.current(child.view) + 1)
+    child.begin_term(meta.term(child.view) + 1)
     return child
 
 

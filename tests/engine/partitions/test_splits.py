@@ -24,7 +24,7 @@ from konik.statemachine.rejection import Code
 from konik.statemachine.splits import belonging, census, fork, plans
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import METRIC_WINDOWS
-from konik.statemachine.topology import ownership, routing, slots
+from konik.statemachine.topology import routing, slots
 from konik.testing.engine import NODE, NONCE
 from tests.engine import invariants
 from tests.engine.partitions.harness import Partitioned
@@ -94,7 +94,7 @@ def test_a_task_is_found_after_a_row_of_foreign_ones(group: Partitioned) -> None
 def test_the_parent_refuses_a_run_that_has_moved(group: Partitioned) -> None:
     split = forked(group)
     result = split.parent.answer("RunWf", RunWfRequest(wf_spec_name="wf", id=MOVES))
-    assert ownership.refused_slot(result) == slots.of_wf_run("default", WfRunId(id=MOVES))
+    assert routing.refused_slot(result) == slots.of_wf_run("default", WfRunId(id=MOVES))
 
 
 def test_a_timer_fires_only_in_the_half_that_has_its_run(group: Partitioned) -> None:

@@ -5,7 +5,7 @@ import pytest
 from konik.api.pb.enums_pb2 import EXCEPTION, TASK_PENDING
 from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
-from konik.statemachine.runs.tasks.delivery import Cancellation
+from konik.statemachine.entry import Cancellation
 from tests.engine import invariants
 from tests.engine.python.specs import (
     CAUGHT,

@@ -18,7 +18,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.engines.python import scheduler
 from konik.statemachine.rejection import Code
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.user_tasks.user_task import OPEN
+from konik.statemachine.runs.user_tasks import OPEN
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys, tables
 from konik.testing.engine import Refused

@@ -23,7 +23,7 @@ from konik.statemachine.entry import ClientId, Result
 from konik.statemachine.partitions import definitions, outbox
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
-from konik.statemachine.topology import ownership, routes, routing, slots
+from konik.statemachine.topology import routes, routing, slots
 from tests.linearisability.checker import Operation
 from tests.sim import workload
 from tests.sim.clients import Call, Caller
@@ -141,7 +141,7 @@ class Partitioned:
         return result
 
     def _is_misrouted(self, result: Result) -> bool:
-        if ownership.refused_slot(result) is None:
+        if routing.refused_slot(result) is None:
             return False
         self.counts["wrong partitions"] += 1
         self.routing = self._latest()

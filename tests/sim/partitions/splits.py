@@ -22,12 +22,11 @@ from konik.cluster.partitions.split import directory as fork_directory
 from konik.cluster.partitions.split import forker
 from konik.cluster.partitions.split.coordinator import one_round
 from konik.cluster.store.image import TABLES
-from konik.statemachine import limits
+from konik.statemachine import limits, meta
 from konik.statemachine.entry import Forked, Result
 from konik.statemachine.rejection import Code
 from konik.statemachine.splits import belonging, census, plans, records
-from konik.statemachine.timing import entry_time
-from konik.statemachine.topology import ownership, routing
+from konik.statemachine.topology import routing
 from tests.sim.corruption import BAD_DISKS
 from tests.sim.data_directory import import_log
 from tests.sim.faults import Cause
@@ -112,7 +111,7 @@ class ForkingGroup(Group):
         super().check()
         state = self.state
         for key, value in (pair for table in TABLES for pair in state.scan(bytes([table]), bytes([table + 1]))):
-            if (slot := belonging.slot_of(key, value)) is not None and not ownership.owns(state, slot):
+            if (slot := belonging.slot_of(key, value)) is not None and not routing.owns(state, slot):
                 raise Violation(f"partition {self.number} still has {key!r}, which is in slot {slot}")
         if left := [path for node in self.nodes for path in node.directory.glob("fork-*")]:
             raise Violation(f"unfinished directories are left: {left}")
@@ -191,7 +190,7 @@ class Splitting(Partitioned):
         """Injects faults between the fork and the child's first entry, a short time that random faults rarely hit."""
         world, group = self.world, node.cluster
         version = routing.current(node.store).version
-        self._times_ms.setdefault(child, entry_time.now_ms(node.store))
+        self._times_ms.setdefault(child, meta.now_ms(node.store))
         self.counts["forks applied"] += 1
         if world.chance(0.3):
             self.counts["crashes at a fork"] += 1

@@ -23,7 +23,7 @@ from konik.statemachine.release import THIS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFERRED, EXTERNAL_EVENTS, external_event_key
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.topology import ownership, slots
+from konik.statemachine.topology import routing, slots
 from tests.sim.workload import FIRST
 from tests.sim.world import Violation
 
@@ -42,7 +42,7 @@ def slot_of_writer(tracer: ExternalEvent) -> int:
 
 
 def _send(context: Context, tracer: ExternalEvent) -> Empty:
-    ownership.require(context.txn, slot_of_writer(tracer))
+    routing.require_slot(context.txn, slot_of_writer(tracer))
     count = ExternalEvent(id=tracer.id)
     count.id.wf_run_id.id, _, number = tracer.id.guid.partition("/")
     count.id.guid, count.content.int = "count", int(number)

@@ -28,10 +28,9 @@ from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.operations import replica as operations
 from konik.cluster.operations.administration import Administration
 from konik.cluster.partitions.local import LocalPartition
-from konik.statemachine.entry import Result, ok, refused
+from konik.statemachine.entry import Delivery, Result, ok, refused
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code, Rejection, invalid
-from konik.statemachine.runs.tasks.delivery import Delivery
 from konik.statemachine.topology.routing import SINGLE
 from konik.testing.engine import MemoryView
 

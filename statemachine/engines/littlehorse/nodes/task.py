@@ -11,7 +11,7 @@ from konik.api.pb.enums_pb2 import (
 )
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.tasks import creation
 from konik.statemachine.runs.tasks.task_runs import OPEN

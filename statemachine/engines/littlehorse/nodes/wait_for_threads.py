@@ -6,9 +6,10 @@ from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION, INT
 from konik.api.pb.node_run_pb2 import WaitForThreadsRun
 from konik.api.pb.wf_run_pb2 import FAILURE_HANDLER, HaltedByParentNodeHaltReason, ThreadHaltReason, ThreadRun
 from konik.api.pb.wf_spec_pb2 import WAIT_FOR_ALL, WAIT_FOR_ANY, WAIT_FOR_FIRST, WaitForThreadsStrategy
-from konik.statemachine.engines.littlehorse import halts
-from konik.statemachine.runs import threads, variables
-from konik.statemachine.runs.failure import NodeFailure, handler_for, recorded
+from konik.statemachine.engines.littlehorse import halts, threads
+from konik.statemachine.engines.littlehorse.failure_handlers import handler_for
+from konik.statemachine.runs import variables
+from konik.statemachine.runs.failures import NodeFailure, recorded
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL
@@ -112,7 +113,7 @@ def _handle(at: At, entry: _Entry) -> WaitForThreadsRun.WaitingThreadStatus:
         return _FAILED
     plan = at.run.plan_of(at.thread).threads[handler.handler_spec_name]
     inputs = variables.handler_input(plan, failure.content)
-    entry.failure_handler_thread_run_id = threads.start(at.run, plan, FAILURE_HANDLER, thread, inputs).number
+    entry.failure_handler_thread_run_id = threads.start_handler(at.run, plan, FAILURE_HANDLER, thread, inputs).number
     return _HANDLING
 
 

@@ -6,7 +6,7 @@ reason is stored at the paused thread alone; its descendants find it there when 
 
 from konik.api.pb.enums_pb2 import HALTED, RUNNING
 from konik.api.pb.wf_run_pb2 import ManualHalt, ParentHalted, ThreadHaltReason, ThreadRun
-from konik.statemachine.engines.littlehorse import stop_resume
+from konik.statemachine.engines.littlehorse import halts
 from konik.statemachine.engines.python import threads, wakeups
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -71,7 +71,7 @@ def _pass_to_child_run(run: Run, thread: ThreadRun, *, is_paused: bool) -> None:
     if child is None:
         return
     if not child.plan.is_python:
-        (stop_resume.stop if is_paused else stop_resume.resume)(child, child.threads[0])
+        (halts.stop if is_paused else halts.resume)(child, child.threads[0])
     elif is_paused:
         _add(child, child.threads[0], _BY_PARENT_RUN)
     else:

@@ -8,7 +8,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.engines.littlehorse import failure_handlers
 from konik.statemachine.engines.python import node_runs, threads, wakeups
 from konik.statemachine.runs import failures, wf_runs
-from konik.statemachine.runs.failure import NodeFailure
+from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import NODE_TYPES, At
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run

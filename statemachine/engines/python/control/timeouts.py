@@ -14,8 +14,8 @@ from konik.statemachine.runs.events import remote_waits
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.timing import timers
-from konik.statemachine.timing.timestamps import milliseconds
 from konik.statemachine.values.value import is_null
 
 

@@ -4,12 +4,12 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.steps.step import StepType
-from konik.statemachine.queries.shared.masks import MASK
 from konik.statemachine.runs import indexed_inputs, wf_runs
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import NODE_TYPES, At
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.values.value import MASK
 
 
 def _start(at: At) -> None:

@@ -3,9 +3,9 @@
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.engines.python.steps.step import StepType, value_of
-from konik.statemachine.queries.shared.masks import MASK
 from konik.statemachine.runs.node_type import NODE_TYPES, At
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WORKFLOW_EVENTS, external_event_key, workflow_event_key
+from konik.statemachine.values.value import MASK
 
 
 def _interrupt_content(at: At) -> VariableValue | None:

@@ -10,17 +10,17 @@ from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.engines.python.steps.step import StepType
 from konik.statemachine.programs.codec import times
-from konik.statemachine.queries.shared.masks import MASK
+from konik.statemachine.runs import user_tasks
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import remote_waits
 from konik.statemachine.runs.node_type import NODE_TYPES, At
-from konik.statemachine.runs.user_tasks import user_task
 from konik.statemachine.runs.variables import Scope
-from konik.statemachine.timing.timestamps import milliseconds
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
+from konik.statemachine.values.value import MASK
 
 
 def _cutoff_ms(at: At) -> int:
@@ -89,14 +89,14 @@ def _cancel_event(at: At) -> bool:
 def _open_form(at: At) -> None:
     NODE_TYPES["user_task"].arrive(at)
     if at.run.masks(at.plan.node.user_task.notes):
-        form = user_task.require(at.run.context, at.node_run.user_task.user_task_run_id)
+        form = user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id)
         if form.HasField("notes"):
             form.notes = MASK.str
-            user_task.save(at.run.context, form)
+            user_tasks.save(at.run.context, form)
 
 
 def _is_answered(at: At) -> bool:
-    form = user_task.require(at.run.context, at.node_run.user_task.user_task_run_id)
+    form = user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id)
     if form.status == CANCELLED and at.node_run.HasField("cancellation"):
         return False
     return NODE_TYPES["user_task"].proceed(at)

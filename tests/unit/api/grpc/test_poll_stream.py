@@ -7,9 +7,8 @@ import pytest
 
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
-from konik.statemachine.entry import refused
+from konik.statemachine.entry import Delivery, refused
 from konik.statemachine.rejection import Code
-from konik.statemachine.runs.tasks.delivery import Delivery
 from tests.unit.api.conftest import task_in
 
 pytestmark = pytest.mark.asyncio

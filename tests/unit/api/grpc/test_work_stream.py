@@ -11,9 +11,8 @@ from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId, WfRunId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, ReportTaskRun
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.worker_pb2 import WorkRequest, WorkResponse
-from konik.statemachine.entry import ok, refused
+from konik.statemachine.entry import Cancellation, ok, refused
 from konik.statemachine.rejection import Code
-from konik.statemachine.runs.tasks.delivery import Cancellation
 from konik.statemachine.storage.tables import task_run_key
 
 pytestmark = pytest.mark.asyncio

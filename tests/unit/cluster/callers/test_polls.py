@@ -13,9 +13,8 @@ from konik.cluster.callers import poll_limits
 from konik.cluster.callers.fairness import BURST_SECONDS_MAX, Budget, Contention
 from konik.cluster.callers.poll_limits import TICKETS_PER_COMMAND_MAX
 from konik.cluster.callers.polls import BATCH_SECONDS, WITHDRAWAL_SECONDS, Polls, PollStream
-from konik.statemachine.entry import Process, Result, ok
+from konik.statemachine.entry import Delivery, Process, Result, ok
 from konik.statemachine.rejection import Rejection
-from konik.statemachine.runs.tasks.delivery import Delivery
 from tests.unit.cluster.hand_clock import HandClock
 
 NONCE = b"n" * 16

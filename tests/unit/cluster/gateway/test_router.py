@@ -21,8 +21,7 @@ from konik.cluster.partitions.local import DRAINING
 from konik.cluster.replica.frontend import HELD_CALL_BYTES, Call
 from konik.statemachine.entry import DONE, ClientId, Result, ok
 from konik.statemachine.rejection import Code
-from konik.statemachine.runs import ids
-from konik.statemachine.topology import routing, slots
+from konik.statemachine.topology import routes, routing, slots
 from tests.unit.cluster.links.fakes import NOW_MS, SERVING, FakeReplica, running, until
 
 pytestmark = pytest.mark.asyncio
@@ -145,7 +144,7 @@ async def test_a_run_without_an_id_goes_to_the_owner_of_the_id_that_it_will_get(
     for replica in replicas:
         while not replica.asked.empty():
             id = (await replica.answer(DONE)).call.client_id
-            assert owner(WfRunId(id=ids.of_client_id("t", "ada", id)), TWO) == replica.number
+            assert owner(WfRunId(id=routes.derived_id("t", "ada", id)), TWO) == replica.number
     await asking
 
 

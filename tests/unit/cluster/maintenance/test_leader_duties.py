@@ -9,11 +9,9 @@ from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import LeaderClock
 from konik.cluster.consensus.network import Peer
 from konik.cluster.maintenance.leader_duties import CHECK_SECONDS, NODE_LOSS_SECONDS, LeaderDuties
-from konik.statemachine import version
+from konik.statemachine import meta, version
 from konik.statemachine.entry import ok
-from konik.statemachine.meta import cluster_config, randomness
 from konik.statemachine.storage import keys
-from konik.statemachine.timing import entry_time
 from konik.statemachine.version import KNOWN
 from tests.unit.cluster.hand_clock import HandClock
 
@@ -64,7 +62,7 @@ class World:
     def __init__(self, clock: HandClock) -> None:
         self.clock, self.view, self.applier, self.proposer = clock, View(), Applier(), Proposer(clock, Machine())
         self.view[version.KEY] = keys.number(KNOWN)
-        self.view[entry_time.KEY] = keys.long(1)
+        self.view[meta.TIME_KEY] = keys.long(1)
         self.applier.machine = self.proposer.machine
         self.submitted = self.proposer.submitted
         self.processes: dict[str, bytes | None] = dict(NONCES)
@@ -119,7 +117,7 @@ def world(clock: HandClock) -> World:
 def test_a_new_leader_tells_the_members_addresses_unless_they_are_known(world: World) -> None:
     world.duties.lead()
     assert [method for method, _ in world.submitted] == ["konik.ConfigureCluster"]
-    world.view[cluster_config.KEY] = world.submitted.pop()[1]
+    world.view[meta.MEMBERS_KEY] = world.submitted.pop()[1]
     world.duties.follow()
     world.duties.lead()
     assert world.submitted == []
@@ -131,7 +129,7 @@ def test_addresses_that_an_earlier_leader_tells_late_are_put_right(world: World,
     ((_, told),) = world.submitted
     assert world.proposer.done is not None
     world.proposer.done(ok())
-    world.view[cluster_config.KEY] = ConfigureCluster().SerializeToString()
+    world.view[meta.MEMBERS_KEY] = ConfigureCluster().SerializeToString()
     clock.advance(CHECK_SECONDS)
     assert world.submitted[1:] == [("konik.ConfigureCluster", told)]
 
@@ -251,12 +249,12 @@ def test_each_term_gets_one_new_random_secret(world: World, clock: HandClock) ->
         clock.advance(3 * CHECK_SECONDS)
         world.duties.follow()
     first, second = world.proposer.secrets
-    assert first != second and len(first) == randomness.SECRET_BYTES
+    assert first != second and len(first) == meta.SECRET_BYTES
 
 
 def test_the_secret_and_the_thread_limit_wait_for_version_2(world: World, clock: HandClock) -> None:
     world.view[version.KEY] = keys.number(1)
-    world.view[cluster_config.KEY] = world.members.SerializeToString()
+    world.view[meta.MEMBERS_KEY] = world.members.SerializeToString()
     world.members.fail_at_thread_limit = True
     world.versions["b"] = 1
     world.duties.lead()

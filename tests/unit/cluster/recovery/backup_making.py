@@ -10,8 +10,7 @@ from konik.cluster.recovery import backup_file
 from konik.cluster.store.image import Checkpoint
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.store import Store
-from konik.statemachine import version
-from konik.statemachine.timing import entry_time
+from konik.statemachine import meta, version
 
 OLD, NEW = "old", "new"
 INDEX, TERM = 70, 5
@@ -45,7 +44,7 @@ def backup_of(store: Store, file: Path, hash: int | None = None, **changes: Any)
         node="o1",
         index=INDEX,
         term=TERM,
-        time_ms=entry_time.now_ms(store),
+        time_ms=meta.now_ms(store),
         machine_version=version.active(store),
         size=len(content),
         checksum=hashlib.blake2b(content, digest_size=backup_file.DIGEST_BYTES).digest(),

@@ -28,9 +28,8 @@ from konik.cluster.store.image import Image
 from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store
 from konik.sdk import ThreadBuilder, Workflow
-from konik.statemachine import dedup
+from konik.statemachine import dedup, meta
 from konik.statemachine.machine import Machine
-from konik.statemachine.meta import cluster_config
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys
 from tests.unit.cluster.recovery.backup_making import NEW, OLD, configuration
@@ -250,7 +249,7 @@ async def test_what_the_old_nodes_had_is_lost_with_them_and_harms_nothing(
         await until(lambda: dedup.has_ended(new.store, old))
         assert dedup.sessions(new.store) == [new.services.process]
         assert not any(new.store.scan(keys.TICKET, keys.after(keys.TICKET)))
-        (member,) = cluster_config.members(new.store).members
+        (member,) = meta.members(new.store).members
         assert (member.node, member.port) == (name, config.me.client.port)
     finally:
         await new.close()

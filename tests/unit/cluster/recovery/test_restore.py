@@ -22,7 +22,7 @@ from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.store import image
 from konik.cluster.store.image import MEMBERS, SEAL_BYTES, seal
 from konik.cluster.store.startup import open_store
-from konik.statemachine.meta import cluster_config
+from konik.statemachine import meta
 from konik.statemachine.version import KNOWN, UnknownVersion
 from tests.unit.cluster.recovery.backup_making import INDEX, OLD, TERM, backup_of, configuration, state
 
@@ -88,13 +88,13 @@ def test_the_members_are_those_of_the_new_cluster(backup: Path, config: Config) 
 def test_workers_are_not_sent_to_the_members_of_the_old_cluster(tmp_path: Path, config: Config) -> None:
     store = state(tmp_path)
     store.write(PAIRS)
-    store.put(cluster_config.KEY, b"the old members")
+    store.put(meta.MEMBERS_KEY, b"the old members")
     file = backup_of(store, tmp_path / "backup")
     store.close()
     restore_data_directory(config, file)
     assert content(config) == PAIRS
     store = open_store(config.data_dir / STATE_DIRECTORY, config.cluster_bytes, config.node)
-    assert store.get(cluster_config.KEY) is None
+    assert store.get(meta.MEMBERS_KEY) is None
     store.close()
 
 

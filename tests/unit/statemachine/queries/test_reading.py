@@ -38,7 +38,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_spec_pb2 import ThreadSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent
-from konik.statemachine.meta import genesis
+from konik.statemachine.commands import security
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import tables
 
@@ -243,7 +243,7 @@ def test_objects_of_another_tenant_are_not_found(state: Any) -> None:
 
 
 def test_whoami_answers_the_principal_that_the_caller_counts_as(state: Any) -> None:
-    genesis.write(state.view, 5)
+    security.write_initial_state(state.view, 5)
     assert state.ask("Whoami", Empty()).id.id == "anonymous"
 
 

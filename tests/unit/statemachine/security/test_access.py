@@ -20,7 +20,7 @@ from konik.api.pb.security_pb2 import (
     ServerACL,
     Tenant,
 )
-from konik.statemachine.meta import genesis
+from konik.statemachine.commands import security
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.security import access
 from konik.statemachine.storage import tables
@@ -54,14 +54,14 @@ def refusal(
 
 
 def test_a_fresh_cluster_is_open_to_everybody(view: Any) -> None:
-    genesis.write(view, 1)
+    security.write_initial_state(view, 1)
     assert access.authorise(view, "default", "whoever", (ACL_TENANT, READ)).id.id == "anonymous"
 
 
 def test_a_state_that_is_not_fresh_is_not_written_again(view: Any) -> None:
-    genesis.write(view, 1)
+    security.write_initial_state(view, 1)
     with pytest.raises(AssertionError):
-        genesis.write(view, 2)
+        security.write_initial_state(view, 2)
 
 
 def test_before_the_first_entry_nobody_is_known(view: Any) -> None:
@@ -70,12 +70,12 @@ def test_before_the_first_entry_nobody_is_known(view: Any) -> None:
 
 @pytest.mark.parametrize("tenant", ("", "unknown", "Default"))
 def test_an_unknown_tenant_is_refused_even_where_no_permission_is_needed(view: Any, tenant: str) -> None:
-    genesis.write(view, 1)
+    security.write_initial_state(view, 1)
     assert refusal(view, tenant, "anonymous", None) == (Code.PERMISSION_DENIED, "Tenant not allowed")
 
 
 def test_a_known_principal_has_its_own_permissions_and_not_those_of_anonymous(view: Any) -> None:
-    genesis.write(view, 1)
+    security.write_initial_state(view, 1)
     add(view, "reader", (([ACL_WORKFLOW], [READ]),))
     assert refusal(view, "default", "reader", (ACL_WORKFLOW, READ)) is None
     assert refusal(view, "default", "reader", (ACL_WORKFLOW, RUN)) == (

@@ -10,7 +10,7 @@ from konik.statemachine.entry import ClientId
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
-from konik.statemachine.topology import ownership, routes, routing, slots
+from konik.statemachine.topology import routes, routing, slots
 from konik.statemachine.topology.routes import Reach, Route
 from konik.testing.engine import Engine
 
@@ -79,7 +79,7 @@ def test_a_partition_refuses_every_call_for_a_slot_of_another():
                 result = engine.answer(name, request)
             else:
                 result = engine.machine.query(name, *CALLER, request.SerializeToString())
-            assert ownership.refused_slot(result) == (None if number == TABLE.owner(route.slot) else route.slot), name
+            assert routing.refused_slot(result) == (None if number == TABLE.owner(route.slot) else route.slot), name
 
 
 @pytest.mark.parametrize(
@@ -100,7 +100,7 @@ def test_a_generated_id_has_the_slot_to_which_its_request_is_routed(method, requ
         slot = routes.route(method, *CALLER, client_id, request_).slot
         results = [engine.answer(method, request_, client_id) for engine in engines]
         assert slot_of(results.pop(TABLE.owner(slot)).body) == slot
-        assert [ownership.refused_slot(result) for result in results] == [slot, slot]
+        assert [routing.refused_slot(result) for result in results] == [slot, slot]
 
 
 def test_the_refusal_of_a_schedule_with_a_derived_id_names_its_slot():
@@ -109,7 +109,7 @@ def test_the_refusal_of_a_schedule_with_a_derived_id_names_its_slot():
     results = [partition(number).answer("ScheduleWf", request) for number in TABLE.partitions]
     (accepted,) = [result for result in results if result.code is Code.OK]
     id = ScheduledWfRun.FromString(accepted.body).id
-    assert {ownership.refused_slot(result) for result in results} == {None, slots.of_schedule("default", id)}
+    assert {routing.refused_slot(result) for result in results} == {None, slots.of_schedule("default", id)}
 
 
 def test_a_refusal_is_kept_for_the_number_of_the_command_but_not_for_its_client_id():
@@ -117,8 +117,8 @@ def test_a_refusal_is_kept_for_the_number_of_the_command_but_not_for_its_client_
     slot = routes.route("RunWf", *CALLER, None, request).slot
     engine = partition((TABLE.owner(slot) + 1) % 3)
     command = engine.command("RunWf", request, ClientId("c", engine.now_ms))
-    assert ownership.refused_slot(engine.apply(command)[0]) == slot
+    assert routing.refused_slot(engine.apply(command)[0]) == slot
 
     engine.view.put(routing.NUMBER_KEY, keys.number(TABLE.owner(slot)))
-    assert ownership.refused_slot(engine.apply(command)[0]) == slot
+    assert routing.refused_slot(engine.apply(command)[0]) == slot
     assert engine.answer("RunWf", request, command.client_id).code is Code.OK

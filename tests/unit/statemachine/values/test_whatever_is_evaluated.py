@@ -17,7 +17,7 @@ from konik.api.pb.expressions_pb2 import (
 )
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import Array, Comparator, Map, Struct, TypeDefinition, VariableValue
-from konik.statemachine.storage.canonical import canonical
+from konik.statemachine.storage.encoding import canonical
 from konik.statemachine.values.errors import EvaluationError, InvalidValue
 from konik.statemachine.values.expressions.evaluate import condition, evaluate
 from konik.statemachine.values.expressions.mutate import apply_mutations

@@ -15,7 +15,7 @@ from konik.api.pb.metadata_requests_pb2 import (
 )
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, WfSpec
-from konik.statemachine.plan.definitions import latest_key
+from konik.statemachine.definitions import latest_key
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys

@@ -8,7 +8,7 @@ from google.protobuf.message import Message
 from konik.api.pb.ids_pb2 import TenantId
 from konik.api.pb.queries_pb2 import SearchTenantRequest
 from konik.api.pb.security_pb2 import OutputTopicConfig, PutTenantRequest, Tenant
-from konik.statemachine.meta import genesis
+from konik.statemachine.commands import security
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code, Rejection
 
@@ -24,7 +24,7 @@ def ids(page: Any) -> list[str]:
 
 
 def test_the_default_tenant_is_there_from_the_beginning(commands: Any) -> None:
-    genesis.write(commands.view, 7_000)
+    security.write_initial_state(commands.view, 7_000)
     found = ask(commands, "GetTenant", TenantId(id="default"))
     assert (found.id.id, found.created_at.seconds) == ("default", 7)
     assert ids(ask(commands, "SearchTenant", SearchTenantRequest())) == ["default"]

@@ -6,7 +6,7 @@ import pytest
 
 from konik.api.pb.enums_pb2 import INT, JSON_OBJ
 from konik.statemachine.plan.check import check
-from konik.statemachine.plan.checks.exits import thread_output
+from konik.statemachine.plan.checks.threads import thread_output
 from konik.statemachine.plan.nodes import RULES
 from konik.statemachine.plan.scope import scopes
 from konik.statemachine.values.static.static_type import NULL, UNKNOWN, VOID, known

@@ -10,8 +10,8 @@ from konik.api.pb.task_run_pb2 import TaskRun, VarNameAndVal
 from konik.api.pb.values_pb2 import Array, Map, VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
-from konik.statemachine.queries.shared.masks import MASK, visible
-from konik.statemachine.values.value import NULL, of_int, of_json_obj, of_str
+from konik.statemachine.queries.shared.masks import visible
+from konik.statemachine.values.value import MASK, NULL, of_int, of_json_obj, of_str
 
 V = VariableValue
 

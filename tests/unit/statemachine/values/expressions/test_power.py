@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from konik.statemachine.values.expressions.power import power
+from konik.statemachine.values.expressions.operate import power
 
 INFINITE = math.inf
 

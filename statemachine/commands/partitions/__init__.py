@@ -1,1 +1,0 @@
-"""Internal commands of a cluster with several partitions."""

@@ -1,1 +1,0 @@
-"""Commands on tenants, principals and quotas."""

@@ -1,0 +1,54 @@
+"""State that belongs to the whole log and to no tenant: the term, the time, the members, and the random secret."""
+
+from hashlib import blake2b
+from typing import Final
+
+from konik.api.pb.internal_pb2 import ConfigureCluster
+from konik.api.pb.task_requests_pb2 import LHHostInfo
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.transaction import Readable
+
+TERM_KEY = keys.META + b"term"
+
+
+def term(state: Readable) -> int:
+    return int.from_bytes(state.get(TERM_KEY) or b"", "big")
+
+
+TIME_KEY = keys.META + b"time"
+
+
+def now_ms(state: Readable) -> int:
+    """Returns the entry time, or 0 before the first entry."""
+    return int.from_bytes(state.get(TIME_KEY) or b"", "big")
+
+
+MEMBERS_KEY = keys.META + b"members"
+
+
+def members(state: Readable) -> ConfigureCluster:
+    """Returns the members that a leader last recorded. The list is empty until one has."""
+    cluster = ConfigureCluster()
+    cluster.ParseFromString(state.get(MEMBERS_KEY) or b"")
+    return cluster
+
+
+def hosts(state: Readable) -> list[LHHostInfo]:
+    """Returns the addresses that workers connect to, ordered by node id regardless of which node leads."""
+    ordered = sorted(members(state).members, key=lambda member: member.node)
+    return [LHHostInfo(host=member.host, port=member.port) for member in ordered]
+
+
+# The secret from which workflows derive random numbers and UUIDs.
+#
+# The state machine has no source of randomness, and everything else in its state is predictable. So the leader draws a
+# secret and writes it to the log.
+
+SECRET_KEY: Final = keys.META + b"random-secret"
+
+SECRET_BYTES: Final = 32
+
+
+def seed(state: Readable, unique: bytes) -> bytes:
+    """Returns 32 bytes that differ for each `unique` and cannot be predicted without the secret."""
+    return blake2b(unique, key=state.get(SECRET_KEY) or b"", digest_size=32).digest()

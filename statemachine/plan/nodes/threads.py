@@ -1,0 +1,75 @@
+"""Checks the nodes that start threads or wait for them."""
+
+from konik.api.pb.enums_pb2 import INT, JSON_ARR
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.values_pb2 import TypeDefinition
+from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WaitForThreadsStrategy
+from konik.statemachine.names import INPUT
+from konik.statemachine.plan.checks.threads import check_failure_handlers
+from konik.statemachine.plan.inputs import check_inputs
+from konik.statemachine.plan.nodes.plain import no_output
+from konik.statemachine.plan.scope import NodeRules, ThreadScope
+from konik.statemachine.rejection import invalid
+from konik.statemachine.values import types
+from konik.statemachine.values.static import inference
+from konik.statemachine.values.static.inference import Known, StaticType
+
+
+def _check_one(node: Node, scope: ThreadScope) -> None:
+    start = node.start_thread
+    if start.thread_spec_name == scope.name:
+        raise invalid("Tried to start same thread")
+    check_inputs(start.variables, start.thread_spec_name, _thread(start.thread_spec_name, scope), scope)
+
+
+def _check_many(node: Node, scope: ThreadScope) -> None:
+    start = node.start_multiple_threads
+    thread = _thread(start.thread_spec_name, scope)
+    check_inputs(start.variables, start.thread_spec_name, thread, scope, implicit=(INPUT,))
+    inference.type_of_assignment(start.iterable, scope)
+
+
+def _thread(name: str, scope: ThreadScope) -> ThreadSpec:
+    if name not in scope.spec.thread_specs:
+        raise invalid(f"Tried to start nonexistent thread {name}")
+    return scope.spec.thread_specs[name]
+
+
+def _number(node: Node, scope: ThreadScope) -> StaticType:
+    return Known(types.primitive(INT))
+
+
+def _numbers(node: Node, scope: ThreadScope) -> StaticType:
+    return Known(types.primitive(JSON_ARR))
+
+
+ONE = NodeRules(_check_one, _number)
+MANY = NodeRules(_check_many, _numbers)
+
+
+def _check_wait(node: Node, scope: ThreadScope) -> None:
+    wait = node.wait_for_threads
+    match wait.WhichOneof("threads_to_wait_for"):
+        case "threads":
+            for thread in wait.threads.threads:
+                _require(thread.thread_run_number, "numbers", scope, _NUMBER)
+        case "thread_list":
+            _require(wait.thread_list, "a list of numbers", scope, _JSON, _ARRAY)
+        case _:
+            raise invalid("A WAIT_FOR_THREADS node must say which threads to wait for")
+    if wait.strategy not in WaitForThreadsStrategy.values():
+        raise invalid(f"{wait.strategy} is no WaitForThreadsStrategy")
+    check_failure_handlers(wait.per_thread_failure_handlers, scope)
+
+
+def _require(assignment: VariableAssignment, wanted: str, scope: ThreadScope, *accepted: TypeDefinition) -> None:
+    if not any(inference.can_be(assignment, of, scope) for of in accepted):
+        raise invalid(f"The threads to wait for must be {wanted}")
+
+
+_NUMBER = types.primitive(INT)
+_JSON = types.primitive(JSON_ARR)
+_ARRAY = types.array_of(_NUMBER)
+
+
+WAIT = NodeRules(_check_wait, no_output)

@@ -1,1 +1,0 @@
-"""Queries on definitions, one module for each kind."""

@@ -1,1 +1,0 @@
-"""Queries on tenants, principals and quotas."""

@@ -1,0 +1,72 @@
+"""Reads and searches of TaskRuns, their checkpoints, and the workers that serve them."""
+
+from konik.api.pb.ids_pb2 import CheckpointId, TaskDefId, TaskRunId
+from konik.api.pb.queries_pb2 import ListTaskRunsRequest, SearchTaskRunRequest, TaskRunIdList, TaskRunList
+from konik.api.pb.security_pb2 import ACL_TASK, ACL_TASK_WORKER_GROUP, ACL_WORKFLOW, READ
+from konik.api.pb.task_requests_pb2 import TaskWorkerGroup, TaskWorkerMetadata
+from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
+from konik.statemachine import limits, meta
+from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
+from konik.statemachine.limits import PAGE_ENTRIES_MIN
+from konik.statemachine.queries.shared.lookups import get, require_natural
+from konik.statemachine.queries.shared.masks import visible
+from konik.statemachine.queries.shared.pagination import created, everything, fill, in_key
+from konik.statemachine.registry import query
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import (
+    CHECKPOINTS,
+    TASK_RUNS,
+    TASK_WORKER_GROUPS,
+    TASK_WORKERS,
+    checkpoint_key,
+    task_run_key,
+    task_worker_group_key,
+    task_workers_prefix,
+)
+
+
+@query("GetTaskRun", TaskRunId, (ACL_WORKFLOW, READ), "wf_run_id")
+def get_task_run(reader: Reader, request: TaskRunId) -> TaskRun:
+    return visible(get(reader, TASK_RUNS, task_run_key(reader.tenant, request)))
+
+
+@query("ListTaskRuns", ListTaskRunsRequest, (ACL_TASK, READ))
+def list_task_runs(reader: Reader, request: ListTaskRunsRequest) -> TaskRunList:
+    prefix = keys.wf_run(reader.tenant, request.wf_run_id) + keys.PART_TASK_RUN
+    return visible(fill(reader, request, TaskRunList(), everything(prefix)))
+
+
+@query("SearchTaskRun", SearchTaskRunRequest, (ACL_TASK, READ), "task_def_name")
+def search_task_run(reader: Reader, request: SearchTaskRunRequest) -> TaskRunIdList:
+    """Finds TaskRuns in the order in which they were scheduled. The status is the TaskRun's, not an attempt's."""
+    status = request.status if request.HasField("status") else None
+    if not in_key(status):
+        return TaskRunIdList()
+    prefix = indexes.task_runs(reader.tenant, request.task_def_name, status)
+    return fill(reader, request, TaskRunIdList(), created(prefix, request), at_least=PAGE_ENTRIES_MIN)
+
+
+@query("GetCheckpoint", CheckpointId, (ACL_TASK, READ), "task_run")
+def get_checkpoint(reader: Reader, request: CheckpointId) -> Checkpoint:
+    require_natural(request.checkpoint_number)
+    return get(reader, CHECKPOINTS, checkpoint_key(reader.tenant, request))
+
+
+@query("GetTaskWorkerGroup", TaskDefId, (ACL_TASK_WORKER_GROUP, READ))
+def get_task_worker_group(reader: Reader, request: TaskDefId) -> TaskWorkerGroup:
+    """Returns the group with as many workers as fit into one answer, because this RPC has no pagination.
+
+    Raises NOT_FOUND until a worker has registered for the TaskDef.
+    """
+    group = get(reader, TASK_WORKER_GROUPS, task_worker_group_key(reader.tenant, request.name))
+    polled = TaskWorkerMetadata(hosts=meta.hosts(reader.txn))
+    prefix, size = task_workers_prefix(reader.tenant, request.name), 0
+    for _, raw in reader.scan(prefix, keys.after(prefix)):
+        size += 2 * len(raw) + polled.ByteSize()  # The worker's id is also the map's key.
+        if size > limits.PAGE_BYTES_MAX:
+            break
+        worker = TASK_WORKERS.parse(raw)
+        worker.MergeFrom(polled)
+        group.task_workers[worker.task_worker_id].CopyFrom(worker)
+    return group

@@ -1,0 +1,68 @@
+"""Starts a WfRun, a thread that is stored inside it, or a NodeRun."""
+
+from collections.abc import Mapping
+
+from konik.api.pb.enums_pb2 import RUNNING
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import ENTRYPOINT, ThreadRun, ThreadType, WfRun
+from konik.statemachine.context import Context
+from konik.statemachine.metrics import counters
+from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
+from konik.statemachine.runs import indexed_inputs, variables
+from konik.statemachine.runs.wf_runs import Run, wake
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import set_timestamp
+
+
+def start_wf_run(context: Context, plan: Plan, wf_run: WfRun, inputs: Mapping[str, VariableValue]) -> None:
+    """Stores a new WfRun, which already has its id, with its entrypoint thread. It advances after this transaction."""
+    wf_run.wf_spec_id.CopyFrom(plan.spec.id)
+    wf_run.status = RUNNING
+    set_timestamp(wf_run.start_time, context.now_ms)
+    run = Run(context, keys.wf_run(context.tenant, wf_run.id), wf_run, plan)
+    launch(run, new_thread(run, plan.entrypoint, ENTRYPOINT, None), inputs)
+    if plan.spec.input_index.fields:
+        indexed_inputs.update(run)
+    run.save()
+    counters.wf_run_changed(context, wf_run, "started", wf_run.start_time)
+    wake(context, wf_run.id)
+
+
+def new_thread(run: Run, plan: ThreadPlan, type: ThreadType, parent: ThreadRun | None) -> ThreadRun:
+    """Creates a thread with the next number, without adding it to the WfRun."""
+    run.affects_others = True
+    if type != ENTRYPOINT:
+        run.wf_run.greatest_threadrun_number += 1
+    thread = ThreadRun(thread_spec_name=plan.name, type=type, number=run.wf_run.greatest_threadrun_number)
+    thread.wf_spec_id.CopyFrom(run.wf_run.wf_spec_id if parent is None else parent.wf_spec_id)
+    if parent is not None:
+        thread.parent_thread_id = parent.number
+        parent.child_thread_ids.append(thread.number)
+    return thread
+
+
+def launch(run: Run, created: ThreadRun, inputs: Mapping[str, VariableValue]) -> ThreadRun:
+    """Adds a new thread to the WfRun, at its ENTRYPOINT node."""
+    thread = run.wf_run.thread_runs.add()
+    thread.CopyFrom(created)
+    thread.status = RUNNING
+    set_timestamp(thread.start_time, run.now_ms)
+    run.add(thread)
+    plan = run.thread_plan(thread)
+    new_node_run(run, thread, plan.nodes[plan.entrypoint])
+    variables.create(run, thread, inputs)
+    return thread
+
+
+def new_node_run(run: Run, thread: ThreadRun, plan: NodePlan) -> NodeRun:
+    """Creates a RUNNING NodeRun at the thread's current position."""
+    node_run = NodeRun()
+    node_run.CopyFrom(plan.fresh)
+    id = node_run.id
+    id.wf_run_id.CopyFrom(run.wf_run.id)
+    id.thread_run_number = thread.number
+    id.position = thread.current_node_position
+    set_timestamp(node_run.arrival_time, run.now_ms)
+    run.save_node_run(node_run)
+    return node_run

@@ -1,0 +1,162 @@
+"""UserTaskRuns: their assignee, their events, their cancellation, and their timed actions."""
+
+from collections.abc import Callable
+
+from konik.api.pb.enums_pb2 import INT, RUNNING
+from konik.api.pb.expressions_pb2 import UTActionTrigger, VariableAssignment
+from konik.api.pb.ids_pb2 import UserTaskRunId
+from konik.api.pb.internal_pb2 import Timer, UserTaskAction
+from konik.api.pb.user_task_pb2 import ASSIGNED, CANCELLED, UNASSIGNED, UserTaskEvent, UserTaskRun, UserTaskRunStatus
+from konik.statemachine.context import Context
+from konik.statemachine.plan.compiled import fresh_task_run
+from konik.statemachine.rejection import Rejection, not_found
+from konik.statemachine.runs import dispatch, wf_runs
+from konik.statemachine.runs.failures import NodeFailure
+from konik.statemachine.runs.node_type import At, at_node
+from konik.statemachine.runs.tasks import creation
+from konik.statemachine.runs.variables import Scope
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
+from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
+from konik.statemachine.timing import timers
+from konik.statemachine.values.casts import to_text
+from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.expressions.evaluate import evaluate
+from konik.statemachine.values.value import is_null, kind
+
+OPEN: frozenset[UserTaskRunStatus] = frozenset((UNASSIGNED, ASSIGNED))
+
+
+def require(context: Context, id: UserTaskRunId) -> UserTaskRun:
+    """Loads a UserTaskRun. Raises NOT_FOUND."""
+    found = context.load(USER_TASK_RUNS, user_task_run_key(context.tenant, id))
+    if found is None:
+        raise not_found(f"Couldn't find UserTaskRun {id.user_task_guid}")
+    return found
+
+
+def save(context: Context, task: UserTaskRun) -> None:
+    context.save(USER_TASK_RUNS, user_task_run_key(context.tenant, task.id), task)
+
+
+def add_event(context: Context, task: UserTaskRun) -> UserTaskEvent:
+    """Appends an event with the current time. The caller fills in its content."""
+    event = task.events.add()
+    set_timestamp(event.time, context.now_ms)
+    return event
+
+
+def set_assignee(context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:
+    """Sets the task's user and group. None clears the field."""
+    assigned = add_event(context, task).assigned
+    assigned.SetInParent()
+    for field, new in (("user_id", user_id), ("user_group", user_group)):
+        if task.HasField(field):
+            setattr(assigned, f"old_{field}", getattr(task, field))
+        if new is None:
+            task.ClearField(field)
+        else:
+            setattr(task, field, new)
+            setattr(assigned, f"new_{field}", new)
+    task.epoch += 1
+    task.status = UNASSIGNED if user_id is None else ASSIGNED
+
+
+def cancel(context: Context, task: UserTaskRun) -> None:
+    """Ends the task without a result. Its graph node fails when the thread next runs."""
+    task.status = CANCELLED
+    add_event(context, task).cancelled.message = "UserTaskRun was cancelled"
+    save(context, task)
+
+
+def schedule_actions(at: At, task: UserTaskRun, hook: UTActionTrigger.UTHook) -> None:
+    """Starts the timers of the node's actions for that hook. Raises EvaluationError if a delay is not an INT."""
+    for number, action in enumerate(at.plan.node.user_task.actions):
+        if action.hook == hook:
+            delay = evaluate(action.delay_seconds, Scope(at.run, at.thread))
+            if kind(delay) != INT:
+                raise EvaluationError("the delay of an action must be an INT")
+            subject = UserTaskAction(node_run_id=at.node_run.id, action=number, epoch=task.epoch)
+            timer = Timer(user_task_action=subject, subject_created_ms=milliseconds(task.scheduled_time))
+            owner = user_task_run_key(at.run.context.tenant, task.id) + keys.number(number) + keys.number(task.epoch)
+            timers.start(at.run.context, at.run.now_ms + delay.int * 1000, owner, timer)
+
+
+def assign(at: At, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:
+    """Assigns the task. If it has a new user, also schedules the node's ON_TASK_ASSIGNED actions."""
+    has_new_user = user_id is not None and user_id != (task.user_id if task.HasField("user_id") else None)
+    set_assignee(at.run.context, task, user_id, user_group)
+    if has_new_user:
+        try:
+            schedule_actions(at, task, UTActionTrigger.ON_TASK_ASSIGNED)
+        except EvaluationError:
+            pass  # The assignment stands even if a delay is invalid.
+    save(at.run.context, task)
+
+
+def text(assignment: VariableAssignment, scope: Scope) -> str | None:
+    """Evaluates the assignment to a string, or to None for NULL."""
+    value = evaluate(assignment, scope)
+    return None if is_null(value) else to_text(value)
+
+
+@timers.on("user_task_action", wf_run_of=lambda action: action.node_run_id.wf_run_id)
+def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -> None:
+    at = at_node(context, subject.node_run_id)
+    if at is None or not at.node_run.user_task.HasField("user_task_run_id") or at.node_run.status != RUNNING:
+        return
+    key = user_task_run_key(context.tenant, at.node_run.user_task.user_task_run_id)
+    task = context.load(USER_TASK_RUNS, key)
+    if task is None or task.status not in OPEN or milliseconds(task.scheduled_time) != created_ms:
+        return
+    action = at.plan.node.user_task.actions[subject.action]
+    _ACTIONS[action.WhichOneof("action") or ""](at, task, action, subject.epoch)
+
+
+def _remind(at: At, task: UserTaskRun, action: UTActionTrigger, epoch: int) -> None:
+    """Schedules a reminder task for the current assignee. Its outcome does not affect the WfRun."""
+    del epoch
+    reminder = fresh_task_run(action.task.task, at.node_run.wf_spec_id)
+    reminder.id.task_guid = f"ut-{task.id.user_task_guid}-{len(task.events)}"
+    trigger = reminder.source.user_task_trigger
+    trigger.node_run_id.CopyFrom(at.node_run.id)
+    trigger.user_task_event_number = len(task.events)
+    for field in ("user_id", "user_group"):
+        if task.HasField(field):
+            setattr(trigger, field, getattr(task, field))
+    try:
+        creation.create(at.run, reminder, action.task.task, Scope(at.run, at.thread))
+    except (NodeFailure, EvaluationError, Rejection):
+        return
+    add_event(at.run.context, task).task_executed.task_run.CopyFrom(reminder.id)
+    save(at.run.context, task)
+
+
+def _reassign(at: At, task: UserTaskRun, action: UTActionTrigger, epoch: int) -> None:
+    """Reassigns a task that its user has held for too long, unless it was assigned again since the timer started."""
+    if task.status != ASSIGNED or task.epoch != epoch:
+        return
+    scope, to = Scope(at.run, at.thread), action.reassign
+    try:
+        user_id = text(to.user_id, scope) if to.HasField("user_id") else None
+        user_group = text(to.user_group, scope) if to.HasField("user_group") else None
+    except EvaluationError as error:
+        id = at.node_run.id
+        reason = f"the user task could not be given to anybody else: {error}"
+        dispatch.fail_node_run(at.run.context, id.wf_run_id, id.thread_run_number, id.position, reason)
+        return
+    if user_id is not None or user_group is not None:
+        assign(at, task, user_id, user_group)
+
+
+def _cancel(at: At, task: UserTaskRun, action: UTActionTrigger, epoch: int) -> None:
+    del action, epoch
+    cancel(at.run.context, task)
+    wf_runs.wake_thread(at.run.context, at.node_run.id)
+
+
+_ACTIONS: dict[str, Callable[[At, UserTaskRun, UTActionTrigger, int], None]] = {
+    "task": _remind,
+    "reassign": _reassign,
+    "cancel": _cancel,
+}

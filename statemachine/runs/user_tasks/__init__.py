@@ -1,1 +1,0 @@
-"""UserTaskRuns: their assignment, their events, and their timed actions."""
