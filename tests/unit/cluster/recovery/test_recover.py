@@ -218,11 +218,10 @@ def test_a_node_that_has_never_started_has_nothing_to_go_on_with(tmp_path: Path)
 
 
 def flip(file: Path, content: bytes) -> None:
-    """One bit of what the file holds of that."""
-    raw = bytearray(file.read_bytes())
-    assert (place := raw.rfind(content)) > 0
-    raw[place] ^= 1
-    file.write_bytes(raw)
+    """Flips one bit in every copy of the content. The unused part of a page may hold a stale one."""
+    raw = file.read_bytes()
+    assert content in raw
+    file.write_bytes(raw.replace(content, bytes([content[0] ^ 1]) + content[1:]))
 
 
 @pytest.mark.parametrize("content", [ENTRIES[1].data, ENTRIES[-2].data], ids=["an entry", "the last entry with data"])
