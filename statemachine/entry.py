@@ -6,7 +6,7 @@ from typing import NamedTuple
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits
-from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.rejection import Code, RefusalCause, Rejection
 
 
 class Delivery(NamedTuple):
@@ -105,6 +105,8 @@ class Result(NamedTuple):
 
     `awaits` is a key in the state. The query may have a different answer after the next `KeyChanged` for that key. If
     `retry_ms` is set, the same call may be accepted after that delay. LittleHorse's clients wait and retry.
+
+    `message` is for people. Code decides by `code` and `cause`.
     """
 
     code: Code
@@ -112,6 +114,7 @@ class Result(NamedTuple):
     body: bytes
     awaits: bytes = b""
     retry_ms: int = 0
+    cause: RefusalCause | None = None
 
 
 class Process(NamedTuple):
@@ -177,11 +180,12 @@ def ok(body: bytes = b"") -> Result:
     return Result(Code.OK, "", body) if body else DONE
 
 
-def refused(code: Code, message: str, retry_ms: int = 0) -> Result:
+def refused(code: Code, message: str, retry_ms: int = 0, cause: RefusalCause | None = None) -> Result:
     """Returns a rejection. Its message is truncated, because it travels in a header of limited size."""
-    return Result(code, message[: limits.MESSAGE_CHARACTERS_MAX], b"", retry_ms=retry_ms)
+    return Result(code, message[: limits.MESSAGE_CHARACTERS_MAX], b"", retry_ms=retry_ms, cause=cause)
 
 
 def rejected(rejection: Rejection) -> Result:
     """Returns the result of a call that has raised the rejection."""
-    return refused(rejection.code, rejection.message)._replace(body=rejection.body, awaits=rejection.awaits)
+    refusal = refused(rejection.code, rejection.message, cause=rejection.cause)
+    return refusal._replace(body=rejection.body, awaits=rejection.awaits)

@@ -1,6 +1,6 @@
 """Rejections of requests: a gRPC status, and a message that says what was wrong and what is expected."""
 
-from enum import IntEnum
+from enum import Enum, IntEnum, auto
 
 
 class Code(IntEnum):
@@ -21,10 +21,32 @@ class Code(IntEnum):
     UNAUTHENTICATED = 16
 
 
+class RefusalCause(Enum):
+    """Why the cluster has refused a call, for code that must tell refusals with one status apart.
+
+    The state machine gives no cause, so none is stored.
+    """
+
+    NO_LEADER = auto()
+    """The replica has not reached a leader in time. The call has changed nothing."""
+    STOPPING = auto()
+    """The replica is stopping, and another one may serve the call."""
+    UNKNOWN_OUTCOME = auto()
+    """The command was sent, and may have run."""
+
+
 class Rejection(Exception):
     """The request is rejected and has changed nothing. The caller receives `code` and `message`."""
 
-    def __init__(self, code: Code, message: str, awaits: bytes = b"", retry_ms: int = 0, body: bytes = b"") -> None:
+    def __init__(
+        self,
+        code: Code,
+        message: str,
+        awaits: bytes = b"",
+        retry_ms: int = 0,
+        body: bytes = b"",
+        cause: RefusalCause | None = None,
+    ) -> None:
         """Creates a rejection.
 
         `awaits` is the key whose change may let a waiting query succeed. `retry_ms` tells the caller to retry after
@@ -36,6 +58,7 @@ class Rejection(Exception):
         self.awaits = awaits
         self.retry_ms = retry_ms
         self.body = body
+        self.cause = cause
 
 
 def invalid(message: str) -> Rejection:

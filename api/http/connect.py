@@ -35,7 +35,7 @@ from konik.api.http.origins import is_address, is_cross_origin
 from konik.api.http.server import CERTIFICATE
 from konik.api.pb import cluster_pb2
 from konik.api.responses import DETAILS, STATUS_CODES, RpcContext
-from konik.cluster.replica.frontend import STOPPING
+from konik.cluster.replica.frontend import DRAINING
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
 
@@ -263,7 +263,7 @@ class Connect:
         results = follow(body, cast(RpcContext, context))
         first = await anext(results, None)
         if first is None:
-            raise _Refused(grpc.StatusCode.UNAVAILABLE, STOPPING)
+            raise _Refused(grpc.StatusCode.UNAVAILABLE, DRAINING.message)
         if first.code is not Code.OK:
             await results.aclose()
             raise _Refused(STATUS_CODES[int(first.code)], first.message)

@@ -22,7 +22,7 @@ from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
 from konik.cluster.histogram import COUNTS, SECONDS, Histogram
 from konik.cluster.peers import frames
 from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Process, Result, TransactionOutput, refused
-from konik.statemachine.rejection import Code
+from konik.statemachine.rejection import Code, RefusalCause, Rejection
 
 ENTRY_COMMANDS_MAX = 100
 """The most commands in one entry. It is then applied in about 50 ms, which the next caller has to wait."""
@@ -64,12 +64,21 @@ It must be far shorter than `ENDED_PROCESS_KEPT_MS`, after which the cluster for
 SWEEP_SECONDS = 0.25
 """How often the node checks for callers that have timed out."""
 
-NO_ANSWER = "the command was sent, but its result is not known yet; it may still take effect"
-NO_LEADER = "no leader could be reached; try again"
+UNKNOWN_OUTCOME = refused(
+    Code.DEADLINE_EXCEEDED,
+    "the command was sent, but its result is not known yet; it may still take effect",
+    cause=RefusalCause.UNKNOWN_OUTCOME,
+)
+NO_LEADER = refused(Code.UNAVAILABLE, "no leader could be reached; try again", cause=RefusalCause.NO_LEADER)
 QUEUE_FULL = refused(Code.RESOURCE_EXHAUSTED, "too many calls are waiting; try again later", retry_ms=500)
 
 Done = Callable[[Result], None]
 """Called once with the result of a command, or with a refusal that says why there is none."""
+
+
+def no_leader() -> Rejection:
+    """Returns `NO_LEADER` as an exception."""
+    return Rejection(NO_LEADER.code, NO_LEADER.message, cause=NO_LEADER.cause)
 
 
 @dataclass(slots=True)
@@ -493,9 +502,9 @@ class Proposer:
     def _timeout_refusal(self, call: PendingCommand) -> Result:
         """Returns the refusal that says why the call has no result."""
         if call.sent:
-            return refused(Code.DEADLINE_EXCEEDED, NO_ANSWER)
+            return UNKNOWN_OUTCOME
         if self._leader is None:
-            return refused(Code.UNAVAILABLE, NO_LEADER)
+            return NO_LEADER
         trouble = self._trouble()
         if trouble is not None:
             return refused(Code.UNAVAILABLE, f"the leader cannot write its log: {trouble}")

@@ -14,21 +14,21 @@ from time import monotonic
 from typing import Final
 
 from konik.cluster.callers.fairness import Capacity
-from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_ANSWER, QUEUE_FULL, Done
+from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, QUEUE_FULL, UNKNOWN_OUTCOME, Done
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
 from konik.cluster.gateway import merging
 from konik.cluster.links.cluster_time import LAG_MS_MAX
-from konik.cluster.links.failover import INVITE_RETRY, UNKNOWN_OUTCOME
+from konik.cluster.links.failover import INVITE_RETRY
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.node import DRAIN_SECONDS_MAX, POLL_SECONDS
 from konik.cluster.partitions.interface import Partition
-from konik.cluster.partitions.local import DRAINING, START_POLL_SECONDS, LocalPartition
+from konik.cluster.partitions.local import START_POLL_SECONDS, LocalPartition
 from konik.cluster.partitions.quota_charges import QuotaCharges
-from konik.cluster.replica.frontend import HELD_CALL_BYTES, Call
+from konik.cluster.replica.frontend import DRAINING, HELD_CALL_BYTES, Call
 from konik.cluster.tickets.sources import TaskSources
 from konik.statemachine.entry import ClientId, Result, refused
 from konik.statemachine.registry import METHODS, SURVEYS, traits_of
-from konik.statemachine.rejection import Code
+from konik.statemachine.rejection import Code, RefusalCause
 from konik.statemachine.topology import routes
 from konik.statemachine.topology.routes import Reach, Route
 from konik.statemachine.topology.routing import DEFINITIONS, Routing, refused_slot
@@ -293,7 +293,7 @@ class Router:
         """Makes the call at the route's partition, and again at a slot's owner if that partition refuses the slot."""
         started, partition, may_have_run = monotonic(), self._partition(route), False
         while (slot := refused_slot(result := await ask(partition, _left(deadline_s, started)))) is not None:
-            may_have_run = may_have_run or result.message == NO_ANSWER
+            may_have_run = may_have_run or result.cause is RefusalCause.UNKNOWN_OUTCOME
             if (owner := await self._new_owner(slot, partition, _hold_seconds(_left(deadline_s, started)))) is None:
                 break
             partition = owner

@@ -15,14 +15,14 @@ from functools import partial
 from time import monotonic
 from typing import Any, Final
 
-from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_ANSWER, Done
+from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, UNKNOWN_OUTCOME, Done
 from konik.cluster.links.client import LinkedPartition
-from konik.cluster.partitions.local import DRAINING, LocalPartition
+from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.streams import Stream
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE, Result, refused
 from konik.statemachine.registry import traits_of
-from konik.statemachine.rejection import Code
+from konik.statemachine.rejection import Code, RefusalCause
 from konik.statemachine.topology.routing import refused_slot
 
 RETRY_SECONDS: Final = 0.05
@@ -31,7 +31,6 @@ RETRY_SECONDS: Final = 0.05
 INVITE_RETRY: Final = frozenset((Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED))
 """After these a client may conclude that its command has not run, and send it again without the same request id."""
 
-UNKNOWN_OUTCOME: Final = refused(Code.DEADLINE_EXCEEDED, NO_ANSWER)
 
 ReplicaHandle = LocalPartition | LinkedPartition
 
@@ -117,7 +116,7 @@ class Failover:
             until = until or _hold_until(None if deadline_s is None else deadline_s - (monotonic() - started))
             if (was_lost and not repeatable) or monotonic() >= until:
                 return result, was_lost
-            if result == DRAINING:
+            if result.cause is RefusalCause.STOPPING:
                 await asyncio.sleep(RETRY_SECONDS)
 
     # -- Partition --------------------------------------------------------------------------------------------------
@@ -139,8 +138,8 @@ class Failover:
         may_have_run = (was_lost or lost) and not is_idempotent
         if not may_have_run or result.code not in INVITE_RETRY:
             return result
-        # The router takes a refused slot to its new owner, and the message tells it that the command may have run.
-        return UNKNOWN_OUTCOME if refused_slot(result) is None else result._replace(message=NO_ANSWER)
+        # The router takes a refused slot to its new owner, and the cause tells it that the command may have run.
+        return UNKNOWN_OUTCOME if refused_slot(result) is None else result._replace(cause=RefusalCause.UNKNOWN_OUTCOME)
 
     def submit(self, call: Call, request: bytes, done: Done) -> None:
         replica = self._choose(call.method)
@@ -221,4 +220,5 @@ def _was_lost(replica: ReplicaHandle, result: Result) -> bool:
 
 def _failed(replica: ReplicaHandle, result: Result) -> bool:
     """Whether the result is about that replica, so that another one may do better."""
-    return result == DRAINING or isinstance(replica, LinkedPartition) and result in (replica.lost, replica.not_sent)
+    was_not_sent = isinstance(replica, LinkedPartition) and result is replica.not_sent
+    return was_not_sent or _was_lost(replica, result) or result.cause is RefusalCause.STOPPING

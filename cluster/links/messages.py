@@ -30,7 +30,7 @@ CANCEL: Final = 8  # number
 # 9 to 11 go in both directions, on a stream. They are in `partitions/streams.py`.
 # From the server.
 WELCOME: Final = 12  # VERSION, partition, the Hello of the server's node or None; the first message
-RESULT: Final = 13  # number, the fields of a Result; none for DONE
+RESULT: Final = 13  # number, the fields of `streams.encode_result`; none for DONE
 STATUS: Final = 14  # the fields of a ReplicaStatus
 TABLE: Final = 15  # a serialised RoutingTable
 ROSTER: Final = 16  # a packed Roster; only from partition 0, and only on a Unix socket

@@ -236,6 +236,6 @@ class _Session(Connection):
 
     def _answer(self, number: int, result: Result) -> None:
         try:
-            self.send((messages.RESULT, number) if result is DONE else (messages.RESULT, number, *result))
+            self.send((messages.RESULT, number, *(() if result is DONE else streams.encode_result(result))))
         except TooLarge as error:
             self._answer(number, refused(Code.RESOURCE_EXHAUSTED, f"the response is too large: {error}"))

@@ -17,7 +17,7 @@ from typing import Final, TypeVar
 
 from konik.api.pb.cluster_pb2 import BackupDescription, BackupPart, BeginBackup
 from konik.cluster import release
-from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
+from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, no_leader
 from konik.cluster.config import Config
 from konik.cluster.operations import requests
 from konik.cluster.operations.requests import ask, received
@@ -67,7 +67,7 @@ async def _begin(replica: Partition, number: int) -> None:
         async with asyncio.timeout(HOLD_SECONDS_MAX):
             result = await submit(replica, BeginBackup(number=number))
     except TimeoutError:
-        raise Rejection(Code.UNAVAILABLE, NO_LEADER) from None
+        raise no_leader() from None
     if result.code is not Code.OK:
         raise Rejection(result.code, result.message)
 
@@ -79,8 +79,6 @@ async def _from_each(steps: Iterable[Awaitable[T]]) -> list[T]:
         try:
             return await step
         except Rejection as rejection:
-            if f"partition {number}" in rejection.message:
-                raise
             raise Rejection(rejection.code, f"partition {number}: {rejection.message}") from None
 
     try:

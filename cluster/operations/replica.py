@@ -13,9 +13,8 @@ from konik.cluster.partitions.placement import operations as placements
 from konik.cluster.partitions.streams import Stream
 from konik.cluster.recovery.backup import Backup, Backups
 from konik.cluster.replica.metrics import Measurements
-from konik.statemachine.entry import Result, ok, refused
+from konik.statemachine.entry import Result, ok
 from konik.statemachine.partitions import backups, definitions
-from konik.statemachine.rejection import Code
 from konik.statemachine.splits import plans
 from konik.statemachine.storage import keys
 
@@ -117,7 +116,7 @@ class _Operations:
 
     async def backup_number(self, _: bytes) -> Result:
         if not await self._frontend.is_current(HOLD_SECONDS_MAX):
-            return refused(Code.UNAVAILABLE, NO_LEADER)
+            return NO_LEADER
         return ok(keys.long(backups.number(self._replica.store)))
 
     async def backup_given(self, _: bytes) -> Result:

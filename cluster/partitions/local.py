@@ -6,16 +6,16 @@ from contextlib import aclosing
 from functools import partial
 from typing import Final
 
-from konik.cluster.callers.proposer import NO_LEADER, Done
+from konik.cluster.callers.proposer import Done
 from konik.cluster.node import Replica
 from konik.cluster.partitions import quota_charges, streams
 from konik.cluster.partitions.interface import Operation, ReplicaStatus
 from konik.cluster.partitions.streams import Handler, Stream
-from konik.cluster.replica.frontend import STOPPING, Call, Frontend
+from konik.cluster.replica.frontend import DRAINING, Call, Frontend
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.partitions import definitions
 from konik.statemachine.registry import traits_of
-from konik.statemachine.rejection import Code
+from konik.statemachine.rejection import Code, RefusalCause
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import Routing, refused_slot
 
@@ -26,8 +26,6 @@ START_POLL_SECONDS: Final = 0.05
 
 LAG_ENTRIES_MAX: Final = 200
 """A replica with more committed entries to apply is catching up, and callers are better served by another one."""
-
-DRAINING: Final = refused(Code.UNAVAILABLE, STOPPING)
 
 
 class LocalPartition:
@@ -74,7 +72,9 @@ class LocalPartition:
 
     def _named(self, result: Result) -> Result:
         """Adds the partition's number to a refusal for lack of a leader, if the cluster has several partitions."""
-        if result.message != NO_LEADER or (self.number == routing.DEFINITIONS and len(self.routing.partitions) == 1):
+        if result.cause is not RefusalCause.NO_LEADER:
+            return result
+        if self.number == routing.DEFINITIONS and len(self.routing.partitions) == 1:
             return result
         return result._replace(message=f"no leader of partition {self.number} could be reached; try again")
 
@@ -86,7 +86,7 @@ class LocalPartition:
                 # Another node may have created the tenant, or granted the permission, a moment ago.
                 behind = await self.frontend.catch_up(call.tenant)
                 return self._refusal(call, request) if behind is None else self._named(behind)
-            is_starting = refusal.code is Code.UNAVAILABLE and refusal is not DRAINING and refused_slot(refusal) is None
+            is_starting = refusal.code is Code.UNAVAILABLE and refusal.cause is None and refused_slot(refusal) is None
             if not is_starting or tries < 0:
                 return refusal
             await asyncio.sleep(START_POLL_SECONDS)

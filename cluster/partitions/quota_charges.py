@@ -75,7 +75,7 @@ class QuotaCharges:
                 result = await self._partitions[routing.DEFINITIONS].operate(OPERATION, request)
         except TimeoutError:
             result = _NO_QUOTA  # Only the background checks wait for it from now on.
-        if result == _NO_QUOTA:
+        if result.code is Code.OK and result.body == _NO_QUOTA.body:
             if len(self._exempt) >= TENANTS_MAX:
                 self._exempt.clear()
             self._exempt[call.tenant] = monotonic()

@@ -12,16 +12,21 @@ from typing import Any, Final
 
 import structlog
 
+from konik.cluster.replica.frontend import DRAINING
 from konik.statemachine.entry import DONE, Result, refused, rejected
-from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.rejection import Code, RefusalCause, Rejection
 
 Message = tuple[Any, ...]
 """A kind and its fields. Links carry these messages unchanged, so the kinds are part of their wire protocol."""
 
 ITEM: Final = 9  # number, item, whether the sender wants a TAKEN
 TAKEN: Final = 10  # number
-END: Final = 11  # number, the fields of a Result
+END: Final = 11  # number, the fields of `encode_result`
 KINDS: Final = frozenset((ITEM, TAKEN, END))
+
+_STOPPING_FIELDS: Final = (Code.UNAVAILABLE, "this node is stopping; call another one", b"", b"", 0)
+"""How link protocol 1 encodes the cause STOPPING. It has no field for a cause, and release 0.2.0 would close a link
+that carried one. These bytes must therefore stay, however the message of `DRAINING` is worded."""
 
 WINDOW: Final = 4
 """How many items `write` lets wait for the reader."""
@@ -90,7 +95,7 @@ class Stream:
     def close(self, outcome: Result = DONE) -> None:
         """Ends the stream in both directions."""
         if not self._end.done():
-            self._transmit((END, self._number, *outcome))
+            self._transmit((END, self._number, *encode_result(outcome)))
             self.on_end(outcome)
 
     def listen(self, on_item: Callable[[Any], None], on_end: Callable[[Result], None] | None = None) -> None:
@@ -157,8 +162,15 @@ class Stream:
             self._changed.set()
 
 
+def encode_result(result: Result) -> Message:
+    """Returns the fields with which a result crosses a link. Only the cause STOPPING is needed at the other end."""
+    if result.cause is RefusalCause.STOPPING:
+        return _STOPPING_FIELDS
+    return result.code, result.message, result.body, result.awaits, result.retry_ms
+
+
 def decode_result(fields: Message) -> Result:
-    return Result(Code(fields[0]), *fields[1:])
+    return DRAINING if fields == _STOPPING_FIELDS else Result(Code(fields[0]), *fields[1:])
 
 
 def serve(stream: Stream, work: Coroutine[Any, Any, None]) -> None:
@@ -185,7 +197,7 @@ async def write_results(stream: Stream, results: AsyncGenerator[Result], window:
     """Writes a generator's results as fast as the other end reads them with `read_results`."""
     async with aclosing(results):
         async for result in results:
-            await stream.write(tuple(result), window)
+            await stream.write(encode_result(result), window)
 
 
 async def read_results(stream: Stream) -> AsyncGenerator[Result]:

@@ -17,7 +17,7 @@ from typing import Final
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster import release
-from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
+from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, no_leader
 from konik.cluster.consensus.disk import Snapshot
 from konik.cluster.node import Replica
 from konik.cluster.recovery import backup_file
@@ -159,7 +159,7 @@ class Backups:
         self._in_progress = True
         try:
             if not await Frontend(self._replica.services).is_current(HOLD_SECONDS_MAX):
-                raise _unavailable(NO_LEADER)
+                raise no_leader()
             yield
         finally:
             self._in_progress = False

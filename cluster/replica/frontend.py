@@ -16,10 +16,10 @@ from konik.cluster.peers.frames import REQUEST_BYTES_MAX
 from konik.cluster.replica.services import Services
 from konik.statemachine.entry import ClientId, Result, refused
 from konik.statemachine.registry import traits_of
-from konik.statemachine.rejection import Code
+from konik.statemachine.rejection import Code, RefusalCause
 
 QUEUE_TIMEOUT = "the query timed out in this node's queue, behind too many others of the tenant; try again"
-STOPPING = "this node is stopping; call another one"
+DRAINING = refused(Code.UNAVAILABLE, "this node is stopping; call another one", cause=RefusalCause.STOPPING)
 
 
 HELD_CALL_BYTES = 4096
@@ -223,7 +223,7 @@ class Frontend:
             is_current = True
             await asyncio.sleep(rest_s)
             if self.draining:
-                yield refused(Code.UNAVAILABLE, STOPPING)
+                yield DRAINING
                 return
 
     async def _await_answer(self, call: Call, request: bytes, result: Result, deadline_s: float | None) -> Result:
@@ -234,7 +234,7 @@ class Frontend:
                 while result.awaits:
                     await self._change_at(result.awaits)
                     if self.draining:
-                        return refused(Code.UNAVAILABLE, STOPPING)
+                        return DRAINING
                     result = await self._read(call, request, deadline_s, is_current=True)
         except TimeoutError:
             pass  # The last answer stands.
@@ -260,7 +260,7 @@ class Frontend:
     async def _catch_up(self, deadline_s: float | None = None) -> Result | None:
         latest = self._queries
         if not await self.is_current(_hold_seconds(deadline_s)):
-            return refused(Code.UNAVAILABLE, NO_LEADER)
+            return NO_LEADER
         self._current_for = max(self._current_for, latest)
         return None
 

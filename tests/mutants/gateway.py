@@ -39,7 +39,7 @@ MUTANTS = (
     Mutant(
         "a command that may have run before a split is not reported as refused",
         ROUTER,
-        "may_have_run = may_have_run or result.message == NO_ANSWER",
+        "may_have_run = may_have_run or result.cause is RefusalCause.UNKNOWN_OUTCOME",
         "pass",
         ROUTER_TESTS + "test_a_command_that_may_have_run_before_a_split_is_not_reported_as_refused",
     ),

@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 
 from konik.api.pb.cluster_pb2 import RebalancePlan, RebalanceRequest, ReplicaMove
 from konik.api.pb.routing_pb2 import DrainNode, RoutingTable, SetRebalancing
-from konik.cluster.callers.proposer import NO_LEADER
+from konik.cluster.callers.proposer import no_leader
 from konik.cluster.partitions.interface import submit
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import planner
@@ -24,7 +24,7 @@ CURRENT_SECONDS_MAX: Final = 1.0
 async def current_table(local: LocalPartition) -> RoutingTable:
     """Reads the routing table linearisably. Raises Rejection (UNAVAILABLE) if partition 0 has no leader."""
     if not await local.frontend.is_current(CURRENT_SECONDS_MAX):
-        raise Rejection(Code.UNAVAILABLE, NO_LEADER)
+        raise no_leader()
     return local.routing.table
 
 

@@ -79,7 +79,7 @@ class Coordinator:
         try:
             return await asyncio.wait_for(answer, HOLD_SECONDS_MAX)
         except TimeoutError:
-            return refused(Code.UNAVAILABLE, NO_LEADER)
+            return NO_LEADER
 
     async def _begin(self, request: bytes) -> Result:
         """Takes a SplitPartitionRequest, and returns a Split."""
@@ -87,7 +87,7 @@ class Coordinator:
         if not wanted.HasField("partition"):
             return refused(Code.INVALID_ARGUMENT, "partition is missing; name the partition to split")
         if not await self._is_current(HOLD_SECONDS_MAX):
-            return refused(Code.UNAVAILABLE, NO_LEADER)
+            return NO_LEADER
         membership = self._replica.driver.core.membership
         if membership.voters != membership.names:
             return refused(Code.FAILED_PRECONDITION, "a node is joining the cluster; wait until it has a vote")
@@ -100,7 +100,7 @@ class Coordinator:
     async def _get(self, request: bytes) -> Result:
         """Returns the latest Split."""
         if not await self._is_current(HOLD_SECONDS_MAX):
-            return refused(Code.UNAVAILABLE, NO_LEADER)
+            return NO_LEADER
         record = plans.latest(self._replica.store)
         if record is None:
             return refused(Code.NOT_FOUND, "no partition of this cluster has been split")

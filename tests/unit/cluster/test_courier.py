@@ -90,7 +90,7 @@ def test_a_put_fails_clearly_while_a_partition_is_down_and_takes_effect_later(le
 
 def test_a_refusal_that_may_show_a_change_on_its_way_waits_too(leader: Leader) -> None:
     leader.put()
-    exists, unknown = refused(Code.ALREADY_EXISTS, "exists"), refused(Code.UNAVAILABLE, NO_LEADER)
+    exists, unknown = refused(Code.ALREADY_EXISTS, "exists"), NO_LEADER
     for method, result in (("PutTaskDef", exists), ("PutTaskDef", unknown), ("RunWf", DONE)):
         leader.barrier.guard(method, leader.results.append)(result)
     assert leader.results == [unknown, DONE]
@@ -140,7 +140,7 @@ def test_a_receiver_that_refuses_is_tried_less_and_less_often(leader: Leader) ->
     for _ in range(1_000):
         while leader.requests and (done := leader.requests.pop().done):
             tries += 1
-            done(refused(Code.UNAVAILABLE, NO_LEADER))
+            done(NO_LEADER)
         leader.clock.advance(0.002)
     assert 5 < tries < 15
 

@@ -5,14 +5,13 @@ import asyncio
 import pytest
 import pytest_asyncio
 
-from konik.cluster.callers.proposer import NO_ANSWER, NO_LEADER, QUEUE_FULL
+from konik.cluster.callers.proposer import NO_LEADER, QUEUE_FULL, UNKNOWN_OUTCOME
 from konik.cluster.links import failover
 from konik.cluster.links.client import LinkedPartition
-from konik.cluster.links.failover import UNKNOWN_OUTCOME, Failover
-from konik.cluster.partitions.local import DRAINING
-from konik.cluster.replica.frontend import Call
+from konik.cluster.links.failover import Failover
+from konik.cluster.replica.frontend import DRAINING, Call
 from konik.statemachine.entry import DONE, ClientId, Result, ok, refused
-from konik.statemachine.rejection import Code
+from konik.statemachine.rejection import Code, RefusalCause
 from tests.unit.cluster.links.fakes import SERVING, FakeReplica, until
 
 pytestmark = pytest.mark.asyncio
@@ -111,8 +110,8 @@ WRONG_PARTITION = Result(Code.UNAVAILABLE, "not my slot", b"\0\7")
     ("second", "told"),
     [
         (QUEUE_FULL, UNKNOWN_OUTCOME),
-        (refused(Code.UNAVAILABLE, NO_LEADER), UNKNOWN_OUTCOME),
-        (WRONG_PARTITION, WRONG_PARTITION._replace(message=NO_ANSWER)),
+        (NO_LEADER, UNKNOWN_OUTCOME),
+        (WRONG_PARTITION, WRONG_PARTITION._replace(cause=RefusalCause.UNKNOWN_OUTCOME)),
     ],
 )
 async def test_a_client_is_not_invited_to_repeat_a_command_that_may_have_run(partition, replicas, second, told):

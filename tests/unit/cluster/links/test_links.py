@@ -9,14 +9,14 @@ import msgpack
 import pytest
 import pytest_asyncio
 
-from konik.cluster.callers.proposer import QUEUE_FULL
+from konik.cluster.callers.proposer import NO_LEADER, QUEUE_FULL
 from konik.cluster.links import client, connection, messages
 from konik.cluster.links.endpoints import TcpEndpoint, UnixEndpoint
-from konik.cluster.partitions.streams import INTERNAL
+from konik.cluster.partitions.streams import INTERNAL, decode_result, encode_result
 from konik.cluster.raft.membership import Membership
-from konik.cluster.replica.frontend import Call
+from konik.cluster.replica.frontend import DRAINING, Call
 from konik.statemachine.entry import DONE, ClientId, Result, ok, refused
-from konik.statemachine.rejection import Code, not_found
+from konik.statemachine.rejection import Code, RefusalCause, not_found
 from konik.statemachine.topology import routing
 from tests.unit.cluster.links.fakes import FakeReplica, running, until
 
@@ -48,6 +48,24 @@ async def test_every_field_of_a_call_and_of_its_result_crosses_the_link(link, re
     asking = asyncio.create_task(getattr(link, kind)(call, b"request", 2.5))
     assert (await replica.answer(result))[:4] == (kind, call, b"request", 2.5)
     assert await asking == result and (await asking).code is Code.UNAVAILABLE
+
+
+async def test_a_stopping_replica_is_recognised_however_its_refusal_is_worded(link, replica):
+    asking = asyncio.create_task(link.command(CALL, b"", None))
+    await replica.answer(DRAINING._replace(message="other words"))
+    assert (await asking).cause is RefusalCause.STOPPING
+
+
+@pytest.mark.parametrize(
+    ("result", "fields"),
+    [
+        (DRAINING, (14, "this node is stopping; call another one", b"", b"", 0)),
+        (NO_LEADER, (14, NO_LEADER.message, b"", b"", 0)),
+    ],
+)
+async def test_a_result_with_a_cause_has_the_five_fields_that_release_0_2_0_reads_and_writes(result, fields):
+    assert msgpack.packb(encode_result(result)) == msgpack.packb(fields)
+    assert decode_result(fields).cause is (RefusalCause.STOPPING if result is DRAINING else None)
 
 
 async def test_an_admission_is_none_or_a_refusal(link, replica):

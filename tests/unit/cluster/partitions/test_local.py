@@ -4,11 +4,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from konik.cluster.callers.proposer import NO_LEADER
+from konik.cluster.callers.proposer import NO_LEADER, no_leader
 from konik.cluster.partitions import local
 from konik.cluster.replica.frontend import Call
-from konik.statemachine.entry import refused
-from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing
 
 
@@ -16,16 +14,17 @@ from konik.statemachine.topology import routing
 @pytest.mark.parametrize(
     ("table", "message"),
     [
-        (routing.SINGLE, NO_LEADER),
+        (routing.SINGLE, NO_LEADER.message),
         (routing.Routing(routing.even([[], ["a"]])), "no leader of partition 0 could be reached; try again"),
     ],
 )
 async def test_a_missing_leader_is_reported_with_its_partition_if_there_are_several(monkeypatch, table, message):
-    refuse, node = AsyncMock(return_value=refused(Code.UNAVAILABLE, NO_LEADER)), Mock()
+    refuse, node = AsyncMock(return_value=NO_LEADER), Mock()
     monkeypatch.setattr(local, "Frontend", lambda _: Mock(command=refuse, query=refuse))
     node.services.machine.routing, node.services.draining = table, False
     node.services.callers.reader.authorise.return_value = None
     replica, call = local.LocalPartition(node), Call("GetWfRun", "t", "ada")
-    replica.operations["any"] = refuse
-    for asking in (replica.command(call, b"", None), replica.query(call, b"", None), replica.operate("any", b"")):
-        assert await asking == refused(Code.UNAVAILABLE, message)
+    replica.operations |= {"returns": refuse, "raises": AsyncMock(side_effect=no_leader())}
+    calls = replica.command(call, b"", None), replica.query(call, b"", None)
+    for asking in (*calls, replica.operate("returns", b""), replica.operate("raises", b"")):
+        assert await asking == NO_LEADER._replace(message=message)
