@@ -1,4 +1,4 @@
-"""Assembles one node from its files, sockets and event loop, and starts and stops it.
+"""Assembles one replica from its files, sockets and event loop, and starts and stops it.
 
 The parts that do no I/O, which the simulation runs too, are assembled in `replica/services.py`.
 """
@@ -65,10 +65,10 @@ log = structlog.get_logger()
 
 
 class Replica:
-    """One running node."""
+    """One running replica."""
 
     def __init__(self, config: Config, fatal: Callable[[BaseException], None]) -> None:
-        """Opens the data directory. `fatal` is called when the node cannot continue, and must end the process.
+        """Opens the data directory. `fatal` is called when the replica cannot continue, and must end the process.
 
         Raises:
             DirectoryRefused: the directory belongs to another node, or was never created.
@@ -197,18 +197,18 @@ class Replica:
         return self.journal.founders if found is None else unpack(found)
 
     def _met(self, name: str) -> bytes | None:
-        """Returns the data directory id that the founder had at its first connection, or this node's own."""
+        """Returns the data directory id that the founder had at its first connection, or this replica's own."""
         return self.journal.identity.directory if name == self.config.node else self.journal.directories.get(name)
 
     @property
     def _directories(self) -> tuple[str, ...]:
-        """The directory ids under which a member with this node's name is this node; see `Core`."""
+        """The directory ids under which a member with this node's name is this replica; see `Core`."""
         own = self.journal.identity.directory.hex()
         return (own, *FOUNDER) if self._is_founder else (own,)
 
     @property
     def _is_founder(self) -> bool:
-        """Whether this node's data directory was created together with the cluster."""
+        """Whether this replica's data directory was created together with the cluster."""
         me = self.journal.founders.get(self.config.node)
         return me is not None and not me.directory
 
@@ -307,7 +307,7 @@ class Replica:
 
     @property
     def trouble(self) -> str | None:
-        """The reason why this node currently cannot write its log or a checkpoint, or None."""
+        """The reason why this replica currently cannot write its log or a checkpoint, or None."""
         return self.driver.trouble or self.checkpointer.trouble
 
     def transfer_leadership(self, to: str | None) -> None:
@@ -330,12 +330,12 @@ class Replica:
             )
 
     def add_member(self, name: str) -> bool:
-        """Calls `Members.add`. Also raises Rejection (FAILED_PRECONDITION) if this node is not the leader."""
+        """Calls `Members.add`. Also raises Rejection (FAILED_PRECONDITION) if this replica is not the leader."""
         self._require_leadership()
         return self.services.maintenance.members.add(name)
 
     def remove_member(self, name: str) -> bool:
-        """Calls `Members.remove`. Also raises Rejection (FAILED_PRECONDITION) if this node is not the leader."""
+        """Calls `Members.remove`. Also raises Rejection (FAILED_PRECONDITION) if this replica is not the leader."""
         self._require_leadership()
         return self.services.maintenance.members.remove(name)
 

@@ -49,7 +49,7 @@ class Child:
         self._task = asyncio.create_task(self._keep_running())
 
     async def stop(self) -> None:
-        """Lets the process hand over its leadership, and returns when it has exited."""
+        """Lets the process transfer its leadership, and returns when it has exited."""
         self._stopping.set()
         self._signal(signal.SIGTERM)
         if not (await asyncio.wait([self._task], timeout=STOP_SECONDS_MAX))[0]:

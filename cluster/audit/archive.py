@@ -44,7 +44,7 @@ class Block(NamedTuple):
 
 
 class Archive:
-    """The records of one node. The oldest are deleted when the archive exceeds its size limit."""
+    """The records of one replica. The oldest are deleted when the archive exceeds its size limit."""
 
     def __init__(self, path: Path, bytes_max: int) -> None:
         """Opens or creates the directory `path`. Raises lmdb.Error if LMDB cannot read it."""

@@ -1,4 +1,4 @@
-"""The audit trail of one node. Records since the last checkpoint are in memory, and older ones in the archive.
+"""The audit trail of one replica. Records since the last checkpoint are in memory, and older ones in the archive.
 
 A crash loses no record: the entries since the checkpoint are still in the log, and are applied again at the next start.
 For this to hold, the archive must have all records up to a checkpoint before that checkpoint becomes durable.
@@ -79,7 +79,7 @@ def archived(accepted: Accepted) -> ArchivedRecord | None:
     try:
         record = audit.record(accepted)
     except Exception as error:
-        # A bug here must not stop the node, because every replica would hit it again at each start.
+        # A bug here must not stop the replica, because every replica would hit it again at each start.
         log.error("a command is missing in the audit", method=accepted.command.method, exc_info=error)
         return None
     return ArchivedRecord(accepted.entry, accepted.time_ms, AuditPart(records=[record]).SerializeToString())

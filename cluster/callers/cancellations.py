@@ -1,7 +1,7 @@
 """Notifies workers when a workflow cancels one of their running attempts.
 
 Every node notifies all streams that the attempt's worker has open for that task. The worker therefore learns of the
-cancellation even if the node that delivered the attempt is gone.
+cancellation even if the replica that delivered the attempt is gone.
 """
 
 from collections.abc import Callable, Iterable
@@ -23,7 +23,7 @@ _Worker = tuple[str, str, str]
 
 
 class Cancellations:
-    """The Work streams of one node, indexed by worker."""
+    """The Work streams of one replica, indexed by worker."""
 
     def __init__(self, state: View) -> None:
         self._state = state

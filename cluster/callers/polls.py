@@ -1,4 +1,4 @@
-"""The streams on which workers poll one node, and the delivery of tasks to them.
+"""The streams on which workers poll one replica, and the delivery of tasks to them.
 
 Each poll becomes a ticket in the replicated state. The state machine assigns tasks to tickets, so every replica knows
 which node must deliver a task. This module is that node's side. A ticket is in one of these states:
@@ -18,8 +18,8 @@ also in `Polls._unsettled`.
 Writing is the point of no return. Before it, a task can safely go to another worker. After it, only the worker knows
 whether the task runs.
 
-Workers do not notice a change of leader. A new term removes all tickets from the state, and the node submits its open
-ones again.
+Workers do not notice a change of leader. A new term removes all tickets from the state, and the replica submits its
+open ones again.
 
 With several partitions a gateway holds the streams, and `tickets/relay.py` stands in for them here.
 """
@@ -44,12 +44,12 @@ BATCH_SECONDS = 0.005
 WITHDRAWAL_SECONDS = 0.25
 """How long tickets may stay in the state after their streams have closed.
 
-When thousands of workers leave together, closing their streams keeps the node busy, and callers take priority over
+When thousands of workers leave together, closing their streams keeps the replica busy, and callers take priority over
 withdrawals.
 """
 
 Submit = Callable[[str, bytes, Callable[[Result], None] | None], object]
-"""Submits an internal command of this node. Takes the method, the request, and a callback for the result."""
+"""Submits an internal command of this replica. Takes the method, the request, and a callback for the result."""
 
 TicketId = tuple[int, int]
 """Identifies a ticket within this process: its stream's id, and its number on that stream."""
@@ -179,7 +179,7 @@ class PollStream:
 
 
 class Polls:
-    """All worker streams of one node, and the pending commands about their tickets."""
+    """All worker streams of one replica, and the pending commands about their tickets."""
 
     def __init__(
         self,
@@ -236,7 +236,7 @@ class Polls:
 
     @property
     def unsettled(self) -> int:
-        """How many tasks were assigned to this node whose delivery or return is not applied yet."""
+        """How many tasks were assigned to this replica whose delivery or return is not applied yet."""
         return len(self._unsettled)
 
     @property
@@ -253,7 +253,7 @@ class Polls:
         """Opens a stream for a worker. `ready` is called whenever `take` has a task, or `ended` is set.
 
         Raises:
-            Rejection: RESOURCE_EXHAUSTED if the tenant has reached its limit of streams at this node.
+            Rejection: RESOURCE_EXHAUSTED if the tenant has reached its limit of streams at this replica.
         """
         stream = PollStream(self, self.next_stream_id(), tenant, ready, self.limits.open(tenant))
         self.add(stream)
@@ -296,10 +296,10 @@ class Polls:
             listener()
 
     def on_node_lost(self) -> None:
-        """Offers all open tickets again, because the state may have dropped some while this node was unreachable.
+        """Offers all open tickets again, because the state may have dropped some while this replica was unreachable.
 
-        The node cannot tell which ones. Some may still be in the state, and others in commands that are in flight, so
-        offering them right away could duplicate them. It therefore withdraws all of its tickets first. Once that is
+        The replica cannot tell which ones. Some may still be in the state, and others in commands that are in flight,
+        so offering them right away could duplicate them. It therefore withdraws all of its tickets first. Once that is
         applied, it offers those that are still open.
         """
         self._resets_in_flight += 1

@@ -1,11 +1,12 @@
-"""Carries commands from the node that received them into the log, and returns their results to the callers.
+"""Carries commands from the replica that received them into the log, and returns their results to the callers.
 
-The receiving node numbers each command and forwards it to the leader, which puts it in an entry. The result comes from
-the node's own applier, not from the leader, so it survives the leader's death.
+The receiving replica numbers each command and forwards it to the leader, which puts it in an entry. The result comes
+from the replica's own applier, not from the leader, so it survives the leader's death.
 
-Until it has the result, the node resends the command under the same number whenever the leader or the connection to it
-changes. The command may therefore be in the log twice, but the state machine runs each number only once. Every batch
-carries the node's floor, the lowest number that it still waits for, so that the state machine can forget older results.
+Until it has the result, the replica resends the command under the same number whenever the leader or the connection to
+it changes. The command may therefore be in the log twice, but the state machine runs each number only once. Every batch
+carries the replica's floor, the lowest number that it still waits for, so that the state machine can forget older
+results.
 
 Callers wait while there is no leader. To them a change of leader is a pause, not an error.
 """
@@ -47,7 +48,7 @@ FORWARDED_AT_ONCE_MAX = 16
 A frame costs both sides more than a command does, and a leader under such load has other work in the meantime.
 """
 CALLS_MAX = 100_000
-"""How many calls may wait at one node. More are refused, or memory would fill up while there is no leader."""
+"""How many calls may wait at one replica. More are refused, or memory would fill up while there is no leader."""
 BUSY_PAUSE_SECONDS = 0.05
 """How long a follower pauses when the leader's inbox is full."""
 RETRY_SECONDS = 0.02
@@ -62,7 +63,7 @@ SENT_AGAIN_SECONDS_MAX = 86_400.0
 It must be far shorter than `ENDED_PROCESS_KEPT_MS`, after which the cluster forgets that a process has ended.
 """
 SWEEP_SECONDS = 0.25
-"""How often the node checks for callers that have timed out."""
+"""How often the replica checks for callers that have timed out."""
 
 UNKNOWN_OUTCOME = refused(
     Code.DEADLINE_EXCEEDED,
@@ -83,7 +84,7 @@ def no_leader() -> Rejection:
 
 @dataclass(slots=True)
 class PendingCommand:
-    """A command that this node has received and that has no result yet."""
+    """A command that this replica has received and that has no result yet."""
 
     command: Command
     done: Done | None
@@ -110,7 +111,7 @@ class PendingCommand:
 
     @property
     def is_wanted(self) -> bool:
-        """Whether the result is still wanted, by a caller or by the node, whose own commands never time out."""
+        """Whether the result is still wanted, by a caller or by the replica, whose own commands never time out."""
         return self.done is not None or self.unsent_deadline == inf
 
 
@@ -121,7 +122,7 @@ class ProposerStatistics:
     entry_commands: Histogram = field(default_factory=lambda: Histogram(COUNTS))
     """The number of commands in each proposed entry."""
     commit_seconds: Histogram = field(default_factory=lambda: Histogram(SECONDS))
-    """The time from proposing each entry until it was applied on this node."""
+    """The time from proposing each entry until it was applied on this replica."""
     forwarded: int = 0
     """Commands that were forwarded to a leader."""
     resent: int = 0
@@ -129,9 +130,9 @@ class ProposerStatistics:
 
 
 class Proposer:
-    """The commands that one node has received and, on the leader, those that followers have forwarded.
+    """The commands that one replica has received and, on the leader, those that followers have forwarded.
 
-    The node must call `lead` or `follow` whenever the leader changes, and `resend` when it reconnects to the leader.
+    The replica must call `lead` or `follow` whenever the leader changes, and `resend` when it reconnects to the leader.
     """
 
     def __init__(
@@ -149,7 +150,7 @@ class Proposer:
     ) -> None:
         """`propose` is `Driver.propose`, and `version` returns the active version of the state machine.
 
-        `trouble` returns the reason why this node cannot write its log, or None.
+        `trouble` returns the reason why this replica cannot write its log, or None.
         """
         self._node, self._nonce = process
         self._clock, self._scheduler = clock, scheduler
@@ -172,14 +173,14 @@ class Proposer:
         """The size of the requests in `_inbox`."""
         self._contention = contention
         self._in_flight: deque[tuple[int, float]] = deque()
-        """The index and the time of each entry that this node has proposed but not applied."""
+        """The index and the time of each entry that this replica has proposed but not applied."""
         self._leader: str | None = None
-        """The node to which commands go.
+        """The replica to which commands go.
 
         None while there is no leader, and on a new leader until it has applied the entries of all earlier terms.
         """
         self._leader_clock: LeaderClock | None = None
-        """The clock that timestamps entries. None unless `_leader` is this node."""
+        """The clock that timestamps entries. None unless `_leader` is this replica."""
         self._paused = False
         """Whether sending is paused because the leader's inbox was full."""
         self._flushing = self._retrying = False
@@ -195,7 +196,7 @@ class Proposer:
 
     @property
     def waiting(self) -> int:
-        """How many commands that this node received have no result yet."""
+        """How many commands that this replica received have no result yet."""
         return len(self._calls)
 
     @property
@@ -205,7 +206,7 @@ class Proposer:
 
     @property
     def leader_clock(self) -> LeaderClock | None:
-        """The clock that timestamps entries, or None if this node is not the leader."""
+        """The clock that timestamps entries, or None if this replica is not the leader."""
         return self._leader_clock
 
     # -- incoming commands ------------------------------------------------------------------------------------------
@@ -237,7 +238,7 @@ class Proposer:
         return command.id.number
 
     def submit_own(self, method: str, request: bytes, done: Done | None = None) -> None:
-        """Queues an internal command of this node, which never times out. `done` is called with the result."""
+        """Queues an internal command of this replica, which never times out. `done` is called with the result."""
         command = Command(method, "", self._node, self._next_id(), None, request)
         self._enqueue(PendingCommand(command, done, inf, inf))
 
@@ -308,7 +309,7 @@ class Proposer:
     # -- changes of leader ------------------------------------------------------------------------------------------
 
     def lead(self, leader_clock: LeaderClock) -> None:
-        """Starts proposing entries. This node is the leader, and has applied all entries of earlier terms."""
+        """Starts proposing entries. This replica is the leader, and has applied all entries of earlier terms."""
         assert self._leader is None, f"{self._node} must not start to lead while it follows {self._leader}"
         self._leader, self._leader_clock = self._node, leader_clock
         self._in_flight.clear()
@@ -412,7 +413,7 @@ class Proposer:
         return CommandId(self._node, self._nonce, lowest)
 
     def _take_own(self) -> None:
-        """Moves this node's own calls to the inbox, where they queue together with those of followers."""
+        """Moves this replica's own calls to the inbox, where they queue together with those of followers."""
         floor = self._floor()
         while self._unsent and len(self._inbox) < INBOX_COMMANDS_MAX and self._inbox_bytes < self._memory.queue:
             call = self._unsent.take()

@@ -1,8 +1,8 @@
-"""Limits how many queries of one tenant run at once, and how much of the node's time they take. The rest queue.
+"""Limits how many queries of one tenant run at once, and how much of the replica's time they take. The rest queue.
 
 A query is cheap, but it needs several iterations of the event loop, and each iteration runs everything that is ready.
 Thousands of concurrent queries would therefore delay heartbeats, and every other call at each of its steps. So would a
-few concurrent queries that never leave the node idle.
+few concurrent queries that never leave the replica idle.
 """
 
 from asyncio import CancelledError, Future, get_running_loop
@@ -16,9 +16,9 @@ from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.clock import Scheduler
 
 RUNNING_MAX: Final = 32
-"""Enough concurrent queries to keep a node busy."""
+"""Enough concurrent queries to keep a replica busy."""
 CONTENDED_RUNNING_MAX: Final = 3
-"""The limit under contention, so that a tenant that floods the node leaves time for the others."""
+"""The limit under contention, so that a tenant that floods the replica leaves time for the others."""
 TURN_SECONDS: Final = 0.00025
 """The fixed charge for the part of a query that cannot be timed: its way in and out through gRPC."""
 
@@ -27,7 +27,7 @@ class QueryScheduler:
     """The running and the queued queries of each tenant."""
 
     def __init__(self, contention: Contention, budget: Budget, scheduler: Scheduler) -> None:
-        """`budget` is in seconds of the node's time. The code that runs in a turn must charge its time to it."""
+        """`budget` is in seconds of the replica's time. The code that runs in a turn must charge its time to it."""
         self._contention, self._budget, self._scheduler = contention, budget, scheduler
         self._running = Counter[str]()
         """The number of running queries by tenant. No value is 0."""

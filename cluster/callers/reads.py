@@ -1,7 +1,7 @@
 """Linearisable reads without a log entry (ReadIndex). Any node can answer them from its own state.
 
-The node asks the leader for its commit index, and the leader confirms with a round of heartbeats that it still leads
-(Raft §8, thesis §6.4). The read is answered once the node has applied that index.
+The replica asks the leader for its commit index, and the leader confirms with a round of heartbeats that it still leads
+(Raft §8, thesis §6.4). The read is answered once the replica has applied that index.
 
 A read that arrives while a request is in flight cannot use its answer, which may predate a write that the reader has
 already seen acknowledged. All such reads share the next request.
@@ -17,7 +17,7 @@ Then = Callable[[], None]
 
 
 class Reads:
-    """The reads that wait at one node, and its read index requests to the leader."""
+    """The reads that wait at one replica, and its read index requests to the leader."""
 
     def __init__(
         self,
@@ -47,7 +47,7 @@ class Reads:
         return len(self._asked) + len(self._waiting)
 
     def when_current(self, then: Then) -> int:
-        """Calls `then` once this node has applied everything that any node has acknowledged so far.
+        """Calls `then` once this replica has applied everything that any node has acknowledged so far.
 
         Returns a number for `forget`.
         """

@@ -19,7 +19,7 @@ QUERY_SECONDS = 0.004
 
 
 class _DamageGuard:
-    """Stops the node if a read in the block finds that the state is damaged.
+    """Stops the replica if a read in the block finds that the state is damaged.
 
     Every call passes it twice, and a `contextmanager` would create a generator each time.
     """
@@ -71,9 +71,9 @@ class StateReader:
         return None
 
     def payer(self, method: str, tenant: str) -> str:
-        """Returns the tenant whose share of this node the call uses.
+        """Returns the tenant whose share of this replica the call uses.
 
-        A method that needs no permission is charged to the node itself (the empty name), because an unauthenticated
+        A method that needs no permission is charged to the replica itself (the empty name), because an unauthenticated
         caller can name any tenant.
         """
         return "" if self._methods[method].permission is None else tenant

@@ -18,7 +18,7 @@ _ZEROS = 2
 
 
 class KeyWaiters:
-    """The waiters at one node. Each is called once, and must check for itself whether to wait again."""
+    """The waiters at one replica. Each is called once, and must check for itself whether to wait again."""
 
     def __init__(self) -> None:
         self._at: dict[bytes, dict[int, Callable[[], None]]] = {}
@@ -100,7 +100,7 @@ class ReadTracker(Transaction):
 
 
 class Watches:
-    """The watches at one node. Each fires once, and its watcher then runs the query again."""
+    """The watches at one replica. Each fires once, and its watcher then runs the query again."""
 
     def __init__(self, listen: Callable[[Callable[[Collection[bytes]], None] | None], None]) -> None:
         """`listen` sets the callback that receives the keys of every write. It gets None while nothing is watched."""

@@ -1,1 +1,1 @@
-"""A node's background work: timers, membership, lost nodes, clock checks, state checksums and repair."""
+"""A replica's background work: timers, membership, lost nodes, clock checks, state checksums and repair."""

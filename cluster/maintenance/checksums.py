@@ -55,7 +55,7 @@ def fingerprint() -> str:
 
 
 class Checksums:
-    """The state checksums of one node and its peers."""
+    """The state checksums of one replica and its peers."""
 
     def __init__(
         self,
@@ -69,7 +69,7 @@ class Checksums:
         on_wrong: Callable[[str], None],
         on_other_versions: Callable[[str, str], None],
     ) -> None:
-        """`on_wrong(reason)` is called if this node's state is wrong.
+        """`on_wrong(reason)` is called if this replica's state is wrong.
 
         `on_other_versions(peer, versions)` is called once for each peer that cannot be compared.
         """
@@ -99,7 +99,7 @@ class Checksums:
         self._compare(peer, index, int.from_bytes(raw_sum, "big"))
 
     def on_snapshot_installed(self) -> None:
-        """Forgets this node's own checksums, which describe the state that was replaced."""
+        """Forgets this replica's own checksums, which describe the state that was replaced."""
         self._reports.forget(self._node)
 
     def _compute(self, index: int, fold: Fold) -> None:

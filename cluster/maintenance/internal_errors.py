@@ -3,10 +3,10 @@
 A deterministic bug fails the same step on every replica, and their states stay equal. An error on one replica alone
 makes its state diverge. The next state checksum would detect that too late, after callers had seen wrong results.
 
-A node with such an entry therefore sends the voters its outcome, the list of steps that failed, and applies nothing
+A replica with such an entry therefore sends the voters its outcome, the list of steps that failed, and applies nothing
 until it has theirs. The outcome of a majority is correct. There may be none, because nodes are down or all outcomes
 differ. Then the outcome wins in which the first differing step succeeded: its node may already have given callers the
-result, whereas a node on which the step failed has withheld it.
+result, whereas a replica on which the step failed has withheld it.
 """
 
 from collections.abc import Callable, Sequence
@@ -30,7 +30,7 @@ The time is counted in rounds of asking. After a pause of this process, the answ
 
 
 class InternalErrors:
-    """Resolves the entries that one node's applier holds in doubt."""
+    """Resolves the entries that one replica's applier holds in doubt."""
 
     def __init__(
         self,
@@ -45,7 +45,7 @@ class InternalErrors:
         on_wrong: Callable[[str], None],
         election_seconds: float,
     ) -> None:
-        """`on_wrong(reason)` is called if this node's state is wrong and must be replaced.
+        """`on_wrong(reason)` is called if this replica's state is wrong and must be replaced.
 
         A leader that is cut off steps down within `election_seconds`.
         """
@@ -53,7 +53,7 @@ class InternalErrors:
         self._clock, self._scheduler, self._send = clock, scheduler, send
         self._voters, self._leads, self._on_wrong = voters, leads, on_wrong
         self._asked_seconds = self._led_seconds = 0.0
-        """How long this node has asked about the entry in doubt, and how long of that as the current leader."""
+        """How long this replica has asked about the entry in doubt, and how long of that as the current leader."""
         self._alone_seconds = max(MAJORITY_SECONDS_MAX, 2 * election_seconds)
         self._reports = ReplicaReports[bytes]()
 
@@ -75,7 +75,7 @@ class InternalErrors:
             self._led_seconds = self._led_seconds + ASK_SECONDS if self._leads() else 0.0
 
     def on_peer_outcome(self, peer: str, index: int, outcome: bytes, asks: bool) -> None:
-        """Records the entry's outcome on `peer`, and replies with this node's outcome if `peer` asks for it."""
+        """Records the entry's outcome on `peer`, and replies with this replica's outcome if `peer` asks for it."""
         self._reports.note(peer, index, outcome)
         if asks and (index <= self._applier.applied or index == self._applier.doubted):
             self._send(peer, frames.outcome(index, internal_errors.outcome(self._view, index), asks=False))

@@ -30,7 +30,7 @@ log = structlog.get_logger()
 
 
 class LeaderDuties:
-    """The duties of one node while it is the leader, from `lead` until `follow`."""
+    """The duties of one replica while it is the leader, from `lead` until `follow`."""
 
     def __init__(
         self,
@@ -75,7 +75,7 @@ class LeaderDuties:
         """Whether a ConfigureCluster command of this term is in flight."""
 
     def lead(self) -> None:
-        """Starts the duties. This node is the leader and can propose entries."""
+        """Starts the duties. This replica is the leader and can propose entries."""
         self._leading = True
         self._unreachable_since.clear()
         self._lost.clear()
@@ -85,7 +85,7 @@ class LeaderDuties:
         self._check()
 
     def follow(self) -> None:
-        """Stops the duties, because this node is no longer the leader."""
+        """Stops the duties, because this replica is no longer the leader."""
         self._leading = False
         for timer in (self._check_timer, self._due_timer):
             if timer is not None:

@@ -1,6 +1,6 @@
 """Replaces a replica's wrong state with a snapshot from the leader.
 
-As soon as a node knows that its state is wrong, it stops applying entries and answering from the state. Its log is
+As soon as a replica knows that its state is wrong, it stops applying entries and answering from the state. Its log is
 intact, so it still votes and acknowledges entries. It must not lead, because a leader has to apply entries.
 """
 
@@ -23,7 +23,7 @@ log = structlog.get_logger()
 
 
 class Repair:
-    """Requests a snapshot if this node's state is wrong. On the leader, serves such requests."""
+    """Requests a snapshot if this replica's state is wrong. On the leader, serves such requests."""
 
     def __init__(
         self,
@@ -36,7 +36,7 @@ class Repair:
     ) -> None:
         """`when_checkpointed(then)` calls `then` once a checkpoint holds everything that is applied now.
 
-        `on_begin` is called when this node's state turns out to be wrong.
+        `on_begin` is called when this replica's state turns out to be wrong.
         """
         self._applier, self._driver, self._clock, self._scheduler = applier, driver, clock, scheduler
         self._when_checkpointed, self._on_begin = when_checkpointed, on_begin
@@ -54,7 +54,7 @@ class Repair:
         self._ask()
 
     def _ask(self) -> None:
-        """Asks the leader for a snapshot repeatedly, because it may change or may have applied less than this node."""
+        """Asks the leader for a snapshot repeatedly, because it may change or may be behind this replica."""
         if not self._applier.halted:
             return
         core = self._driver.core

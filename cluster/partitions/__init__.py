@@ -1,1 +1,1 @@
-"""A node with several partitions: their processes, the links between them, and the routing of calls."""
+"""A partition as other code calls it, its files and ports on a node, the placement of its replicas, and splits."""

@@ -29,7 +29,7 @@ LAG_ENTRIES_MAX: Final = 200
 
 
 class LocalPartition:
-    """A `Partition` in front of a `Replica`. It authorises each call, and passes it to the node's `Frontend`."""
+    """A `Partition` in front of a `Replica`. It authorises each call, and passes it to the `Frontend`."""
 
     def __init__(self, replica: Replica, number: int = routing.DEFINITIONS) -> None:
         self.number = number

@@ -1,6 +1,6 @@
-"""Takes a backup from a running node. It holds everything that any node acknowledged before it was requested.
+"""Takes a backup from a running replica. It holds everything that any node acknowledged before it was requested.
 
-The node first catches up, as for a read. It then takes a checkpoint and makes a snapshot of it, as for a lagging
+The replica first catches up, as for a read. It then takes a checkpoint and makes a snapshot of it, as for a lagging
 follower. The snapshot is read in chunks, and at most one chunk may be in memory at a time.
 
 With several partitions, the checkpoint must be at the backup's cut instead, the entry that
@@ -111,7 +111,7 @@ class Backup:
 
 
 class Backups:
-    """Takes backups from one node, one at a time, because each needs as much disk space as the state."""
+    """Takes backups from one replica, one at a time, because each needs as much disk space as the state."""
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
@@ -122,7 +122,7 @@ class Backups:
         """Takes the backup of a cluster with one partition, which can be read inside the `async with` block.
 
         Raises:
-            Rejection: UNAVAILABLE if this node cannot take one now. The message says why.
+            Rejection: UNAVAILABLE if this replica cannot take one now. The message says why.
         """
         async with self._turn():
             await self._checkpoint()
@@ -151,7 +151,7 @@ class Backups:
 
     @asynccontextmanager
     async def _turn(self) -> AsyncIterator[None]:
-        """Excludes other backups, and waits until the node has applied everything that was acknowledged."""
+        """Excludes other backups, and waits until the replica has applied everything that was acknowledged."""
         if self._in_progress:
             raise _unavailable(
                 f"another backup is being taken from {self._replica.config.node}; wait until it finishes"

@@ -1,4 +1,4 @@
-"""The interface of a node for the API server: commands and queries as coroutines, and permission checks."""
+"""The interface of a replica for the API server: commands and queries as coroutines, and permission checks."""
 
 import asyncio
 from collections.abc import AsyncGenerator
@@ -29,7 +29,7 @@ NOWHERE = b""
 """A key that never changes. A caller that waits for it is woken only by `KeyWaiters.wake_all`."""
 
 WAITING_MAX = 100_000
-"""How many queries may wait at one node, either for the leader's read index or for a change of the state."""
+"""How many queries may wait at one replica, either for the leader's read index or for a change of the state."""
 
 FOLLOW_SECONDS_MIN = 0.1
 """The shortest pause between two evaluations of a watched query."""
@@ -51,7 +51,7 @@ class Call(NamedTuple):
 
 
 class Frontend:
-    """One node, as the API server sees it."""
+    """One replica, as the API server sees it."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -190,7 +190,7 @@ class Frontend:
         """Yields the answer to a query, and a new answer whenever an applied entry may have changed it.
 
         The stream ends with the first refusal. The pause between answers grows with the number of watches, so that all
-        of them together take at most a tenth of the node's time.
+        of them together take at most a tenth of the replica's time.
         """
         watches, is_current = self._services.callers.watches, call.stale
         while True:
@@ -250,7 +250,7 @@ class Frontend:
             self._services.callers.key_waiters.forget(place, number)
 
     async def catch_up(self, tenant: str) -> Result | None:
-        """Waits until this node has applied everything that was acknowledged before the call.
+        """Waits until this replica has applied everything that was acknowledged before the call.
 
         Returns a refusal on timeout, or if too many calls of the tenant are waiting.
         """
@@ -265,9 +265,9 @@ class Frontend:
         return None
 
     async def is_current(self, seconds: float) -> bool:
-        """Waits until this node has applied everything that any node has acknowledged so far.
+        """Waits until this replica has applied everything that any node has acknowledged so far.
 
-        Returns False after `seconds`. That happens while no leader has a majority, or while this node lags.
+        Returns False after `seconds`. That happens while no leader has a majority, or while this replica lags.
         """
         current: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         reads = self._services.callers.reads

@@ -43,7 +43,7 @@ class Labelled(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ReplicaMetrics:
-    """Collects the values from the parts of a node. It counts nothing itself."""
+    """Collects the values from the parts of a replica. It counts nothing itself."""
 
     config: Config
     services: Services

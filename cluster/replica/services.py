@@ -172,7 +172,7 @@ class Services:
         self.applier.stop()
 
     def prepare_to_stop(self) -> bool:
-        """Starts a leadership transfer if this node is the leader. Returns whether one was started."""
+        """Starts a leadership transfer if this replica is the leader. Returns whether one was started."""
         self.stopping = self.driver.core.handicap = True
         return self.is_leader and self.driver.transfer()
 
@@ -190,7 +190,7 @@ class Services:
 
     @property
     def leader_elsewhere(self) -> str | None:
-        """The leader's client address. None if this node is the leader, or if no leader is known."""
+        """The leader's client address. None if this replica is the leader, or if no leader is known."""
         address = None if self.leader == self.process.node else self.member_view.addresses.get(self.leader or "")
         return None if address is None else str(address)
 
@@ -262,7 +262,7 @@ class Services:
             self.callers.polls.on_node_lost()
 
     def _on_term(self, term: int) -> None:
-        """Handles the first entry of a term. If this node is that term's leader, it can now propose entries."""
+        """Handles the first entry of a term. If this replica is that term's leader, it can now propose entries."""
         self.callers.polls.on_new_term()
         core = self.driver.core
         if core.role is Role.LEADER and core.term == term:
@@ -289,7 +289,7 @@ class Services:
         self._on_membership(core.membership, core.membership_since)
 
     def _has_ended(self) -> bool:
-        """Stops the node and returns True if its session has ended, as when a leader wrongly saw it restart."""
+        """Stops the replica and returns True if its session has ended, as when a leader wrongly saw it restart."""
         if not dedup.has_ended(self._state, self.process):
             return False
         node = self.process.node

@@ -1,4 +1,4 @@
-"""Opens a node's state. Removes any unfinished snapshot first, and refuses another node's state."""
+"""Opens a replica's state. Removes any unfinished snapshot first, and refuses another node's state."""
 
 from pathlib import Path
 from typing import Final

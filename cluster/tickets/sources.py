@@ -1,4 +1,4 @@
-"""Chooses where a worker's stream gets its tasks: directly from this process's node, or from the dispatcher."""
+"""Chooses where a worker's stream gets its tasks: directly from this process's replica, or from the dispatcher."""
 
 import asyncio
 from collections.abc import Callable
@@ -66,7 +66,7 @@ class TaskSources:
         self._services = None if partitions.local is None else partitions.local.replica.services
         self._dispatcher: Dispatcher | None = None
         self.contention = Contention(self._clock)
-        """For a gateway, which has no node that tracks the calling tenants. The router notes them here."""
+        """For a gateway, which has no replica that tracks the calling tenants. The router notes them here."""
         self._on_routing(partitions.routing)
         partitions.subscribe(self._on_routing)
 
@@ -90,7 +90,7 @@ class TaskSources:
         return self._services.callers.cancellations.follow(tenant, task_def, worker_id, held, notify)
 
     def stop(self) -> None:
-        """Ends the dispatcher's streams. A node ends its own when it stops."""
+        """Ends the dispatcher's streams. A replica ends its own when it stops."""
         if self._dispatcher is not None:
             self._dispatcher.stop()
 

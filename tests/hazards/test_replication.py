@@ -92,7 +92,7 @@ def test_an_old_refusal_moves_the_next_index_back(leader: Lab) -> None:
     assert next_index[leader.nodes["B"]] == 2
 
 
-def test_a_whole_backlog_is_handed_over_in_one_call(library: Library) -> None:
+def test_a_whole_backlog_is_sent_in_one_call(library: Library) -> None:
     lab = Lab(library, appendEntriesBatchSizeBytes=1 << 16)
     lab.elect()
     lab.tick()

@@ -126,7 +126,7 @@ class Node:
         self.process.send_signal(number)
 
     def kill(self) -> None:
-        """SIGKILL: nothing is handed over, written or said."""
+        """SIGKILL: the node transfers, writes and logs nothing."""
         self.signal(signal.SIGKILL)
         self.ended(STOP_SECONDS_MAX)
 

@@ -64,11 +64,11 @@ def test_a_defect_of_all_nodes_costs_the_wf_runs_that_meet_it_and_nothing_else(c
 
 
 def lead(cluster: Cluster, node: Node) -> None:
-    async def hand_over() -> None:
+    async def transfer() -> None:
         async with Client(cluster.addresses) as client:
             await transfer_leadership(client, node.name)
 
-    asyncio.run(hand_over())
+    asyncio.run(transfer())
 
 
 @pytest.mark.thorough

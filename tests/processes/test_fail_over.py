@@ -124,7 +124,7 @@ def test_a_report_to_the_killed_node_is_tried_again_until_it_is_back(
     runs: list[WfRun] = [client.run("step") for _ in range(4 * len(whole.nodes))]
     eventually(lambda: len(journal.executed) == len(runs), "the worker has all tasks, some from the leader")
     with PublishedClient(leader.client) as at_the_leader:
-        at_the_leader.put_task_def("unrelated")  # with any command goes into the log which tasks were handed over
+        at_the_leader.put_task_def("unrelated")  # Any command also logs which tasks were delivered.
     leader.kill()
     client.from_worker(gate.set)
     eventually(lambda: client.log.repeated_reports > 0, "reports to the killed node fail")
@@ -134,7 +134,7 @@ def test_a_report_to_the_killed_node_is_tried_again_until_it_is_back(
     assert journal.twice == []
 
 
-def test_a_leader_that_is_told_to_stop_hands_over_without_an_election_timeout(tmp_path: Path) -> None:
+def test_a_leader_that_is_told_to_stop_transfers_leadership_without_an_election_timeout(tmp_path: Path) -> None:
     """The followers would wait an hour before an election, so only a transfer can make one of them the leader."""
     patient = ("env", "KONIK_MIN_ELECTION_TIMEOUT_S=3600", "KONIK_MAX_ELECTION_TIMEOUT_S=7200", *SERVER)
     with Cluster(tmp_path, command=lambda node: SERVER if node == "node-1" else patient) as cluster:

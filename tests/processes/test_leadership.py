@@ -79,7 +79,7 @@ def test_an_unknown_member_is_refused_with_the_known_ones(cluster: Cluster) -> N
     assert "there is no member nobody; members are" in done.stderr
 
 
-def test_a_node_that_cannot_hand_over_says_why(cluster: Cluster) -> None:
+def test_a_node_that_cannot_transfer_leadership_says_why(cluster: Cluster) -> None:
     leader, (follower, down) = cluster.leader(), cluster.followers()
     assert refusal(follower, leader.name) == (
         grpc.StatusCode.FAILED_PRECONDITION,

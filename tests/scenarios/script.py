@@ -164,11 +164,11 @@ class Stage:
         self._act(name, read_all)
 
     def transfer(self, name: str, target: str | None = None) -> None:
-        """transfer A [B]: hand leadership over."""
+        """transfer A [B]: transfer leadership."""
 
         def begin(core: Core) -> None:
             if not core.transfer(target):
-                self.lines.append(f"{name} refuses to hand over")
+                self.lines.append(f"{name} refuses to transfer")
 
         self._act(name, begin)
 

@@ -48,7 +48,7 @@ async def scale_down(staying: Sequence[str], pods: Mapping[str, str]) -> None:
     surplus = {member.node for member in status.members} - set(staying)
     async with client:
         # Concurrently, so that no replica moves to a node that is removed next. The leader is removed last, because it
-        # could otherwise hand over to a node that is leaving.
+        # could otherwise transfer leadership to a node that is leaving.
         await asyncio.gather(*(_remove(client, node) for node in sorted(surplus - {status.leader})))
         if status.leader in surplus:
             await _remove(client, status.leader)

@@ -149,7 +149,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
-          # Serves until nobody is sent here any more. Then SIGTERM has it hand over leadership and end its calls.
+          # Serves until no more calls are routed here. On SIGTERM the node transfers leadership and ends its calls.
           lifecycle:
             preStop:
               exec:

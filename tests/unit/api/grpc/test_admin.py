@@ -98,7 +98,7 @@ async def test_callers_on_this_machine_are_told_from_others(peer, is_here):
 
 
 @pytest.mark.parametrize("to", [None, "n2"])
-async def test_the_node_is_told_to_hand_over(serving, client, to):
+async def test_the_node_is_told_to_transfer_leadership(serving, client, to):
     body, _ = await client.call(TRANSFER_PATH, TransferLeadershipRequest(node=to).SerializeToString())
     assert body == b""
     assert serving.transfers == [to]

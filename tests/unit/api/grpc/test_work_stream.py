@@ -208,7 +208,7 @@ async def test_a_worker_that_goes_away_leaves_a_closed_stream_and_its_reports_go
 
 
 async def broken(serving, client, *reports):
-    """A stream that has handed over tasks `a` and `b` before it broke."""
+    """A stream that has delivered tasks `a` and `b` before it broke."""
     call = client.work()
     await call.write(message(polls=2, first=True, held=[]))
     await asyncio.wait_for(serving.opened.wait(), 5)

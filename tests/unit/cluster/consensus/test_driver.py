@@ -274,7 +274,7 @@ def test_a_follower_neither_proposes_nor_reads(bench: Bench) -> None:
     assert bench.driver.transfer() is False
 
 
-def test_leadership_is_handed_over(leader: Bench) -> None:
+def test_leadership_is_transferred(leader: Bench) -> None:
     assert leader.driver.transfer("c")
     assert sent(leader.turn(), TimeoutNow) == [("c", TimeoutNow(1))]
 
@@ -358,7 +358,7 @@ def test_a_cut_goes_no_further_than_the_core_allows(leader: Bench) -> None:
 # -- a full disk ----------------------------------------------------------------------------------------------------
 
 
-def test_a_leader_that_cannot_write_refuses_proposals_and_hands_over(leader: Bench) -> None:
+def test_a_leader_that_cannot_write_refuses_proposals_and_transfers_leadership(leader: Bench) -> None:
     leader.journal.trouble("the disk is full")
     assert sent(leader.turn(), TimeoutNow) == [("b", TimeoutNow(1))]
     assert leader.driver.trouble == "the disk is full"

@@ -79,7 +79,7 @@ def test_whose_state_is_wrong_asks_the_leader_for_a_copy_until_it_has_one(world:
     assert len(world.driver.frames) == 2
 
 
-def test_a_leader_whose_state_is_wrong_hands_over_to_one_after_the_other(world: World, clock: HandClock) -> None:
+def test_a_leader_whose_state_is_wrong_tries_each_successor_in_turn(world: World, clock: HandClock) -> None:
     world.driver.core.role = Role.LEADER
     world.repair.begin("it differs")
     clock.advance(3 * ASK_SECONDS)

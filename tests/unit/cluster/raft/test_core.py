@@ -133,7 +133,7 @@ def test_proposals_of_one_turn_leave_in_one_append_and_one_write() -> None:
     assert [message.entries for peer, message in ready.before if isinstance(message, Append)] == [entries]
 
 
-def test_what_was_handed_over_is_not_handed_over_again() -> None:
+def test_a_ready_is_returned_only_once() -> None:
     core = leader()
     core.propose(b"x")
     assert core.ready() is not None
