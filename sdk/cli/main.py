@@ -113,7 +113,7 @@ app = typer.Typer(
     no_args_is_help=True,
     rich_markup_mode=None,  # Plain help. Rich reads `[server]` as markup, and shows `<bool>` beside flags.
     context_settings={"help_option_names": ["--help", "-h"], "max_content_width": 120},
-    help="Konik, a workflow orchestrator for LittleHorse clients.\n\n"
+    help="Konik, a durable workflow orchestrator. Workflows are typed Python functions.\n\n"
     "Start a local cluster with `konik dev --nodes 3`, and inspect it with `konik status`.",
 )
 app.command()(status)

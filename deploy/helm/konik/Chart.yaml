@@ -1,6 +1,6 @@
 apiVersion: v2
 name: konik
-description: A workflow orchestrator for LittleHorse clients, as three nodes that agree on every command through Raft
+description: A durable workflow orchestrator for Python, replicated with Raft and compatible with LittleHorse
 type: application
 version: 0.3.0
 appVersion: 0.3.0
