@@ -503,7 +503,7 @@ class _Progress:
 
 
 def _on_timer_failed(context: Context, timer: Timer, reason: str) -> None:
-    """Aborts the WfRun that waits for a failed timer. Timers are not retried, so it would wait forever."""
+    """Fails the WfRun that waits for a failed timer. Timers are not retried, so it would wait forever."""
     wf_run_id = timers.wf_run_of(timer)
     if wf_run_id is not None:
-        dispatch.abort(context, wf_run_id, reason)
+        dispatch.fail(context, wf_run_id, reason)

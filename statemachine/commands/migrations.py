@@ -13,12 +13,12 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN, WRITE_METADATA
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python import migration
 from konik.statemachine.plan import migrations
 from konik.statemachine.plan.checks.python import refuse_extensions
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage.encoding import same, set_timestamp
 from konik.statemachine.storage.tables import (
@@ -29,9 +29,7 @@ from konik.statemachine.storage.tables import (
     wf_run_key,
     wf_spec_key,
 )
-from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.expressions.walk import walk
-from konik.statemachine.values.ingest import ingest
 
 
 @command("PutWorkflowMigrationPlan", PutWorkflowMigrationPlanRequest, (ACL_WORKFLOW, WRITE_METADATA), "old_wfSpec")
@@ -66,7 +64,7 @@ def missing_variables(context: Context, plan: WorkflowMigrationPlan) -> list[str
     """Returns the variables for which a run with a module needs values. Raises FAILED_PRECONDITION for a bad plan."""
     old, new = (context.plan(wf_spec_key(context.tenant, id)) for id in (plan.old_wfSpec, wf_runs.destination(plan)))
     assert old is not None and new is not None, "the versions of a plan exist when it is stored"
-    return migrations.missing_variables(plan.thread_migrations, old, new) if old.is_python else []
+    return migrations.missing_variables(plan.thread_migrations, old, new)
 
 
 def _spec(context: Context, id: WfSpecId, which: str) -> WfSpec:
@@ -108,8 +106,7 @@ def apply_workflow_migration_plan(context: Context, request: ApplyWorkflowMigrat
     run.follow(plan)
     for thread in sorted(request.migration_vars_by_thread):
         run.wf_run.migration_variables[thread].CopyFrom(request.migration_vars_by_thread[thread])
-    if run.plan.is_python:
-        migration.check(run)
+    engine_of(run.plan).migrate(run)
     run.save()
     wf_runs.wake(context, request.wfRun_id)
     return StoredAnswer(WF_RUNS, wf_run_key(context.tenant, request.wfRun_id))
@@ -126,20 +123,4 @@ def _check_values(context: Context, plan: WorkflowMigrationPlan, request: ApplyW
     version = None if context.txn.get(key) is None else context.plan(key)
     if version is None:
         raise failed_precondition(f"WfSpec {new.name} {new.major_version}.{new.revision} is gone")
-    going = {way.new_thread_name for way in plan.thread_migrations.values()}
-    for thread in sorted(request.migration_vars_by_thread):
-        if thread not in going:
-            raise invalid(f"the plan sends no thread to {thread}")
-        assignments = request.migration_vars_by_thread[thread].var_assignment_by_var_name
-        declared = version.threads[thread].variables
-        for name in sorted(assignments):
-            if name not in declared:
-                raise invalid(f"thread {thread} has no variable {name}")
-            if assignments[name].HasField("literal_value"):
-                type_def = declared[name].var_def.type_def
-                try:
-                    ingest(assignments[name].literal_value, type_def, f"variable {name}", context)
-                except InvalidValue as error:
-                    raise invalid(str(error)) from error
-            elif version.is_python:
-                raise invalid(f"the value for {name} must be a literal, because the WfSpec has a module")
+    migrations.check_values(plan, request.migration_vars_by_thread, version, context)

@@ -75,7 +75,7 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     if task.status not in OPEN:
         return Empty()
     run = wf_runs.find(context, task.id.wf_run_id)
-    _check(context, task.user_task_def_id, request, takes_null=run is not None and run.plan.is_python)
+    _check(context, task.user_task_def_id, request, takes_null=run is not None and run.plan.semantics.keeps_null)
     if request.user_id and request.user_id != task.user_id:
         user_tasks.set_assignee(
             context, task, request.user_id, task.user_group if task.HasField("user_group") else None

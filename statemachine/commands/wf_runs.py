@@ -26,7 +26,7 @@ from konik.statemachine.names import is_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
-from konik.statemachine.runs import deletion, ids, replacement, starts, variables, wf_runs
+from konik.statemachine.runs import deletion, ids, starts, termination, variables, wf_runs
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.topology import routing, slots
@@ -62,7 +62,7 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     inputs = variables.check_inputs(plan.entrypoint, request.variables, context)
     if existing is not None:
         wf_run.generation = existing.generation + 1
-        replacement.remove(wf_runs.require(context, id))
+        termination.replace(wf_runs.require(context, id))
     starts.start_wf_run(context, plan, wf_run, inputs)
     return _started(context, request, id)
 

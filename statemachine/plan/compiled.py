@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from konik.api.pb.enums_pb2 import BOOL, DOUBLE, INT, RUNNING, STR
 from konik.api.pb.expressions_pb2 import ASSIGN, TaskNode, VariableAssignment, VariableMutation
@@ -75,6 +75,30 @@ class ThreadPlan:
         return "wait_for_threads" in self.kinds or "wait_for_condition" in self.kinds
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class Semantics:
+    """Selects a Plan's engine (`runs/engine.py`), and states the rules in which the engines' shared code differs."""
+
+    has_separate_threads: bool
+    """Every thread but the first is stored outside its WfRun, and moves only when it is woken itself."""
+    holds_events: bool
+    """A wait keeps a correlated event until its thread takes it or gives up, however long the run is paused."""
+    owns_children: bool
+    """A child workflow stays until its parent has read its outcome, and is deleted with the parent."""
+    keeps_null: bool
+    """NULL is a value like any other: a default does not replace it, and a form accepts it."""
+    shows_refused_starts: bool
+    """A start that a schedule cannot make is stored as a failed run."""
+
+
+LITTLEHORSE: Final = Semantics(
+    has_separate_threads=False, holds_events=False, owns_children=False, keeps_null=False, shows_refused_starts=False
+)
+PYTHON: Final = Semantics(
+    has_separate_threads=True, holds_events=True, owns_children=True, keeps_null=True, shows_refused_starts=True
+)
+
+
 class Plan:
     """A registered WfSpec, compiled."""
 
@@ -89,8 +113,7 @@ class Plan:
         self.has_retention = any(thread.retention_ms is not None for thread in self.threads.values())
         self.has_indexed_documents = any(thread.indexed_documents for thread in self.threads.values())
         self.steps_kept = spec.retention_policy.steps_kept
-        self.is_python = bool(spec.module)
-        """Whether its runs have Python's semantics, which `statemachine/engines/python/` implements."""
+        self.semantics = PYTHON if spec.module else LITTLEHORSE
         self.programs = Programs(spec)
 
 

@@ -4,15 +4,20 @@ from collections.abc import Mapping
 
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
 from konik.api.pb.workflow_migration_pb2 import (
+    MigrationVars,
     NodeMigrationPlan,
     ThreadMigrationPlan,
     ThreadMigrationPlanRequest,
+    WorkflowMigrationPlan,
 )
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.handover import handover
 from konik.statemachine.programs import class_changes
 from konik.statemachine.rejection import failed_precondition, invalid
+from konik.statemachine.values.errors import InvalidValue
+from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.static.inference import variables_used
+from konik.statemachine.values.struct_defs import StructDefs
 
 _NO_PLACES = frozenset(("entrypoint", "exit", "nop"))
 """Types of nodes where no thread ever stands: none can leave from there or arrive there."""
@@ -50,6 +55,8 @@ def missing_variables(migrations: Mapping[str, ThreadMigrationPlan], old: Plan, 
 
     Raises FAILED_PRECONDITION.
     """
+    if not old.spec.module:
+        return []
     missing = set()
     for thread in sorted(migrations):
         nodes = migrations[thread].node_migrations
@@ -64,6 +71,28 @@ def missing_variables(migrations: Mapping[str, ThreadMigrationPlan], old: Plan, 
     if (problem := next(class_changes.incompatibilities(before, after), None)) is not None:
         raise failed_precondition(f"Cannot migrate the objects that runs have stored: {problem}")
     return sorted(missing)
+
+
+def check_values(
+    plan: WorkflowMigrationPlan, given: Mapping[str, MigrationVars], new: Plan, struct_defs: StructDefs
+) -> None:
+    """Checks the values that a request gives to the variables of the new version. Raises INVALID_ARGUMENT."""
+    targets = {migration.new_thread_name for migration in plan.thread_migrations.values()}
+    for thread in sorted(given):
+        if thread not in targets:
+            raise invalid(f"the plan sends no thread to {thread}")
+        assignments, declared = given[thread].var_assignment_by_var_name, new.threads[thread].variables
+        for name in sorted(assignments):
+            if name not in declared:
+                raise invalid(f"thread {thread} has no variable {name}")
+            if assignments[name].HasField("literal_value"):
+                type_def = declared[name].var_def.type_def
+                try:
+                    ingest(assignments[name].literal_value, type_def, f"variable {name}", struct_defs)
+                except InvalidValue as error:
+                    raise invalid(str(error)) from error
+            elif new.spec.module:
+                raise invalid(f"the value for {name} must be a literal, because the WfSpec has a module")
 
 
 def _check_thread(name: str, migration: ThreadMigrationPlanRequest, source: WfSpec, destination: WfSpec) -> None:

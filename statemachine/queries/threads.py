@@ -10,7 +10,6 @@ from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.wf_run_pb2 import InactiveThreadRun, ThreadRun, WfRun
 from konik.statemachine.context import Reader
-from konik.statemachine.engines.python import wakeups
 from konik.statemachine.limits import PAGE_BYTES_MAX, THREADS_SHOWN_MAX
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.masks import hide_inputs, visible
@@ -61,14 +60,14 @@ def list_thread_runs(reader: Reader, request: ListThreadRunsRequest) -> ThreadRu
 
 
 def add_threads(reader: Reader, wf_run: WfRun) -> None:
-    """Adds to a loaded Python run, which holds only thread 0, the threads that matter most to a reader."""
+    """Adds to a loaded run whose threads are separate those threads that matter most to a reader."""
     plan = reader.plan(wf_spec_key(reader.tenant, wf_run.wf_spec_id))
-    if plan is None or not plan.is_python or not wf_run.thread_runs:
+    if plan is None or not plan.semantics.has_separate_threads or not wf_run.thread_runs:
         return
     prefix = keys.wf_run(reader.tenant, wf_run.id)
-    live_or_failed = reader.scan(prefix + wakeups.LIVE, keys.after(prefix + wakeups.FAILED))
+    live_or_failed = reader.scan(prefix + keys.LIVE_THREADS, keys.after(prefix + keys.FAILED_THREADS))
     latest = range(wf_run.greatest_threadrun_number, 0, -1)
-    numbers = [wakeups.number_in(key) for key, _ in islice(live_or_failed, THREADS_SHOWN_MAX)]
+    numbers = [keys.last_number(key) for key, _ in islice(live_or_failed, THREADS_SHOWN_MAX)]
     shown: list[ThreadRun] = []
     for number in islice(dict.fromkeys(chain(numbers, latest[:THREADS_SHOWN_MAX])), THREADS_SHOWN_MAX):
         found = reader.load(INACTIVE_THREAD_RUNS, prefix + inactive_thread_run_part(number))

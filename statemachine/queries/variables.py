@@ -8,7 +8,6 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef
 from konik.statemachine.context import Reader
-from konik.statemachine.engines.python import mirror
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.plan.compiled import Plan
@@ -18,8 +17,9 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import UNCOUNTED, everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
+from konik.statemachine.runs.engine import current_value
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import VARIABLES, WF_RUNS, variable_key, wf_run_key, wf_spec_key
+from konik.statemachine.storage.tables import VARIABLES, variable_key
 from konik.statemachine.values import casts, types
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.text.render import index_text
@@ -32,20 +32,18 @@ _DOCUMENTS = frozenset((JSON_OBJ, JSON_ARR))
 @query("GetVariable", VariableId, (ACL_WORKFLOW, READ), "wf_run_id")
 def get_variable(reader: Reader, request: VariableId) -> Variable:
     require_natural(request.thread_run_number)
-    return visible(mirror.current(reader, get(reader, VARIABLES, variable_key(reader.tenant, request))))
+    return visible(current_value(reader, get(reader, VARIABLES, variable_key(reader.tenant, request))))
 
 
 @query("ListVariables", ListVariablesRequest, (ACL_WORKFLOW, READ), "wf_run_id")
 def list_variables(reader: Reader, request: ListVariablesRequest) -> VariableList:
     """Lists the variables of all threads. LittleHorse's dashboard sends no limit and expects all of them."""
     prefix = keys.wf_run(reader.tenant, request.wf_run_id) + keys.PART_VARIABLE
-    wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, request.wf_run_id))
-    plan = None if wf_run is None else reader.plan(wf_spec_key(reader.tenant, wf_run.wf_spec_id))
 
     def with_current_value(raw: bytes) -> bytes:
-        return mirror.current(reader, VARIABLES.parse(raw)).SerializeToString()
+        return current_value(reader, VARIABLES.parse(raw)).SerializeToString()
 
-    pick = with_current_value if plan is not None and plan.is_python and not request.as_assigned else None
+    pick = None if request.as_assigned else with_current_value
     return visible(fill(reader, request, VariableList(), everything(prefix), pick=pick, limit_default=UNCOUNTED))
 
 

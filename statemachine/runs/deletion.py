@@ -89,7 +89,7 @@ def _on_retention_expired(context: Context, wf_run_id: WfRunId, ended_ms: int) -
     if wf_run is None or wf_run.status not in TERMINAL or milliseconds(wf_run.end_time) != ended_ms:
         return
     run = wf_runs.find(context, wf_run_id)
-    if run is None or not run.plan.is_python:
+    if run is None or not run.plan.semantics.owns_children:
         delete(context, wf_run_id)
     elif _is_awaited(run):
         timer = Timer(wf_run_retention=wf_run_id, subject_created_ms=ended_ms)

@@ -121,3 +121,8 @@ def on_timer(subject: str, node_type: str) -> Callable[[TimerHandler], TimerHand
         return handler
 
     return register
+
+
+def current_node(run: Run, thread: ThreadRun) -> At:
+    node_run = run.node_run(thread)
+    return At(run, thread, node_run, run.node_plan(node_run))

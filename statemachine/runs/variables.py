@@ -10,13 +10,12 @@ from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, PRIVATE_VAR, ThreadVarDef
-from konik.statemachine.engines.python import mirror
-from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.limits import VALUE_BYTES_MAX
 from konik.statemachine.names import INPUT
 from konik.statemachine.plan.compiled import EdgePlan, ThreadPlan
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import variable_waiters, wf_runs
+from konik.statemachine.runs.engine import current_value, engine_of
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
@@ -71,8 +70,7 @@ class Scope:
             return None
 
     def program(self, assignment: VariableAssignment) -> VariableValue:
-        with evaluator(self._run, self._thread.number) as programs:
-            return programs.evaluate(assignment)
+        return engine_of(self._run.plan).evaluate(self._run, self._thread.number, assignment)
 
     def json_path_dialect(self) -> Dialect:
         return Dialect(self._run.plan_of(self._thread).spec.json_path_dialect)
@@ -168,8 +166,9 @@ def _create(run: Run, thread: ThreadRun, declared: ThreadVarDef, given: Variable
 
 
 def _initial(run: Run, default: VariableValue, given: VariableValue | None) -> VariableValue:
-    """LittleHorse replaces a NULL input with the default. Python keeps a None that is passed."""
-    return default if given is None or (given.WhichOneof("value") is None and not run.plan.is_python) else given
+    if given is None or (given.WhichOneof("value") is None and not run.plan.semantics.keeps_null):
+        return default
+    return given
 
 
 def handler_input(plan: ThreadPlan, content: VariableValue | None) -> dict[str, VariableValue]:
@@ -198,8 +197,7 @@ def _find_in_parent(run: Run, name: str) -> Binding:
     if declared is None or declared.access_level == PRIVATE_VAR:
         raise EvaluationError(f"Variable {name} of the parent WfRun is not open to its children")
     binding = _find(parent, parent.threads[0], name)
-    if parent.plan.is_python:
-        binding.variable = mirror.current(run.context, binding.variable)
+    binding.variable = current_value(run.context, binding.variable)
     return binding
 
 
@@ -236,13 +234,7 @@ def assign(run: Run, scope: Scope, values: Mapping[str, VariableValue]) -> None:
         binding.variable.ClearField("value")
         binding.variable.value.CopyFrom(value)
         run.context.save(VARIABLES, binding.key, binding.variable)
-        if binding.run.plan.is_python:
-            with evaluator(binding.run, 0) as programs:
-                programs.reset(name)
-        elif binding.run is run:
-            run.on_variable_changed()
-        else:
-            wf_runs.wake(run.context, binding.run.wf_run.id)
+        engine_of(binding.run.plan).on_assigned(binding.run, name, by=run)
         if not binding.is_private:
             variable_waiters.notify(run.context, binding.variable.id)
 

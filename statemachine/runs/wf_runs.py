@@ -199,12 +199,12 @@ class Run:
             report_to_schedule(self.context, self.wf_run, status)
 
     def thread(self, number: int) -> ThreadRun:
-        """Returns a thread, whether active or not. Only `python/` changes threads that are stored outside the WfRun."""
+        """Returns a thread, whether active or not."""
         return self.threads.get(number) or self.inactive(number).thread_run
 
     def active_thread(self, number: int) -> ThreadRun | None:
         """The thread of that number, unless it is archived, queued or dropped, or never existed."""
-        if number == 0 or not self.plan.is_python:
+        if number == 0 or not self.plan.semantics.has_separate_threads:
             return self.threads.get(number)
         if not 0 < number <= self.wf_run.greatest_threadrun_number:
             return None
@@ -258,9 +258,9 @@ def wake_thread(context: Context, node_run_id: NodeRunId) -> None:
 
 
 def wake_parent(context: Context, id: WfRunId, child: WfRun | None) -> None:
-    """Wakes the parent of a finished or deleted WfRun. In a Python parent, only the waiting thread is woken."""
+    """Wakes the parent of a finished or deleted WfRun. With separate threads, only the waiting one is woken."""
     parent = find(context, id.parent_wf_run_id)
-    if parent is None or not parent.plan.is_python:
+    if parent is None or not parent.plan.semantics.has_separate_threads:
         wake(context, id.parent_wf_run_id)
     elif child is not None and child.parent_trigger.HasField("waiting_node_run"):
         wake_thread(context, child.parent_trigger.waiting_node_run)

@@ -111,6 +111,10 @@ PART_INCIDENT_CAUSE = b"\x61"
 TEXT_BYTES_MAX = 80
 _TEXT_BYTES_KEPT = 48
 
+LIVE_THREADS: Final = PART_THREAD_SET + b"\x01"
+FAILED_THREADS: Final = PART_THREAD_SET + b"\x02"
+"""The two sets of a run's separate threads that queries read too. Each key ends in a thread's number."""
+
 
 def rare_text(value: str) -> bytes:
     """Encodes a string as a key part, without caching it.
@@ -200,3 +204,7 @@ def wf_run(tenant: str, wf_run_id: WfRunId) -> bytes:
 def end_of_wf_run(key: bytes, start: int = 0) -> int:
     """Returns the offset after the table, tenant and WfRun id, which start at offset `start` of the key."""
     return key.index(0, key.index(0, start) + 1) + 1
+
+
+def last_number(key: bytes) -> int:
+    return int.from_bytes(key[-4:], "big")

@@ -120,7 +120,7 @@ def test_children_stand_still_with_their_parent_and_go_on_with_it(shop: Cluster)
 def test_the_child_of_a_parent_that_failed_stays_where_it_is(shop: Cluster) -> None:
     number = child(shop)
     with inside(shop) as run:
-        dispatch.abort(run.context, run.wf_run.id, "enough")
+        dispatch.fail(run.context, run.wf_run.id, "enough")
     shop.do("repair")
     assert thread_status(shop, number) == "HALTED"
     with inside(shop):

@@ -12,10 +12,10 @@ from konik.statemachine import limits, messages
 from konik.statemachine.commands.wf_runs import run_wf
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import latest_key
-from konik.statemachine.engines.python.control import abort, termination
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import failures, starts, variables, wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 
@@ -58,7 +58,8 @@ def _on_refusal(context: Context, request: ScheduledRunRequest) -> None:
     LittleHorse stores none, so neither does a schedule that uses nothing of Konik's.
     """
     plan = _plan(context, request.run)
-    if plan is None or not (request.has_options or plan.is_python) or request.run.HasField("parent_wf_run_id"):
+    is_shown = plan is not None and (request.has_options or plan.semantics.shows_refused_starts)
+    if plan is None or not is_shown or request.run.HasField("parent_wf_run_id"):
         _report_without_run(context, request, "")
         return
     id = _run_id(request.run)
@@ -67,7 +68,7 @@ def _on_refusal(context: Context, request: ScheduledRunRequest) -> None:
     starts.start_wf_run(context, plan, WfRun(id=id), _valid_inputs(context, plan, request.run))
     run = wf_runs.require(context, id)
     message = f"Schedule {request.scheduled_by.schedule_id.id} could not start this run: {request.error_message}"
-    termination.terminate(run, failures.technical("VAR_ERROR", message))
+    engine_of(run.plan).terminate(run, failures.technical("VAR_ERROR", message))
     run.wf_run.scheduled_by.CopyFrom(request.scheduled_by)  # Only now, because the end would have been reported.
     run.save()
     report = _report(request)
@@ -96,7 +97,7 @@ def _report(request: ScheduledRunRequest) -> ScheduledRunReport:
 def _on_abort(context: Context, request: AbortWfRunRequest) -> None:
     run = wf_runs.find(context, request.wf_run_id)
     if run is not None:
-        abort.abort_run(run, request.reason)
+        engine_of(run.plan).abort(run, request.reason)
 
 
 def _on_untracked_start(context: Context, request: RunWfRequest) -> None:

@@ -115,11 +115,7 @@ def _update_status(run: Run) -> None:
     """Sets the status of an unfinished WfRun: HALTED if StopWfRun has halted thread 0, and RUNNING otherwise."""
     first = run.threads[0]
     if first.status not in TERMINAL:
-        run.set_status(HALTED if first.status == HALTED and _is_stopped(first) else RUNNING)
-
-
-def _is_stopped(thread: ThreadRun) -> bool:
-    return any(reason.HasField("manual_halt") for reason in thread.halt_reasons)
+        run.set_status(HALTED if first.status == HALTED and halts.is_stopped(first) else RUNNING)
 
 
 def _step(run: Run, thread: ThreadRun) -> bool:

@@ -1,7 +1,8 @@
-"""ThreadRuns that are stored outside their WfRun, to keep it small.
+"""Starts, queues, ends and archives threads.
 
-An archived thread will never run again. A queued thread waits until fewer threads are active, and has only its number
-and its inputs. It does not start while its parent is halted or has failed.
+To keep a WfRun small, two kinds of thread are stored outside it. An archived thread will never run again. A queued
+thread waits until fewer threads are active, and has only its number and its inputs. It does not start while its parent
+is halted or has failed.
 """
 
 from collections.abc import Mapping

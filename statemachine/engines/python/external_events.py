@@ -3,7 +3,8 @@
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.statemachine.engines.python import wakeups
 from konik.statemachine.runs.events import external_events
-from konik.statemachine.runs.node_type import NODE_TYPES, At
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 
@@ -13,7 +14,7 @@ def wait(at: At) -> None:
 
 
 def stop_waiting(at: At) -> None:
-    NODE_TYPES["external_event"].ended(at)
+    EXTERNAL_EVENT_NODE.ended(at)
     wakeups.remove(at.run, _expecting(_name(at)), at.thread.number)
     pass_on(at)
 

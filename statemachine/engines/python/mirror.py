@@ -13,11 +13,12 @@ from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadVarDef
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.engines.python.host import ReadOnlyHost
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.session import Change, Session
 from konik.statemachine.runs import variable_waiters
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import VARIABLES, variable_part, wf_spec_key
+from konik.statemachine.storage.tables import VARIABLES, variable_part
 
 
 def update(run: Run, session: Session, changes: Iterable[Change], thread: int) -> None:
@@ -56,11 +57,8 @@ def _store(run: Run, thread: int, name: str, value: VariableValue) -> Variable:
     return variable
 
 
-def current(reader: Reader, stored: Variable) -> Variable:
-    """Returns a Variable of any WfSpec with its current value. The stored one is not changed."""
-    plan = reader.plan(wf_spec_key(reader.tenant, stored.wf_spec_id))
-    if plan is None or not plan.is_python:
-        return stored
+def current(reader: Reader, plan: Plan, stored: Variable) -> Variable:
+    """Returns the Variable with its current value. The stored one is not changed."""
     host = ReadOnlyHost(reader, keys.wf_run(reader.tenant, stored.id.wf_run_id))
     value = Session(plan.programs.module, host).render(stored.id.name, stored.id.thread_run_number)
     if value is None:

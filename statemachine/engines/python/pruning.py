@@ -78,7 +78,7 @@ def _drop_handlers(run: Run) -> Iterator[None]:
     """Drops the oldest handlers, except the one whose failure a rescue of thread 0 has to recognise."""
     prefix = run.prefix + _unlisted(0, 0)
     while _has_excess_handlers(run):
-        oldest = [wakeups.number_in(key) for key, _ in islice(run.context.txn.scan(prefix, keys.after(prefix)), 2)]
+        oldest = [keys.last_number(key) for key, _ in islice(run.context.txn.scan(prefix, keys.after(prefix)), 2)]
         handler = run.thread(oldest[oldest[0] == run.threads[0].failed_handler])
         yield from _drop_thread(run, handler)
         event = tables.external_event_key(run.context.tenant, handler.interrupt_trigger_id)

@@ -22,7 +22,7 @@ from konik.statemachine.engines.python import (
 from konik.statemachine.engines.python.control import abort, interrupts, pause, rescue, termination
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.engines.python.steps import STEPS, group
-from konik.statemachine.runs import failures
+from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
@@ -72,17 +72,17 @@ def _turn(run: Run, thread: ThreadRun) -> list[int]:
         return [*_move(run, thread), 0]
     handlers = interrupts.start_handlers(run) if thread.number == 0 and not is_paused else []
     if is_paused or interrupts.hold_back(run, thread):
-        external_events.pass_on(threads.current_node(run, thread))
+        external_events.pass_on(node_type.current_node(run, thread))
         return handlers
     return _move(run, thread)
 
 
 def _move(run: Run, thread: ThreadRun) -> list[int]:
-    at = threads.current_node(run, thread)
+    at = node_type.current_node(run, thread)
     if run.migration is not None:
         if (target := migration.leave_wait(at)) is not None:
             transitions.arrive(run, thread, target.node, preamble=target.handover.preamble)
-        at = threads.current_node(run, thread)
+        at = node_type.current_node(run, thread)
     while True:
         if at.node_run.failures:
             if not transitions.recover(at):
@@ -95,7 +95,7 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
         elif not at.node_run.failures:
             member = group.start_member(at) if at.plan.kind == "start_multiple_threads" else None
             return [] if member is None else [member.number, thread.number]
-        at = threads.current_node(run, thread)
+        at = node_type.current_node(run, thread)
         if at.plan.kind == "task" and not at.node_run.failures:
             return []
         # A pause or an abort reaches a child workflow through the node that waits for it, so the thread must get there.

@@ -10,17 +10,11 @@ from konik.api.pb.wf_run_pb2 import INTERRUPT, InactiveThreadRun, ThreadRun, Thr
 from konik.statemachine import limits
 from konik.statemachine.engines.python import wakeups
 from konik.statemachine.runs import failures, variables
-from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.starts import new_node_run
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import INACTIVE_THREAD_RUNS, inactive_thread_run_part
-
-
-def current_node(run: Run, thread: ThreadRun) -> At:
-    node_run = run.node_run(thread)
-    return At(run, thread, node_run, run.node_plan(node_run))
 
 
 def save(run: Run, thread: ThreadRun) -> None:

@@ -15,10 +15,11 @@ from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.keys import last_number
 
-LIVE: Final = keys.PART_THREAD_SET + b"\x01"
+LIVE: Final = keys.LIVE_THREADS
 """Threads that have not ended, except thread 0: by parent and by the position of their group."""
-FAILED: Final = keys.PART_THREAD_SET + b"\x02"
+FAILED: Final = keys.FAILED_THREADS
 """Threads that have failed, in the same order."""
 INTERRUPTED: Final = keys.PART_THREAD_SET + b"\x03"
 """Threads that wanted to move while an interrupt handler was running."""
@@ -51,11 +52,7 @@ def contains(run: Run, threads: bytes, number: int) -> bool:
 def first(run: Run, threads: bytes) -> int | None:
     prefix = run.prefix + threads
     found = run.context.txn.first(prefix, keys.after(prefix))
-    return None if found is None else number_in(found[0])
-
-
-def number_in(key: bytes) -> int:
-    return int.from_bytes(key[-4:], "big")
+    return None if found is None else last_number(found[0])
 
 
 def watching(heap_key: bytes) -> bytes:
@@ -99,7 +96,7 @@ def _wake_portion(context: Context, request: WakeThreads) -> None:
     for key in portion:
         if request.removes:
             context.txn.delete(key)
-        wf_runs.wake_thread(context, NodeRunId(wf_run_id=request.wf_run_id, thread_run_number=number_in(key)))
+        wf_runs.wake_thread(context, NodeRunId(wf_run_id=request.wf_run_id, thread_run_number=last_number(key)))
     if len(portion) == limits.WOKEN_PER_TRANSACTION_MAX:
         rest = WakeThreads()
         rest.CopyFrom(request)

@@ -60,7 +60,7 @@ def _group(reader: Reader, plan: Plan, wanted: InputMatch) -> bytes:
 
 
 def _why_not(plan: Plan, path: str) -> str:
-    if not plan.is_python:
+    if not plan.spec.HasField("input_index"):
         return "only the inputs of a @workflow function are indexed. Filter by a variable instead"
     name, paths = variable_of(path), [each.path for each in plan.spec.input_index.fields]
     others = f"The searchable inputs are {', '.join(paths)}" if paths else "It has no searchable inputs"

@@ -10,7 +10,6 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest, VariableMatch
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import every_version
-from konik.statemachine.engines.python import mirror
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import INDEX_TEXT_BYTES_MAX, VERSIONS_COMPARED_MAX
 from konik.statemachine.names import INPUT
@@ -19,6 +18,7 @@ from konik.statemachine.queries.definitions import require_version
 from konik.statemachine.queries.shared.joins import Entries
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.rejection import invalid
+from konik.statemachine.runs.engine import current_value
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import canonical
 from konik.statemachine.storage.tables import VARIABLES, variable_part
@@ -43,7 +43,7 @@ class VariableFilter:
 
     def matches(self, reader: Reader, wf_run_id: WfRunId) -> bool:
         variable = reader.load(VARIABLES, keys.wf_run(reader.tenant, wf_run_id) + self._part)
-        return variable is not None and canonical(visible(mirror.current(reader, variable)).value) == self._value
+        return variable is not None and canonical(visible(current_value(reader, variable)).value) == self._value
 
     def in_index(self, reader: Reader, wf_spec: str, bookmark: bytes) -> bytes | None:
         """Returns the prefix of index entries that include every match, or None if the index is not usable.

@@ -15,8 +15,8 @@ from konik.api.pb.internal_pb2 import CorrelationWait, EventOffer, EventQueue
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python import scheduler
 from konik.statemachine.runs import dispatch, wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.events import external_events, handovers, queues, remote_waits
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
@@ -133,8 +133,8 @@ def _on_undeliverable(context: Context, event: ExternalEvent, reason: str) -> No
 @messages.on("ForwardCorrelatedEvent", ExternalEvent, otherwise=_on_undeliverable)
 def _on_forwarded(context: Context, event: ExternalEvent) -> None:
     if (run := wf_runs.find(context, event.id.wf_run_id)) is not None:
-        # A paused Python run keeps what arrived in time. Its NodeRun is no longer registered for another event.
-        external_events.store(context, event, expires=not run.plan.is_python)
+        # A paused run may keep what arrived in time. Its NodeRun is no longer registered for another event.
+        external_events.store(context, event, expires=not run.plan.semantics.holds_events)
         dispatch.announce(context, event.id)
 
 
@@ -164,10 +164,10 @@ def _on_handover(context: Context, offer: EventOffer) -> None:
     _catch_up(context, offer.event)
     run = _waiting_run(context, offer)
     handovers.answer(context, offer, taken=run is not None)
-    if run is not None and run.plan.is_python:
+    if run is not None and run.plan.semantics.holds_events:
         external_events.store(context, offer.event, expires=False)
-        scheduler.on_event(run, offer.event)
-        scheduler.wake(run, offer.event.thread_run_number)
+        engine_of(run.plan).deliver(run, offer.event)
+        engine_of(run.plan).wake(run, offer.event.thread_run_number)
     elif run is not None:
         _on_forwarded.receive(context, offer.event)
 
@@ -175,14 +175,14 @@ def _on_handover(context: Context, offer: EventOffer) -> None:
 def _catch_up(context: Context, event: ExternalEvent) -> None:
     """Passes an abort that is still on its way down to the thread that the event is for."""
     run = wf_runs.find(context, event.id.wf_run_id)
-    if run is None or not run.plan.is_python:
+    if run is None or not run.plan.semantics.has_separate_threads:
         return
     lineage, number = [], event.thread_run_number
     while number and (thread := run.active_thread(number)) is not None:
         lineage.append(number)
         number = thread.parent_thread_id
     for number in reversed(lineage):
-        scheduler.wake(run, number)
+        engine_of(run.plan).wake(run, number)
 
 
 def _waiting_run(context: Context, offer: EventOffer) -> wf_runs.Run | None:

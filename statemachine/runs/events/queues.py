@@ -233,10 +233,10 @@ def _on_offer(context: Context, offer: EventOffer) -> None:
         return
     external_events.store(context, event, expires=False)
     dispatch.announce(context, event.id)
-    if run.plan.is_python:
+    if run.plan.semantics.holds_events:
         node_run.external_event.offered_guid = event.id.guid
         run.save_node_run(node_run)
-    else:  # A thread without Python's semantics can stay halted forever, which would block the queue.
+    else:  # The thread could stay halted forever, which would block the queue.
         context.send(_on_answer, EventOfferAnswer(id=offer.id, guid=event.id.guid, taken=True))
 
 

@@ -7,6 +7,7 @@ from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, Step
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import patterns, records, steps
 from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.runs.wf_runs import FAILED, Run
@@ -33,7 +34,7 @@ def _on_wf_run_changed(context: Context, id: WfRunId) -> None:
     assert origin is not None, "a failed WfRun has no NodeRun"
     step = steps.describe(context, origin)
     error_class, error = steps.failure_of(context, wf_run, origin)
-    rescuable = wf_run.rescuable if run.plan.is_python else wf_run.status == ERROR
+    rescuable = wf_run.status == ERROR and engine_of(run.plan).is_rescuable(run.threads[0])
     member = IncidentRun(wf_run_id=id, time=wf_run.end_time, error=patterns.excerpt(error), rescuable=rescuable)
     records.join(context, FAILURE, _incident(run, Incident.FAILED, step, error, error_class), member)
 

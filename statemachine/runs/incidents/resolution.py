@@ -6,16 +6,15 @@ The job sends one message to each WfRun and gets one outcome back, so a WfRun th
 from itertools import islice
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
-from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.incidents_pb2 import IncidentRun, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentOutcome
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.control import abort, rescue
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.incidents import membership, records, steps
+from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.incidents import membership, records
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
@@ -64,7 +63,7 @@ def _on_action(context: Context, action: IncidentAction) -> None:
     elif is_abort:
         records.leave(context, run.prefix, membership.FAILURE)
     else:
-        _rescue(run, skip=request.action == ResolveIncidentRequest.SKIP)
+        engine_of(run.plan).rescue(run, None, skip=request.action == ResolveIncidentRequest.SKIP)
     context.send(_on_outcome, outcome)
 
 
@@ -88,20 +87,7 @@ def _abort(run: Run, reason: str) -> None:
         raise failed_precondition("the run has already ended; its task stops after its last attempt")
     if run.threads[0].aborted:
         raise failed_precondition("the run is already aborted and is cleaning up; terminate it to stop that too")
-    abort.abort_run(run, reason)
-
-
-def _rescue(run: Run, *, skip: bool) -> None:
-    """A Python run finds the origin of its failure itself. A LittleHorse run must be rescued there."""
-    number = 0
-    while not run.plan.is_python and (origin := steps.failed(run.context, run.wf_run)) is not None:
-        awaited = origin.wait_for_child_wf
-        child = wf_runs.find(run.context, awaited.child_wf_run_id) if awaited.HasField("child_wf_run_id") else None
-        if child is None or child.wf_run.status != ERROR:
-            number = origin.id.thread_run_number
-            break
-        run = child
-    rescue.rescue(run, run.thread(number), skip=skip)
+    engine_of(run.plan).abort(run, reason)
 
 
 @messages.on("RecordOutcomeOfIncidentAction", IncidentOutcome)

@@ -11,7 +11,6 @@ from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
-from konik.statemachine.engines.python import wakeups
 from konik.statemachine.names import TECHNICAL_FAILURES
 from konik.statemachine.runs.tasks.task_runs import OPEN, RETRIED
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
@@ -58,8 +57,10 @@ def waiting(reader: Reader, wf_run: WfRun) -> Iterator[NodeRun]:
     prefix = keys.wf_run(reader.tenant, wf_run.id)
     threads = list(wf_run.thread_runs)
     if threads and wf_run.greatest_threadrun_number:
-        live = list(islice(reader.scan(prefix + wakeups.LIVE, prefix + wakeups.FAILED), limits.THREADS_SHOWN_MAX))
-        threads += filter(None, (_thread(reader, wf_run, wakeups.number_in(key)) for key, _ in live))
+        live = list(
+            islice(reader.scan(prefix + keys.LIVE_THREADS, prefix + keys.FAILED_THREADS), limits.THREADS_SHOWN_MAX)
+        )
+        threads += filter(None, (_thread(reader, wf_run, keys.last_number(key)) for key, _ in live))
     for thread in threads:
         if thread.status not in TERMINAL and (node_run := _current(reader, wf_run, thread)) is not None:
             yield node_run

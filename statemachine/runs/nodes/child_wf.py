@@ -1,5 +1,7 @@
 """RUN_CHILD_WF starts a child workflow, and WAIT_FOR_CHILD_WF waits for it to finish."""
 
+from typing import Final
+
 from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.ids_pb2 import WfRunId
@@ -110,5 +112,7 @@ def _output(at: At) -> VariableValue | None:
     return at.work.output if at.work.HasField("output") else None
 
 
-register(NodeType("run_child_wf", arrive=_run, output=_child_id))
-register(NodeType("wait_for_child_wf", arrive=_wait, proceed=_has_ended, output=_output))
+RUN_CHILD_WF_NODE: Final = register(NodeType("run_child_wf", arrive=_run, output=_child_id))
+WAIT_FOR_CHILD_WF_NODE: Final = register(
+    NodeType("wait_for_child_wf", arrive=_wait, proceed=_has_ended, output=_output)
+)

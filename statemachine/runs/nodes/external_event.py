@@ -1,5 +1,7 @@
 """EXTERNAL_EVENT: waits for an external event, with an optional timeout."""
 
+from typing import Final
+
 from konik.api.pb.enums_pb2 import INT, STR
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.internal_pb2 import Timer
@@ -74,4 +76,6 @@ def _on_timeout(context: Context, node_run: NodeRun) -> bool:
     return True
 
 
-register(NodeType("external_event", arrive=_arrive, proceed=_proceed, output=_output, ended=_ended))
+EXTERNAL_EVENT_NODE: Final = register(
+    NodeType("external_event", arrive=_arrive, proceed=_proceed, output=_output, ended=_ended)
+)

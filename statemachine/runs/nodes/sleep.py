@@ -1,6 +1,7 @@
 """SLEEP: waits for a duration or until a timestamp."""
 
 from datetime import UTC, datetime
+from typing import Final
 
 from konik.api.pb.enums_pb2 import INT
 from konik.api.pb.node_run_pb2 import NodeRun
@@ -77,4 +78,4 @@ def _on_timer(context: Context, node_run: NodeRun) -> bool:
     return node_run.sleep.matured
 
 
-register(NodeType("sleep", arrive=_arrive, proceed=_proceed))
+SLEEP_NODE: Final = register(NodeType("sleep", arrive=_arrive, proceed=_proceed))

@@ -1,5 +1,7 @@
 """THROW_EVENT: publishes a WorkflowEvent to clients and continues."""
 
+from typing import Final
+
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent
 from konik.statemachine.entry import KeyChanged
@@ -49,4 +51,4 @@ def _next_number(at: At) -> int:
     return number
 
 
-register(NodeType("throw_event", arrive=_arrive))
+THROW_EVENT_NODE: Final = register(NodeType("throw_event", arrive=_arrive))

@@ -1,6 +1,6 @@
 """USER_TASK: waits until a person has completed a form."""
 
-from typing import Any
+from typing import Any, Final
 
 from konik.api.pb.expressions_pb2 import UTActionTrigger
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskRun
@@ -86,4 +86,6 @@ def _stop(at: At) -> bool:
     return True
 
 
-register(NodeType("user_task", arrive=_arrive, proceed=_proceed, output=_results, can_halt=_stop))
+USER_TASK_NODE: Final = register(
+    NodeType("user_task", arrive=_arrive, proceed=_proceed, output=_results, can_halt=_stop)
+)

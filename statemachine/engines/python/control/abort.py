@@ -3,20 +3,16 @@
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine.engines.python import threads, wakeups
-from konik.statemachine.engines.python.control import interrupts, pause, termination
+from konik.statemachine.engines.python.control import interrupts, pause
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 
 def abort_run(run: Run, reason: str, *, by_parent: bool = False) -> None:
-    """Aborts thread 0 and the interrupt handlers. A run of a WfSpec without a module is terminated instead."""
+    """Aborts thread 0 and the interrupt handlers."""
     main = run.threads[0]
     if main.status in TERMINAL or main.aborted:
-        return
-    if not run.plan.is_python:
-        main.aborted = True
-        termination.terminate(run, failures.aborted(reason))
         return
     run.wf_run.ClearField("pending_interrupts")
     run.wake_callers()  # Requests that were queued get no reply.

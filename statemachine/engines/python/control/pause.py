@@ -6,22 +6,30 @@ reason is stored at the paused thread alone; its descendants find it there when 
 
 from konik.api.pb.enums_pb2 import HALTED, RUNNING
 from konik.api.pb.wf_run_pb2 import ManualHalt, ParentHalted, ThreadHaltReason, ThreadRun
-from konik.statemachine.engines.littlehorse import halts
 from konik.statemachine.engines.python import threads, wakeups
 from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 _BY_USER = ThreadHaltReason(manual_halt=ManualHalt())
 _BY_PARENT_RUN = ThreadHaltReason(parent_halted=ParentHalted())
 
 
-def pause(run: Run, thread: ThreadRun) -> None:
-    _add(run, thread, _BY_USER)
+def pause(run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
+    reason = _BY_PARENT_RUN if by_parent else _BY_USER
+    if thread.status not in TERMINAL and reason not in thread.halt_reasons:
+        thread.halt_reasons.append(reason)
+        _on_change(run, thread)
 
 
-def resume(run: Run, thread: ThreadRun) -> None:
-    """Lifts the thread's own pause, whether a user or its parent run has asked for it."""
-    _remove(run, thread, _BY_USER, _BY_PARENT_RUN)
+def resume(run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
+    """Lifts the thread's own pause. A parent run lifts only the pause that it has asked for, and a user any."""
+    reasons = (_BY_PARENT_RUN,) if by_parent else (_BY_USER, _BY_PARENT_RUN)
+    present = [reason for reason in reasons if reason in thread.halt_reasons]
+    for reason in present:
+        thread.halt_reasons.remove(reason)
+    if present:
+        _on_change(run, thread)
 
 
 def refresh(run: Run, thread: ThreadRun) -> bool:
@@ -44,20 +52,6 @@ def _is_paused(run: Run, thread: ThreadRun | None) -> bool:
     return False
 
 
-def _add(run: Run, thread: ThreadRun, reason: ThreadHaltReason) -> None:
-    if thread.status not in TERMINAL and reason not in thread.halt_reasons:
-        thread.halt_reasons.append(reason)
-        _on_change(run, thread)
-
-
-def _remove(run: Run, thread: ThreadRun, *reasons: ThreadHaltReason) -> None:
-    present = [reason for reason in reasons if reason in thread.halt_reasons]
-    for reason in present:
-        thread.halt_reasons.remove(reason)
-    if present:
-        _on_change(run, thread)
-
-
 def _on_change(run: Run, thread: ThreadRun) -> None:
     threads.save(run, thread)
     refresh(run, thread)
@@ -68,11 +62,6 @@ def _on_change(run: Run, thread: ThreadRun) -> None:
 def _pass_to_child_run(run: Run, thread: ThreadRun, *, is_paused: bool) -> None:
     waiting = run.node_run(thread).wait_for_child_wf
     child = wf_runs.find(run.context, waiting.child_wf_run_id) if waiting.HasField("child_wf_run_id") else None
-    if child is None:
-        return
-    if not child.plan.is_python:
-        (halts.stop if is_paused else halts.resume)(child, child.threads[0])
-    elif is_paused:
-        _add(child, child.threads[0], _BY_PARENT_RUN)
-    else:
-        _remove(child, child.threads[0], _BY_PARENT_RUN)
+    if child is not None:
+        engine = engine_of(child.plan)
+        (engine.pause if is_paused else engine.resume)(child, child.threads[0], by_parent=True)

@@ -9,11 +9,12 @@ from functools import partial
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
-from konik.statemachine.engines.littlehorse import rescue as rescuing
 from konik.statemachine.engines.python import threads, transitions, wakeups
 from konik.statemachine.engines.python.steps import child_wf, group, task
+from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.rejection import Rejection, failed_precondition
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import node_type, wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
@@ -37,25 +38,20 @@ def _obstacle(at: At) -> str | None:
         if child is None:
             return "its child workflow was deleted"
         main = child.threads[0]
-        if main.status in FAILED and not (main.rescuable if child.plan.is_python else main.status == ERROR):
+        if main.status in FAILED and not engine_of(child.plan).is_rescuable(main):
             return f"its child workflow {keys.wf_run_text(child.wf_run.id)} cannot be rescued"
     return None
 
 
-def rescue(run: Run, thread: ThreadRun, *, skip: bool) -> None:
-    """Rescues a thread of any WfSpec with all that failed because of it.
-
-    In a Python run, `skip` skips the step at which the failure began. Raises FAILED_PRECONDITION.
-    """
-    if not run.plan.is_python:
-        rescuing.rescue(run, thread, skip)
-        _rescue_python_ancestors(run)
-        return
+def rescue(run: Run, number: int, *, skip: bool) -> None:
+    """Rescues a thread with all that failed because of it. `skip` skips the step at which the failure began."""
+    if (thread := run.active_thread(number)) is None:
+        raise failed_precondition(f"thread {number} has ended and was dropped from the history")
     if thread.status != ERROR:
         raise failed_precondition(f"thread {thread.number} did not end with ERROR: there is nothing to rescue")
     if thread.wf_spec_id != run.wf_run.wf_spec_id:
         raise failed_precondition(f"thread {thread.number} cannot be rescued: its run has migrated since it failed")
-    origin = _origin(threads.current_node(run, thread))
+    origin = _origin(node_type.current_node(run, thread))
     _rescue_chain(origin, skip=skip)
     if not skip and (again := origin.run.node_run(origin.thread).failures):
         raise _refusal(origin, f"it fails again at once: {again[-1].message}")
@@ -74,21 +70,17 @@ def _rescue_chain(origin: At, *, skip: bool) -> None:
         _revive(at, skip=skip and at is origin)
         if at.node_run.HasField("cancellation"):
             raise _refusal(at, f"it fails again at once: {at.node_run.cancellation.message}")
-    rescuing.rescue_waiting_parent(chain[-1].run)
-    _rescue_python_ancestors(chain[-1].run)
+    if (parent := wf_runs.awaiting_parent(chain[-1].run)) is not None:
+        engine_of(parent.plan).on_child_rescued(parent, chain[-1].run)
 
 
-def _rescue_python_ancestors(run: Run) -> None:
-    """`rescuing` works its way up through parent runs until it meets a Python run. This continues from there."""
-    while run.wf_run.status == RUNNING and (parent := wf_runs.awaiting_parent(run)) is not None:
-        if parent.plan.is_python:
-            waiting = at_node(run.context, run.wf_run.parent_trigger.waiting_node_run)
-            if waiting is None:
-                raise failed_precondition("the WfRun that waited for this one has handled its failure")
-            if waiting.thread.status in FAILED:
-                _rescue_chain(waiting, skip=False)
-            return
-        run = parent
+def on_child_rescued(child: Run) -> None:
+    """Rescues the thread that failed while it waited for a child workflow of the other engine."""
+    waiting = at_node(child.context, child.wf_run.parent_trigger.waiting_node_run)
+    if waiting is None:
+        raise failed_precondition("the WfRun that waited for this one has handled its failure")
+    if waiting.thread.status in FAILED:
+        _rescue_chain(waiting, skip=False)
 
 
 def _refusal(at: At, reason: str) -> Rejection:
@@ -103,9 +95,9 @@ def _origin(at: At) -> At:
         child = child_wf.child_of(at) if at.node_run.wait_for_child_wf.HasField("child_wf_run_id") else None
         deciding = at.run.active_thread(members.deciding_thread) if members.HasField("deciding_thread") else None
         if deciding is not None and deciding.status in FAILED:
-            at = threads.current_node(at.run, deciding)
-        elif child is not None and child.plan.is_python and child.wf_run.status == ERROR:
-            at = threads.current_node(child, child.threads[0])
+            at = node_type.current_node(at.run, deciding)
+        elif child is not None and child.plan.semantics is PYTHON and child.wf_run.status == ERROR:
+            at = node_type.current_node(child, child.threads[0])
         else:
             return at
 
@@ -117,7 +109,7 @@ def _waiting_for(at: At) -> At | None:
         if thread.type != CHILD:
             raise _refusal(at, "it is an interrupt handler")
         id = group.node_run_of(run, thread).id
-    elif (parent := wf_runs.awaiting_parent(run)) is not None and parent.plan.is_python:
+    elif (parent := wf_runs.awaiting_parent(run)) is not None and parent.plan.semantics is PYTHON:
         id = run.wf_run.parent_trigger.waiting_node_run
     else:
         return None
@@ -131,7 +123,7 @@ def _waiting_for(at: At) -> At | None:
 
 def revive(run: Run, thread: ThreadRun) -> None:
     """Resumes a failed thread whose group or parent run was rescued."""
-    _revive(threads.current_node(run, thread), skip=False)
+    _revive(node_type.current_node(run, thread), skip=False)
 
 
 def _revive(at: At, *, skip: bool) -> None:
@@ -172,7 +164,7 @@ def _wait_again(at: At) -> None:
         node_run.start_multiple_threads.group.stopping = False
         wakeups.wake_all(run, threads.group_of(wakeups.FAILED, at.thread.number, node_run.id.position))
     elif (child := child_wf.child_of(at)) is not None and child.wf_run.status in FAILED:
-        if child.plan.is_python:
+        if child.plan.semantics is PYTHON:
             revive(child, child.threads[0])
         else:
-            rescuing.rescue(child, child.threads[0], False)
+            engine_of(child.plan).rescue(child, 0, skip=False)

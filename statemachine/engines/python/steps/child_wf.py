@@ -5,8 +5,10 @@ from konik.statemachine import limits
 from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.steps.step import StepType
 from konik.statemachine.runs import indexed_inputs, wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import NodeFailed
-from konik.statemachine.runs.node_type import NODE_TYPES, At
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.nodes.child_wf import RUN_CHILD_WF_NODE, WAIT_FOR_CHILD_WF_NODE
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.values.value import MASK
@@ -16,7 +18,7 @@ def _start(at: At) -> None:
     context, started = at.run.context, at.node_run.run_child_wf
     masked = [name for name, given in sorted(at.plan.node.run_child_wf.inputs.items()) if at.run.masks(given)]
     try:
-        NODE_TYPES["run_child_wf"].arrive(at)
+        RUN_CHILD_WF_NODE.arrive(at)
     finally:
         # The NodeRun keeps the inputs only to show them.
         for name in masked:
@@ -65,18 +67,18 @@ def _has_completed(at: At) -> bool:
             return False
         if child.wf_run.HasField("failure"):
             raise NodeFailed(child.wf_run.failure)
-    return NODE_TYPES["wait_for_child_wf"].proceed(at)
+    return WAIT_FOR_CHILD_WF_NODE.proceed(at)
 
 
 def _result(at: At) -> VariableValue | None:
-    return NODE_TYPES["wait_for_child_wf"].output(at)
+    return WAIT_FOR_CHILD_WF_NODE.output(at)
 
 
 def _abort(at: At) -> bool:
     child = child_of(at)
     if child is None:
         return True
-    abort.abort_run(child, abort.reason_for_children(at.node_run), by_parent=True)
+    engine_of(child.plan).abort(child, abort.reason_for_children(at.node_run), by_parent=True)
     return child.wf_run.status in TERMINAL
 
 

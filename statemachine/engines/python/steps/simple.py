@@ -3,7 +3,8 @@
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.engines.python.steps.step import StepType, value_of
-from konik.statemachine.runs.node_type import NODE_TYPES, At
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.nodes.throw_event import THROW_EVENT_NODE
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WORKFLOW_EVENTS, external_event_key, workflow_event_key
 from konik.statemachine.values.value import MASK
 
@@ -27,7 +28,7 @@ def _return(at: At) -> None:
 
 def _throw(at: At) -> None:
     """Only clients read a workflow event, so masked content is not stored at all."""
-    NODE_TYPES["throw_event"].arrive(at)
+    THROW_EVENT_NODE.arrive(at)
     if at.run.masks(at.plan.node.throw_event.content):
         context = at.run.context
         key = workflow_event_key(context.tenant, at.node_run.throw_event.workflow_event_id)

@@ -13,7 +13,10 @@ from konik.statemachine.programs.codec import times
 from konik.statemachine.runs import user_tasks
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import remote_waits
-from konik.statemachine.runs.node_type import NODE_TYPES, At
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
+from konik.statemachine.runs.nodes.sleep import SLEEP_NODE
+from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.values.errors import EvaluationError
@@ -39,7 +42,7 @@ def _is_overruled(at: At) -> bool:
 
 
 def _begin_sleep(at: At) -> None:
-    NODE_TYPES["sleep"].arrive(at)
+    SLEEP_NODE.arrive(at)
 
 
 def _has_slept(at: At) -> bool:
@@ -52,7 +55,7 @@ def _has_slept(at: At) -> bool:
 
 def _expect_event(at: At) -> None:
     try:
-        NODE_TYPES["external_event"].arrive(at)
+        EXTERNAL_EVENT_NODE.arrive(at)
     finally:
         at.node_run.external_event.mask_correlation_key |= at.run.masks(at.plan.node.external_event.correlation_key)
 
@@ -82,12 +85,12 @@ def _cancel_event(at: At) -> bool:
     An offered event has arrived in time, so the thread keeps it until the NodeRun ends.
     """
     if not at.node_run.external_event.offered_guid:
-        NODE_TYPES["external_event"].ended(at)
+        EXTERNAL_EVENT_NODE.ended(at)
     return True
 
 
 def _open_form(at: At) -> None:
-    NODE_TYPES["user_task"].arrive(at)
+    USER_TASK_NODE.arrive(at)
     if at.run.masks(at.plan.node.user_task.notes):
         form = user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id)
         if form.HasField("notes"):
@@ -99,7 +102,7 @@ def _is_answered(at: At) -> bool:
     form = user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id)
     if form.status == CANCELLED and at.node_run.HasField("cancellation"):
         return False
-    return NODE_TYPES["user_task"].proceed(at)
+    return USER_TASK_NODE.proceed(at)
 
 
 def _answer(at: At) -> VariableValue:
@@ -121,7 +124,7 @@ def _as_json(result: VariableValue) -> Json:
 
 
 def _cancel_form(at: At) -> bool:
-    return NODE_TYPES["user_task"].can_halt(at)
+    return USER_TASK_NODE.can_halt(at)
 
 
 def _holds(at: At) -> bool:

@@ -1,0 +1,90 @@
+"""The operations of `runs/engine.py` with LittleHorse's semantics."""
+
+from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.external_event_pb2 import ExternalEvent
+from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.variable_pb2 import Variable
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine.context import Reader
+from konik.statemachine.engines.littlehorse import advance, failure_handlers, halts, interrupts, rescue
+from konik.statemachine.plan.compiled import LITTLEHORSE, Plan
+from konik.statemachine.runs import failures, termination, wf_runs
+from konik.statemachine.runs.engine import Engine
+from konik.statemachine.runs.failures import NodeFailure
+from konik.statemachine.runs.node_type import current_node
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+
+
+class LittleHorseEngine(Engine):
+    semantics = LITTLEHORSE
+
+    def wake(self, run: Run, thread: int | None) -> None:
+        advance.advance(run, None if thread is None else run.threads.get(thread))
+
+    def deliver(self, run: Run, event: ExternalEvent) -> None:
+        interrupts.interrupt(run, event)
+        advance.advance(run)
+
+    def fail_step(self, run: Run, thread: int, position: int, reason: str) -> None:
+        node_run = run.find_node_run(thread, position)
+        if node_run is not None and node_run.status not in TERMINAL:
+            failure_handlers.fail_node(run, run.threads[thread], node_run, NodeFailure("VAR_SUB_ERROR", reason))
+            run.save()
+            wf_runs.wake(run.context, run.wf_run.id)
+
+    def fail(self, run: Run, reason: str) -> None:
+        if run.threads[0].status not in TERMINAL:
+            advance.fail_wf_run(run, reason)
+            run.save()
+
+    def pause(self, run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
+        halts.stop(run, thread)
+
+    def resume(self, run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
+        halts.resume(run, thread)
+
+    def abort(self, run: Run, reason: str, *, by_parent: bool = False) -> None:
+        """Terminates the run, because such a WfSpec has no code that cleans up after an abort."""
+        main = run.threads[0]
+        if main.status not in TERMINAL and not main.aborted:
+            main.aborted = True
+            self.terminate(run, failures.aborted(reason))
+
+    def terminate(self, run: Run, failure: Failure, *, is_deleted_next: bool = False) -> None:
+        main = run.threads[0]
+        if main.status in TERMINAL:
+            return
+        failures.shorten(failure)
+        for thread in run.threads.values():
+            if thread.status not in TERMINAL:
+                termination.stop_work(current_node(run, thread), failure)
+        ending = NodeFailure(failure.failure_name, failure.message)
+        failure_handlers.fail_node(run, main, run.node_run(main), ending, may_be_handled=False)
+        run.wf_run.failure.CopyFrom(failure)
+        run.save()
+
+    def migrate(self, run: Run) -> None:
+        """Accepts every plan. A thread that the plan does not name stays in its version."""
+
+    def is_rescuable(self, thread: ThreadRun) -> bool:
+        return thread.status == ERROR
+
+    def rescue(self, run: Run, thread: int | None, *, skip: bool) -> None:
+        rescue.rescue(run, thread, skip=skip)
+
+    def on_child_rescued(self, parent: Run, child: Run) -> None:
+        rescue.on_child_rescued(parent, child)
+
+    def evaluate(self, run: Run, thread: int, assignment: VariableAssignment) -> VariableValue:
+        raise AssertionError("a WfSpec without a module has a program, which its registration should have refused")
+
+    def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
+        return stored
+
+    def on_assigned(self, run: Run, name: str, by: Run) -> None:
+        if by is run:
+            run.on_variable_changed()
+        else:
+            wf_runs.wake(run.context, run.wf_run.id)

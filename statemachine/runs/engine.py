@@ -1,0 +1,123 @@
+"""The interface between a stored run and the engine that advances it.
+
+A Plan's `semantics` selects the engine. Code outside `engines/` never asks which one that is: it calls an operation
+below, or reads a rule of `Semantics`. A parent and its child workflow can have different engines, so an engine also
+uses this interface to act on another run.
+"""
+
+from abc import ABC, abstractmethod
+from typing import ClassVar
+
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.external_event_pb2 import ExternalEvent
+from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.variable_pb2 import Variable
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine.context import Reader
+from konik.statemachine.plan.compiled import Plan, Semantics
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import wf_spec_key
+
+_ENGINES: "dict[Semantics, Engine]" = {}
+
+
+class Engine(ABC):
+    """Advances and controls the runs of one `Semantics`. An engine has no state, and defining one registers it.
+
+    Each operation saves what it changes. It runs in its caller's transaction, so a Rejection undoes it.
+    """
+
+    semantics: ClassVar[Semantics]
+
+    def __init_subclass__(cls) -> None:
+        assert cls.semantics not in _ENGINES, f"{cls.__name__} is a second engine for its semantics"
+        _ENGINES[cls.semantics] = cls()
+
+    # Advancing
+
+    @abstractmethod
+    def wake(self, run: Run, thread: int | None) -> None:
+        """Advances the run as far as it can. `thread` is given if the cause concerns only that thread.
+
+        A needless call is harmless, but a missing one leaves the run stuck.
+        """
+
+    @abstractmethod
+    def deliver(self, run: Run, event: ExternalEvent) -> None:
+        """Passes a stored event to an interrupt handler, or to a thread that waits for it."""
+
+    @abstractmethod
+    def fail_step(self, run: Run, thread: int, position: int, reason: str) -> None:
+        """Fails an unfinished NodeRun whose wait can no longer succeed. Its thread can handle the failure."""
+
+    @abstractmethod
+    def fail(self, run: Run, reason: str) -> None:
+        """Ends an unfinished run with an INTERNAL_ERROR that it cannot handle."""
+
+    # Control by an operator or by the parent run
+
+    @abstractmethod
+    def pause(self, run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
+        """Keeps the thread and its descendants from moving. Does nothing if it is paused or has finished."""
+
+    @abstractmethod
+    def resume(self, run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
+        """Reverts `pause`. Descendants that were paused separately stay paused."""
+
+    @abstractmethod
+    def abort(self, run: Run, reason: str, *, by_parent: bool = False) -> None:
+        """Cancels the run, and lets it clean up if it can. Does nothing if it is aborted or has finished."""
+
+    @abstractmethod
+    def terminate(self, run: Run, failure: Failure, *, is_deleted_next: bool = False) -> None:
+        """Ends an unfinished run with the failure, stops its work, and runs none of its code.
+
+        With `is_deleted_next`, no part of that may be left to a later transaction.
+        """
+
+    @abstractmethod
+    def migrate(self, run: Run) -> None:
+        """Accepts the migration plan that the run was just given, or raises Rejection. The caller wakes the run."""
+
+    # Rescue
+
+    @abstractmethod
+    def is_rescuable(self, thread: ThreadRun) -> bool:
+        """Returns whether a failed thread can continue at the step where it failed."""
+
+    @abstractmethod
+    def rescue(self, run: Run, thread: int | None, *, skip: bool) -> None:
+        """Continues a failed thread, and every thread and parent run that failed because of it.
+
+        None stands for the thread in which the run's failure began, which may be in a child workflow. `skip` continues
+        after the failed step. Raises FAILED_PRECONDITION.
+        """
+
+    @abstractmethod
+    def on_child_rescued(self, parent: Run, child: Run) -> None:
+        """Continues a rescue in the run that waited for a child of the other engine. Raises FAILED_PRECONDITION."""
+
+    # Values
+
+    @abstractmethod
+    def evaluate(self, run: Run, thread: int, assignment: VariableAssignment) -> VariableValue:
+        """Returns the value of an assignment that holds a program."""
+
+    @abstractmethod
+    def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
+        """Returns the Variable with its current value. The stored one is not changed."""
+
+    @abstractmethod
+    def on_assigned(self, run: Run, name: str, by: Run) -> None:
+        """Reacts to a new value in a stored Variable. `by` is the run itself, or a child that inherits the variable."""
+
+
+def engine_of(plan: Plan) -> Engine:
+    return _ENGINES[plan.semantics]
+
+
+def current_value(reader: Reader, stored: Variable) -> Variable:
+    """Returns a Variable of any run with its current value."""
+    plan = reader.plan(wf_spec_key(reader.tenant, stored.wf_spec_id))
+    return stored if plan is None else engine_of(plan).read(reader, plan, stored)

@@ -1,0 +1,62 @@
+"""What terminating a run does in both engines, and the removal of a run whose id a new one takes."""
+
+from itertools import islice
+
+from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.runs_pb2 import TerminateWfRunRequest
+from konik.statemachine import limits, messages
+from konik.statemachine.context import Context
+from konik.statemachine.rejection import failed_precondition
+from konik.statemachine.runs import deletion, failures, wf_runs
+from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
+from konik.statemachine.runs.tasks import attempts, task_runs
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import NODE_RUNS
+
+
+def stop_work(at: At, failure: Failure) -> None:
+    """Cancels the task, form or child workflow of a terminated run's node."""
+    node_run, context = at.node_run, at.run.context
+    if node_run.status in TERMINAL:
+        return
+    if node_run.task.HasField("task_run_id") and (task := task_runs.find(context, node_run.task.task_run_id)):
+        attempts.cancel(task)
+    elif node_run.HasField("user_task"):
+        USER_TASK_NODE.can_halt(at)
+    elif node_run.wait_for_child_wf.HasField("child_wf_run_id"):
+        child = node_run.wait_for_child_wf.child_wf_run_id
+        context.send(_on_parent_terminated, TerminateWfRunRequest(wf_run_id=child, reason=failure.text))
+
+
+@messages.on("TerminateChildWfRun", TerminateWfRunRequest)
+def _on_parent_terminated(context: Context, request: TerminateWfRunRequest) -> None:
+    run = wf_runs.find(context, request.wf_run_id)
+    if run is not None:
+        engine_of(run.plan).terminate(run, failures.terminated(request.reason))
+
+
+def replace(run: Run) -> None:
+    """Terminates and deletes the run within this transaction, so that a new run can take its id.
+
+    Raises FAILED_PRECONDITION if it is too large for one transaction.
+    """
+    context, id = run.context, run.wf_run.id
+    if next(islice(context.scan(run.prefix, keys.after(run.prefix)), limits.REPLACED_KEYS_MAX, None), None):
+        raise failed_precondition(
+            f"WfRun {keys.wf_run_text(id)} has more than {limits.REPLACED_KEYS_MAX:,} stored objects, which is too "
+            "many to replace it atomically. Terminate and delete it, then start the new run"
+        )
+    if run.plan.semantics.owns_children and run.plan.spec.retention_policy.HasField("seconds_after_wf_termination"):
+        _delete_finished_children(run)
+    engine_of(run.plan).terminate(run, failures.terminated("a new run has replaced it"), is_deleted_next=True)
+    deletion.delete_at_once(context, id)
+
+
+def _delete_finished_children(run: Run) -> None:
+    """Deletes the finished children that the run's retention would have deleted with it."""
+    node_runs = run.prefix + keys.PART_NODE_RUN
+    for _, raw in list(run.context.scan(node_runs, keys.after(node_runs))):
+        wf_runs.delete_awaited_child(run.context, NODE_RUNS.parse(raw))
