@@ -14,7 +14,6 @@ from konik.statemachine.plan.checks.threads import (
     check_each_event_has_one_use,
     check_edges,
     check_exits,
-    check_failure_handlers,
     check_interrupts,
     check_struct_defs,
     check_variables,
@@ -24,6 +23,7 @@ from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.plan.nodes import RULES
 from konik.statemachine.plan.nodes.child_wf import pin_revision
+from konik.statemachine.plan.nodes.threads import check_failure_handlers
 from konik.statemachine.plan.places import within
 from konik.statemachine.plan.scope import ThreadScope, scopes
 from konik.statemachine.rejection import invalid

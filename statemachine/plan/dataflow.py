@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.values.expressions.walk import walk
+from konik.statemachine.values.walk import walk
 
 OUTCOME: Final = ""
 """The name under which a step assigns its output or failure, which `["output"]` and `["caught"]` read."""

@@ -10,8 +10,8 @@ from konik.api.pb.workflow_migration_pb2 import (
     ThreadMigrationPlanRequest,
     WorkflowMigrationPlan,
 )
+from konik.statemachine.plan.carryover import handover
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.handover import handover
 from konik.statemachine.programs import class_changes
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.values.errors import InvalidValue

@@ -35,14 +35,13 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine.context import Reader
-from konik.statemachine.definitions import fingerprint_key, latest_deleted_key, latest_key
+from konik.statemachine.definitions import fingerprint_key, latest_key
 from konik.statemachine.indexing import indexes
-from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.intake import admitted_schema
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.pagination import beginning_with, everything, fill
 from konik.statemachine.registry import query
-from konik.statemachine.rejection import invalid, not_found
+from konik.statemachine.rejection import not_found
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     EXTERNAL_EVENT_DEFS,
@@ -92,20 +91,6 @@ def search_wf_spec(reader: Reader, request: SearchWfSpecRequest) -> WfSpecIdList
         pick = beginning_with(request.prefix, WfSpecId.FromString)
         return fill(reader, request, WfSpecIdList(), everything(prefix), pick=pick)
     return fill(reader, request, WfSpecIdList(), everything(prefix))
-
-
-def require_version(reader: Reader, name: str, major: int | None, revision: int | None) -> Plan:
-    """Returns the WfSpec that a search names: the latest version, the latest of a major version, or an exact one.
-
-    The WfRuns of a deleted WfSpec can still be searched, so a deleted version is used if no live one matches. Raises
-    INVALID_ARGUMENT if there is neither.
-    """
-    key = latest_key(reader, name, major, revision) or latest_deleted_key(reader, name, major, revision)
-    plan = None if key is None else reader.plan(key)
-    if plan is None:
-        version = "".join(f".{number}" for number in (major, revision) if number is not None)
-        raise invalid(f"there is no WfSpec {name}{version and f' {version[1:]}'}")
-    return plan
 
 
 @query("GetTaskDef", TaskDefId, (ACL_TASK, READ))

@@ -11,8 +11,7 @@ from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.queries.definitions import require_version
-from konik.statemachine.queries.shared.lookups import get, require_natural
+from konik.statemachine.queries.shared.lookups import get, require_natural, require_version
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import UNCOUNTED, everything, fill
 from konik.statemachine.registry import query

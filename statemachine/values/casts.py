@@ -26,7 +26,7 @@ from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.keys import wf_run_text
 from konik.statemachine.values import types
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.text.numbers import double_text, parse_double, parse_int, truncate
+from konik.statemachine.values.numbers import double_text, parse_double, parse_int, truncate
 from konik.statemachine.values.value import (
     is_null,
     kind,

@@ -8,9 +8,8 @@ from konik.api.pb.values_pb2 import Array, InlineMapDef, Map, Struct, TypeDefini
 from konik.statemachine.values import types
 from konik.statemachine.values.casts import coerce
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.identity import identity
 from konik.statemachine.values.struct_defs import StructDefs, name_of, required
-from konik.statemachine.values.value import is_null, kind, kind_name
+from konik.statemachine.values.value import identity, is_null, kind, kind_name
 
 
 def conform(value: VariableValue, declared: TypeDefinition, struct_defs: StructDefs) -> VariableValue:

@@ -10,9 +10,9 @@ from konik.statemachine.values import types
 from konik.statemachine.values.casts import coerce, to_int
 from konik.statemachine.values.conform import assign
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.identity import identity
 from konik.statemachine.values.struct_defs import StructDefs
-from konik.statemachine.values.value import is_null, kind_name, require_depth
+from konik.statemachine.values.text import json_text
+from konik.statemachine.values.value import identity, is_null, kind_name, require_depth
 
 Operation = Callable[[VariableValue, VariableValue, StructDefs], VariableValue]
 
@@ -117,3 +117,14 @@ OPERATIONS: Final[dict[tuple[VariableMutationType, str], Operation]] = {
     (REMOVE_KEY, "map"): _remove_entry,
 }
 """The implementations by operation and by the kind of the left operand."""
+
+
+def items(value: VariableValue) -> list[VariableValue]:
+    """Returns the items. Raises EvaluationError if the value is not an array."""
+    if value.HasField("json_arr"):
+        document = json_text.document(value)
+        if isinstance(document, list):
+            return [json_text.to_value(item) for item in document]
+    if value.HasField("array"):
+        return list(value.array.items)
+    raise EvaluationError(f"{kind_name(value)} is not a list")

@@ -5,10 +5,10 @@ from konik.api.pb.metadata_requests_pb2 import StructDefCompatibilityType
 from konik.api.pb.values_pb2 import InlineStructDef, StructFieldDef, TypeDefinition
 from konik.statemachine.values.conform import conform
 from konik.statemachine.values.errors import EvaluationError, InvalidValue
-from konik.statemachine.values.expressions.walk import walk
 from konik.statemachine.values.struct_defs import StructDefs, is_required
 from konik.statemachine.values.types import normalise_type, primitive_of
 from konik.statemachine.values.value import is_null
+from konik.statemachine.values.walk import walk
 
 
 def check_names(schema: InlineStructDef) -> None:

@@ -10,7 +10,7 @@ from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import InlineStructDef, StructFieldDef, TypeDefinition
 from konik.statemachine.limits import VALUE_DEPTH_MAX
 from konik.statemachine.values.errors import InvalidValue
-from konik.statemachine.values.expressions.walk import walk
+from konik.statemachine.values.walk import walk
 
 LATEST: Final = -1
 """The version that clients send if they name none."""

@@ -1,6 +1,6 @@
 """Constructs VariableValues and names their kinds, so that other modules need not handle the oneof."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from typing import Final
 
 from google.protobuf.internal.enum_type_wrapper import EnumTypeWrapper
@@ -20,6 +20,7 @@ from konik.api.pb.enums_pb2 import (
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.limits import VALUE_BYTES_MAX, VALUE_DEPTH_MAX, WF_RUN_ID_ANCESTORS_MAX
+from konik.statemachine.storage.encoding import canonical
 from konik.statemachine.values.errors import EvaluationError
 
 NULL: Final = VariableValue()
@@ -178,3 +179,23 @@ def ancestors(wf_run_id: WfRunId) -> int:
         wf_run_id = wf_run_id.parent_wf_run_id
         count += 1
     return count
+
+
+def identity(value: VariableValue) -> Hashable:
+    """Returns a key that is equal for two values exactly if they are equal. The order of a map is ignored.
+
+    Structs are equal if their StructDefs have the same name and all their fields are equal. The version is ignored.
+    """
+    match value.WhichOneof("value"):
+        case "struct":
+            fields = value.struct.struct.fields
+            content = frozenset((name, identity(fields[name].value)) for name in fields)
+            return "struct", value.struct.struct_def_id.name, content
+        case "array":
+            return "array", tuple(identity(item) for item in value.array.items)
+        case "map":
+            return "map", frozenset((identity(entry.key), identity(entry.value)) for entry in value.map.entries)
+        case "utc_timestamp":
+            return "utc_timestamp", value.utc_timestamp.seconds, value.utc_timestamp.nanos
+        case _:
+            return canonical(value)

@@ -18,7 +18,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_run_pb2 import LHTaskException
 from konik.api.pb.values_pb2 import LESS_THAN, VariableValue
 from konik.statemachine.storage.tables import NODE_RUNS, TASK_RUNS, WF_RUNS
-from konik.statemachine.values.expressions.walk import walk
+from konik.statemachine.values.walk import walk
 from tests.engine.invariants import objects
 from tests.engine.reading import status_of
 from tests.engine.workshop import Cluster, compiled, value

@@ -36,7 +36,7 @@ MUTANTS = (
     ),
     Mutant(
         "a migration covers the runs of a partition whose clock is ahead",
-        "konik.statemachine.commands.bulk_migrations",
+        "konik.statemachine.commands.migrations",
         "max(start.work.asked_ms, context.now_ms)",
         "start.work.asked_ms",
         COMMANDS + "test_a_migration_reaches_every_partition_even_one_whose_clock_is_ahead",

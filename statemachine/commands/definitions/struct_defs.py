@@ -24,9 +24,9 @@ from konik.statemachine.rejection import invalid, not_found
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import same, set_timestamp
 from konik.statemachine.storage.tables import STRUCT_DEFS, struct_def_key, struct_def_prefix
-from konik.statemachine.values.expressions.walk import walk
 from konik.statemachine.values.schemas import incompatible_fields
 from konik.statemachine.values.struct_defs import LATEST
+from konik.statemachine.values.walk import walk
 
 
 @command("PutStructDef", PutStructDefRequest, (ACL_STRUCT, WRITE_METADATA))

@@ -21,7 +21,7 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, wf_spec_key
-from konik.statemachine.values.expressions.walk import walk
+from konik.statemachine.values.walk import walk
 
 _LIVE: Final = (RUNNING, HALTED, HALTING, STARTING)
 

@@ -8,8 +8,8 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine.context import Reader
-from konik.statemachine.engines.python import migration, mirror, scheduler
-from konik.statemachine.engines.python.control import abort, pause, rescue, termination, timeouts
+from konik.statemachine.engines.python import migration, mirror, rescue, scheduler, timeouts
+from konik.statemachine.engines.python.control import abort, pause, termination
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.plan.compiled import PYTHON, Plan
 from konik.statemachine.runs import failures

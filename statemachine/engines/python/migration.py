@@ -1,7 +1,7 @@
 """Moves a run to another version of its WfSpec, at a step that its migration plan names.
 
 All threads of a run share one heap, so the run changes its version as a whole, while thread 0 is its only live thread.
-`plan/handover.py` decides which values carry over.
+`plan/carryover.py` decides which values carry over.
 """
 
 from collections.abc import Callable, Mapping
@@ -17,8 +17,8 @@ from konik.statemachine.engines.python import node_runs
 from konik.statemachine.engines.python.evaluation import WARNING, evaluator
 from konik.statemachine.engines.python.host import ReadOnlyHost
 from konik.statemachine.engines.python.steps import STEPS
+from konik.statemachine.plan.carryover import WAITS, Handover, handover
 from konik.statemachine.plan.compiled import NodePlan, Plan
-from konik.statemachine.plan.handover import WAITS, Handover, handover
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid

@@ -16,10 +16,11 @@ from konik.statemachine.engines.python import (
     migration,
     node_runs,
     pruning,
+    rescue,
     threads,
     transitions,
 )
-from konik.statemachine.engines.python.control import abort, interrupts, pause, rescue, termination
+from konik.statemachine.engines.python.control import abort, interrupts, pause, termination
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.engines.python.steps import STEPS, group
 from konik.statemachine.runs import failures, node_type

@@ -22,7 +22,7 @@ from konik.statemachine.plan.programs import Programs
 from konik.statemachine.plan.scope import ThreadScope, scopes
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.rejection import invalid
-from konik.statemachine.values.expressions.walk import walk
+from konik.statemachine.values.walk import walk
 
 _ASSIGNMENT_FIELDS: Final = frozenset(("program", "literal_value", "masked"))
 

@@ -7,9 +7,9 @@ from google.protobuf.message import Message
 from konik.api.pb.expressions_pb2 import VariableAssignment, VariableMutation
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.expressions.walk import walk
 from konik.statemachine.values.json_path.access import compile_path
 from konik.statemachine.values.json_path.dialects import Dialect
+from konik.statemachine.values.walk import walk
 
 
 def node_outputs_used(message: Message) -> set[str]:

@@ -1,6 +1,4 @@
-"""Checks the ThreadSpecs of a WfSpec: their variables, edges, failure handlers, interrupts and exits."""
-
-from collections.abc import Iterable
+"""Checks the ThreadSpecs of a WfSpec: their variables, edges, interrupts and exits."""
 
 from konik.api.pb.expressions_pb2 import VariableDef
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
@@ -8,22 +6,21 @@ from konik.api.pb.wf_spec_pb2 import (
     INHERITED_VAR,
     PRIVATE_VAR,
     Edge,
-    FailureHandlerDef,
     InterruptDef,
     Node,
     ThreadSpec,
     WfSpec,
 )
-from konik.statemachine.names import INPUT, TECHNICAL_FAILURES, is_name
+from konik.statemachine.names import INPUT
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.places import within
 from konik.statemachine.plan.scope import ThreadScope
 from konik.statemachine.rejection import invalid
-from konik.statemachine.values.expressions.walk import variables_used
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.static import inference
 from konik.statemachine.values.static.inference import StaticType
 from konik.statemachine.values.struct_defs import name_of, struct_defs_named
+from konik.statemachine.values.walk import variables_used
 
 
 def check_struct_defs(request: PutWfSpecRequest, definitions: Definitions) -> None:
@@ -110,20 +107,6 @@ def _check_condition(edge: Edge, scope: ThreadScope) -> None:
             inference.check_condition(edge.condition, scope)
         case "legacy_condition":
             inference.check_condition(edge.legacy_condition, scope)
-
-
-def check_failure_handlers(handlers: Iterable[FailureHandlerDef], scope: ThreadScope) -> None:
-    """Raises INVALID_ARGUMENT, naming all bad names at once."""
-    bad = [h.specific_failure for h in handlers if h.HasField("specific_failure") and not _can_be_raised(h)]
-    if bad:
-        raise invalid(f"Invalid names for exception handlers: {', '.join(bad)}")
-    for handler in handlers:
-        if handler.handler_spec_name not in scope.spec.thread_specs:
-            raise invalid(f"Failure handler refers to missing ThreadSpec: {handler.handler_spec_name}")
-
-
-def _can_be_raised(handler: FailureHandlerDef) -> bool:
-    return handler.specific_failure in TECHNICAL_FAILURES or is_name(handler.specific_failure)
 
 
 def check_interrupts(scope: ThreadScope) -> None:

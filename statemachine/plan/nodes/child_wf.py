@@ -7,7 +7,7 @@ chosen when the child starts.
 from konik.api.pb.enums_pb2 import STR, WF_RUN_ID
 from konik.api.pb.wf_spec_pb2 import Node, RunChildWfNode
 from konik.statemachine.plan.definitions import Definitions, child_version
-from konik.statemachine.plan.inputs import check_inputs
+from konik.statemachine.plan.nodes.threads import check_inputs
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
 from konik.statemachine.rejection import invalid
 from konik.statemachine.values import types

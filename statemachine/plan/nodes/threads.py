@@ -1,18 +1,19 @@
-"""Checks the nodes that start threads or wait for them."""
+"""Checks the nodes that start threads or wait for them, and the inputs and failure handlers that start a thread."""
+
+from collections.abc import Container, Iterable, Mapping
 
 from konik.api.pb.enums_pb2 import INT, JSON_ARR
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.values_pb2 import TypeDefinition
-from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WaitForThreadsStrategy
-from konik.statemachine.names import INPUT
-from konik.statemachine.plan.checks.threads import check_failure_handlers
-from konik.statemachine.plan.inputs import check_inputs
+from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, FailureHandlerDef, Node, ThreadSpec, WaitForThreadsStrategy
+from konik.statemachine.names import INPUT, TECHNICAL_FAILURES, is_name
 from konik.statemachine.plan.nodes.plain import no_output
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
 from konik.statemachine.rejection import invalid
 from konik.statemachine.values import types
 from konik.statemachine.values.static import inference
 from konik.statemachine.values.static.inference import Known, StaticType
+from konik.statemachine.values.static.static_type import bare_text
 
 
 def _check_one(node: Node, scope: ThreadScope) -> None:
@@ -73,3 +74,38 @@ _ARRAY = types.array_of(_NUMBER)
 
 
 WAIT = NodeRules(_check_wait, no_output)
+
+
+def check_inputs(
+    given: Mapping[str, VariableAssignment],
+    name: str,
+    thread: ThreadSpec,
+    scope: ThreadScope,
+    implicit: Container[str] = (),
+) -> None:
+    """Raises INVALID_ARGUMENT. `name` is the thread's name, and `implicit` has the inputs that the engine supplies."""
+    declared = {v.var_def.name: v for v in thread.variable_defs if v.access_level != INHERITED_VAR}
+    for input in sorted(given):
+        if input not in declared:
+            raise invalid(f"Var {input} provided but not needed for thread {name}")
+        wanted = declared[input].var_def.type_def
+        if not inference.can_be(given[input], wanted, scope):
+            raise invalid(f"Var {input} should be {bare_text(wanted)}")
+    for variable in declared.values():
+        missing = variable.var_def.name not in given and variable.var_def.name not in implicit
+        if variable.required and missing:
+            raise invalid(f"Missing required variable {variable.var_def.name}")
+
+
+def check_failure_handlers(handlers: Iterable[FailureHandlerDef], scope: ThreadScope) -> None:
+    """Raises INVALID_ARGUMENT, naming all bad names at once."""
+    bad = [h.specific_failure for h in handlers if h.HasField("specific_failure") and not _can_be_raised(h)]
+    if bad:
+        raise invalid(f"Invalid names for exception handlers: {', '.join(bad)}")
+    for handler in handlers:
+        if handler.handler_spec_name not in scope.spec.thread_specs:
+            raise invalid(f"Failure handler refers to missing ThreadSpec: {handler.handler_spec_name}")
+
+
+def _can_be_raised(handler: FailureHandlerDef) -> bool:
+    return handler.specific_failure in TECHNICAL_FAILURES or is_name(handler.specific_failure)

@@ -12,7 +12,7 @@ from konik.statemachine.definitions import every_version
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import INPUTS_INDEXED_MAX, VERSIONS_COMPARED_MAX
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.queries.definitions import require_version
+from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.pagination import created
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.storage import keys

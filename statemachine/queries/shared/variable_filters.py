@@ -14,8 +14,8 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import INDEX_TEXT_BYTES_MAX, VERSIONS_COMPARED_MAX
 from konik.statemachine.names import INPUT
 from konik.statemachine.plan.places import within
-from konik.statemachine.queries.definitions import require_version
 from konik.statemachine.queries.shared.joins import Entries
+from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.engine import current_value

@@ -17,7 +17,7 @@ from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs import dispatch, wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.events import external_events, handovers, queues, remote_waits
+from konik.statemachine.runs.events import broadcasts, external_events, queues, remote_waits
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
@@ -108,7 +108,7 @@ def _is_handed_over(context: Context, event: CorrelatedEvent, *, has_waiters: bo
         return True
     config = external_events.config_of(context, event.id.external_event_def_id.name)
     # An event that lists copies was already received, so it must not come back.
-    if not has_waiters or event.external_events or not handovers.applies(context, config):
+    if not has_waiters or event.external_events or not broadcasts.applies(context, config):
         return False
     queues.hand_over(context, event, EventQueue(end=1))
     return True
@@ -153,17 +153,17 @@ def _on_handover_failed(context: Context, offer: EventOffer, reason: str) -> Non
     """Delivers the event in separate transactions, so that it fails this WfRun instead of each later waiter too."""
     del reason
     is_waiting = _waiting_run(context, offer) is not None
-    handovers.answer(context, offer, taken=is_waiting)
+    broadcasts.answer(context, offer, taken=is_waiting)
     if is_waiting:
         context.send(_on_forwarded, offer.event)
 
 
-@handovers.OFFER.on_receipt(otherwise=_on_handover_failed)
+@broadcasts.OFFER.on_receipt(otherwise=_on_handover_failed)
 def _on_handover(context: Context, offer: EventOffer) -> None:
     """Threads move within this transaction, because one event can end the wait whose offer is next in its batch."""
     _catch_up(context, offer.event)
     run = _waiting_run(context, offer)
-    handovers.answer(context, offer, taken=run is not None)
+    broadcasts.answer(context, offer, taken=run is not None)
     if run is not None and run.plan.semantics.holds_events:
         external_events.store(context, offer.event, expires=False)
         engine_of(run.plan).deliver(run, offer.event)

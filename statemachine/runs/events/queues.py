@@ -16,7 +16,7 @@ from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs import dispatch, wf_runs
-from konik.statemachine.runs.events import external_events, handovers, remote_waits
+from konik.statemachine.runs.events import broadcasts, external_events, remote_waits
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
@@ -83,7 +83,7 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     if expiry_ms and expiry_ms <= context.now_ms:
         pop(context, id, queue)
     elif (waiter := context.txn.first(waiters, keys.after(waiters))) is not None:
-        if handovers.applies(context, config):
+        if broadcasts.applies(context, config):
             hand_over(context, head, queue)
         else:
             context.txn.delete(waiter[0])
@@ -103,7 +103,7 @@ def pop(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     """
     queue_key, head_key = event_queue_key(context.tenant, id), correlated_event_key(context.tenant, id)
     if queue.HasField("handover"):
-        handovers.end(context, id, queue)
+        broadcasts.end(context, id, queue)
         if queue.first == queue.end:
             context.remove(EVENT_QUEUES, queue_key)
             return
@@ -130,7 +130,7 @@ def awaits_answer(queue: EventQueue) -> bool:
 def hand_over(context: Context, head: CorrelatedEvent, queue: EventQueue) -> None:
     """Removes the earliest event, and offers it to all waiters."""
     pop(context, head.id, queue)
-    handovers.begin(context, head, queue)
+    broadcasts.begin(context, head, queue)
     if queue.handover.next_waiter:
         context.send(_on_advance, head.id)
 
@@ -138,13 +138,13 @@ def hand_over(context: Context, head: CorrelatedEvent, queue: EventQueue) -> Non
 def _advance_handover(context: Context, id: CorrelatedEventId, queue: EventQueue) -> bool:
     """Continues the handover, and ends it if it is decided. Returns whether the queue has an event to offer now."""
     if queue.handover.next_waiter:
-        handovers.offer_batch(context, id, queue)
+        broadcasts.offer_batch(context, id, queue)
         if queue.handover.next_waiter:
             context.send(_on_advance, id)
-    if not handovers.is_decided(queue):
+    if not broadcasts.is_decided(queue):
         return False
     is_taken = queue.handover.taken
-    event = handovers.end(context, id, queue)
+    event = broadcasts.end(context, id, queue)
     if not is_taken:
         _put_back(context, event, queue)
     has_events = queue.first < queue.end
@@ -162,7 +162,7 @@ def _put_back(context: Context, event: CorrelatedEvent, queue: EventQueue) -> No
     queue.first -= 1
 
 
-@handovers.ANSWER.on_receipt()
+@broadcasts.ANSWER.on_receipt()
 def _on_handover_answer(context: Context, answer: EventOfferAnswer) -> None:
     queue = find(context, answer.id)
     if queue is None or queue.handover.id != answer.guid:

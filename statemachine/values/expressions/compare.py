@@ -24,9 +24,8 @@ from konik.api.pb.values_pb2 import (
 from konik.statemachine.storage.keys import wf_run_text
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.identity import identity
 from konik.statemachine.values.text import json_text
-from konik.statemachine.values.value import is_null, kind
+from konik.statemachine.values.value import identity, is_null, kind
 
 NOT_COMPARABLE: Final = "Failed comparing the provided values."
 NO_CONTAINER: Final = "Failed evaluating CONTAINS"

@@ -10,12 +10,12 @@ from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import LegacyEdgeCondition
 from konik.statemachine.values.casts import cast
+from konik.statemachine.values.containers import items
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.builders import build_map, build_struct
 from konik.statemachine.values.expressions.compare import compare
 from konik.statemachine.values.expressions.operate import operate
 from konik.statemachine.values.expressions.paths import read_json_path, read_lh_path
-from konik.statemachine.values.items import items
 from konik.statemachine.values.json_path.dialects import Dialect
 from konik.statemachine.values.struct_defs import StructDefs, name_of
 from konik.statemachine.values.text.format_string import fill

@@ -31,10 +31,10 @@ from konik.statemachine.values import containers, types
 from konik.statemachine.values.casts import coerce, to_double, to_int, to_text
 from konik.statemachine.values.conform import assign
 from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.numbers import INT_MIN, truncate, wrap
 from konik.statemachine.values.struct_defs import StructDefs
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
-from konik.statemachine.values.text.numbers import INT_MIN, truncate, wrap
 from konik.statemachine.values.value import (
     bounded,
     enum_name,

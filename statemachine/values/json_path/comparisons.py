@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from typing import Final, TypeGuard
 
+from konik.statemachine.values.numbers import double_text, parse_double
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
-from konik.statemachine.values.text.numbers import double_text, parse_double
 
 
 class Missing:

@@ -22,7 +22,6 @@ from konik.api.pb.wf_spec_pb2 import LegacyEdgeCondition
 from konik.statemachine.values import types
 from konik.statemachine.values.errors import EvaluationError, InvalidValue
 from konik.statemachine.values.expressions.evaluate import MISSING_SOURCE
-from konik.statemachine.values.expressions.walk import variables_used, walk
 from konik.statemachine.values.json_path.access import compile_path
 from konik.statemachine.values.static.static_operations import check_comparison, result_type
 from konik.statemachine.values.static.static_paths import type_at
@@ -39,6 +38,7 @@ from konik.statemachine.values.static.static_type import (
     primitive_of,
 )
 from konik.statemachine.values.struct_defs import StructDefs, name_of, required
+from konik.statemachine.values.walk import variables_used, walk
 
 __all__ = [
     "NULL",

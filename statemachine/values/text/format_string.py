@@ -11,9 +11,10 @@ from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.limits import VALUE_BYTES_MAX
+from konik.statemachine.values import numbers
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.text import json_text, numbers
+from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import bounded, kind_name
 
 _TOKEN: Final = re.compile(

@@ -7,9 +7,9 @@ from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import IndexedInput
+from konik.statemachine.values.numbers import parse_double, parse_int
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
-from konik.statemachine.values.text.numbers import parse_double, parse_int
 from konik.statemachine.values.text.render import index_text
 
 Scalar = bool | int | float | str

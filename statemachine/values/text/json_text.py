@@ -20,7 +20,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.limits import JSON_DEPTH_MAX
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.text.numbers import INT_MAX, INT_MIN, double_text
+from konik.statemachine.values.numbers import INT_MAX, INT_MIN, double_text
 from konik.statemachine.values.value import (
     NULL,
     bounded,

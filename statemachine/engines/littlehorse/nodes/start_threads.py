@@ -9,8 +9,8 @@ from konik.statemachine.names import INPUT
 from konik.statemachine.runs import variables
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope
+from konik.statemachine.values.containers import items
 from konik.statemachine.values.expressions.evaluate import evaluate
-from konik.statemachine.values.items import items
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import of_int
 

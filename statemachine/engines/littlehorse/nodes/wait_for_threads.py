@@ -15,9 +15,9 @@ from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.values import types
 from konik.statemachine.values.casts import coerce
+from konik.statemachine.values.containers import items
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import evaluate
-from konik.statemachine.values.items import items
 from konik.statemachine.values.value import is_null
 
 _Entry = WaitForThreadsRun.WaitForThread

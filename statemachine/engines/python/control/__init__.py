@@ -1,1 +1,1 @@
-"""What stops, pauses or restarts the threads of a run from outside their own code."""
+"""What aborts, interrupts, pauses or terminates the threads of a run from outside their own code."""

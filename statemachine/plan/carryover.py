@@ -25,7 +25,7 @@ from konik.statemachine.plan.dataflow import (
     step_label,
 )
 from konik.statemachine.rejection import Rejection, failed_precondition
-from konik.statemachine.values.expressions.walk import walk
+from konik.statemachine.values.walk import walk
 
 WAITS: Final = frozenset(("external_event", "user_task", "wait_for_condition", "sleep", "wait_for_child_wf"))
 """A thread that stands at one of these migrates at once. At other steps it migrates only before they start."""

@@ -8,7 +8,7 @@ from konik.api.pb.expressions_pb2 import (
 )
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Edge, LegacyEdgeCondition, Node, ThreadSpec
-from konik.statemachine.values.expressions.walk import variables_used
+from konik.statemachine.values.walk import variables_used
 
 A = VariableAssignment
 X, Y, Z = A(variable_name="x"), A(variable_name="y"), A(variable_name="z")
