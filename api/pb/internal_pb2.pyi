@@ -188,20 +188,20 @@ class CorrelationWait(_message.Message):
     def __init__(self, external_event_def: _Optional[str] = ..., key: _Optional[str] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ...) -> None: ...
 
 class EventQueue(_message.Message):
-    __slots__ = ("first", "end", "offered_guid", "expiry_ms", "handover")
+    __slots__ = ("first", "end", "offered_guid", "expiry_ms", "broadcast")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     OFFERED_GUID_FIELD_NUMBER: _ClassVar[int]
     EXPIRY_MS_FIELD_NUMBER: _ClassVar[int]
-    HANDOVER_FIELD_NUMBER: _ClassVar[int]
+    BROADCAST_FIELD_NUMBER: _ClassVar[int]
     first: int
     end: int
     offered_guid: str
     expiry_ms: int
-    handover: EventHandover
-    def __init__(self, first: _Optional[int] = ..., end: _Optional[int] = ..., offered_guid: _Optional[str] = ..., expiry_ms: _Optional[int] = ..., handover: _Optional[_Union[EventHandover, _Mapping]] = ...) -> None: ...
+    broadcast: EventBroadcast
+    def __init__(self, first: _Optional[int] = ..., end: _Optional[int] = ..., offered_guid: _Optional[str] = ..., expiry_ms: _Optional[int] = ..., broadcast: _Optional[_Union[EventBroadcast, _Mapping]] = ...) -> None: ...
 
-class EventHandover(_message.Message):
+class EventBroadcast(_message.Message):
     __slots__ = ("id", "unanswered", "taken", "next_waiter")
     ID_FIELD_NUMBER: _ClassVar[int]
     UNANSWERED_FIELD_NUMBER: _ClassVar[int]
@@ -214,14 +214,14 @@ class EventHandover(_message.Message):
     def __init__(self, id: _Optional[str] = ..., unanswered: _Optional[int] = ..., taken: bool = ..., next_waiter: _Optional[bytes] = ...) -> None: ...
 
 class EventOffer(_message.Message):
-    __slots__ = ("id", "event", "handover_id")
+    __slots__ = ("id", "event", "broadcast_id")
     ID_FIELD_NUMBER: _ClassVar[int]
     EVENT_FIELD_NUMBER: _ClassVar[int]
-    HANDOVER_ID_FIELD_NUMBER: _ClassVar[int]
+    BROADCAST_ID_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     event: _external_event_pb2.ExternalEvent
-    handover_id: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., event: _Optional[_Union[_external_event_pb2.ExternalEvent, _Mapping]] = ..., handover_id: _Optional[str] = ...) -> None: ...
+    broadcast_id: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., event: _Optional[_Union[_external_event_pb2.ExternalEvent, _Mapping]] = ..., broadcast_id: _Optional[str] = ...) -> None: ...
 
 class EventOfferAnswer(_message.Message):
     __slots__ = ("id", "guid", "taken")

@@ -49,7 +49,7 @@ from konik.statemachine.values.walk import walk
 
 @command("PutWorkflowMigrationPlan", PutWorkflowMigrationPlanRequest, (ACL_WORKFLOW, WRITE_METADATA), "old_wfSpec")
 def put_workflow_migration_plan(context: Context, request: PutWorkflowMigrationPlanRequest) -> WorkflowMigrationPlan:
-    """Stores the plan, or returns the stored one if it is the same: WfRuns may be on their way by it.
+    """Stores the plan, or returns the stored one if it is the same. A plan never changes, because WfRuns follow it.
 
     Raises INVALID_ARGUMENT, NOT_FOUND, FAILED_PRECONDITION, or ALREADY_EXISTS for another plan of that name.
     """
@@ -57,22 +57,22 @@ def put_workflow_migration_plan(context: Context, request: PutWorkflowMigrationP
         raise invalid("the name of a migration plan must not be empty and must not contain a slash")
     old = request.old_wfSpec
     new = WfSpecId(name=old.name, major_version=request.major_version, revision=request.revision)
-    destination, source = _spec(context, new, "Destination"), _spec(context, old, "Source")
-    made = WorkflowMigrationPlan(old_wfSpec=old, major_version=new.major_version, revision=new.revision)
-    made.workflow_migration_plan_id.name = request.name
-    for name, way in migrations.checked(request.thread_migrations, source, destination).items():
-        made.thread_migrations[name].CopyFrom(way)
-    missing_variables(context, made)
-    key = migration_plan_key(context.tenant, made.workflow_migration_plan_id)
+    destination, source = _require_spec(context, new, "Destination"), _require_spec(context, old, "Source")
+    plan = WorkflowMigrationPlan(old_wfSpec=old, major_version=new.major_version, revision=new.revision)
+    plan.workflow_migration_plan_id.name = request.name
+    for name, migration in migrations.checked(request.thread_migrations, source, destination).items():
+        plan.thread_migrations[name].CopyFrom(migration)
+    missing_variables(context, plan)
+    key = migration_plan_key(context.tenant, plan.workflow_migration_plan_id)
     stored = context.load(MIGRATION_PLANS, key)
     if stored is not None:
-        made.created_at.CopyFrom(stored.created_at)
-        if not same(made, stored):
+        plan.created_at.CopyFrom(stored.created_at)
+        if not same(plan, stored):
             raise already_exists(f"there is another WorkflowMigrationPlan called {request.name}")
         return stored
-    set_timestamp(made.created_at, context.now_ms)
-    context.save(MIGRATION_PLANS, key, made)
-    return made
+    set_timestamp(plan.created_at, context.now_ms)
+    context.save(MIGRATION_PLANS, key, plan)
+    return plan
 
 
 def missing_variables(context: Context, plan: WorkflowMigrationPlan) -> list[str]:
@@ -82,17 +82,17 @@ def missing_variables(context: Context, plan: WorkflowMigrationPlan) -> list[str
     return migrations.missing_variables(plan.thread_migrations, old, new)
 
 
-def _spec(context: Context, id: WfSpecId, which: str) -> WfSpec:
+def _require_spec(context: Context, id: WfSpecId, role: str) -> WfSpec:
     negative = id.major_version < 0 or id.revision < 0
     found = None if negative else context.load(WF_SPECS, wf_spec_key(context.tenant, id))
     if found is None:
-        raise not_found(f"{which} WfSpec {id.name} {id.major_version}.{id.revision} does not exist")
+        raise not_found(f"{role} WfSpec {id.name} {id.major_version}.{id.revision} does not exist")
     return found
 
 
 @command("DeleteWorkflowMigrationPlan", DeleteWorkflowMigrationPlanRequest, (ACL_WORKFLOW, WRITE_METADATA), "id")
 def delete_workflow_migration_plan(context: Context, request: DeleteWorkflowMigrationPlanRequest) -> Empty:
-    """Threads that have not moved by then stay with their version. Raises NOT_FOUND."""
+    """Deletes the plan. Threads that have not migrated yet stay in their version. Raises NOT_FOUND."""
     key = migration_plan_key(context.tenant, request.id)
     if context.load(MIGRATION_PLANS, key) is None:
         raise not_found(f"Couldn't find provided WorkflowMigrationPlan {request.id.name}")
@@ -102,9 +102,9 @@ def delete_workflow_migration_plan(context: Context, request: DeleteWorkflowMigr
 
 @command("ApplyWorkflowMigrationPlan", ApplyWorkflowMigrationPlanRequest, (ACL_WORKFLOW, RUN), "wfRun_id")
 def apply_workflow_migration_plan(context: Context, request: ApplyWorkflowMigrationPlanRequest) -> StoredAnswer:
-    """The threads of the WfRun move to the new version as they come to the nodes that the plan names.
+    """Gives the plan to a WfRun. Each thread migrates when it reaches a node that the plan names.
 
-    Raises NOT_FOUND, INVALID_ARGUMENT for wrong values, or FAILED_PRECONDITION if the WfRun has ended or moves already.
+    Raises NOT_FOUND, INVALID_ARGUMENT for a wrong value, or FAILED_PRECONDITION if it has finished or has a plan.
     """
     run = wf_runs.require(context, request.wfRun_id)
     if run.wf_run.status in TERMINAL:
@@ -115,7 +115,7 @@ def apply_workflow_migration_plan(context: Context, request: ApplyWorkflowMigrat
     if plan is None:
         raise not_found(f"Couldn't find specified WorkflowMigrationPlan {request.id.name}")
     refuse_extensions(request)
-    if _reads_values(request):  # it could put a masked one where it is seen, as only a WfSpec may
+    if _reads_values(request):  # It could copy a masked value to a visible variable, which only a WfSpec may do.
         context.require((ACL_WORKFLOW, WRITE_METADATA), run.wf_run.wf_spec_id.name)
     _check_values(context, plan, request)
     run.follow(plan)
@@ -128,6 +128,7 @@ def apply_workflow_migration_plan(context: Context, request: ApplyWorkflowMigrat
 
 
 def _reads_values(request: ApplyWorkflowMigrationPlanRequest) -> bool:
+    """Returns whether the request reads a variable or a node's output of the WfRun."""
     assignments = (part for _, part in walk(request, "") if isinstance(part, VariableAssignment))
     return any(each.HasField("variable_name") or each.HasField("node_output") for each in assignments)
 
@@ -141,13 +142,11 @@ def _check_values(context: Context, plan: WorkflowMigrationPlan, request: ApplyW
     migrations.check_values(plan, request.migration_vars_by_thread, version, context)
 
 
-
-
 @command("MigrateWfSpec", MigrateWfSpecRequest, (ACL_WORKFLOW, WRITE_METADATA), "old_wf_spec")
 def migrate_wf_spec(context: Context, request: MigrateWfSpecRequest) -> WfSpec:
-    """Stores a plan, and begins to apply it to the WfRuns of the old version. Returns that version with the migration.
+    """Stores a plan, and starts to apply it to the WfRuns of the old version. Returns that version with the migration.
 
-    Raises what PutWorkflowMigrationPlan does, and INVALID_ARGUMENT if both versions are the same.
+    Raises the errors of PutWorkflowMigrationPlan, and INVALID_ARGUMENT if both versions are the same.
     """
     old, new = request.old_wf_spec, request.migration
     if (old.major_version, old.revision) == (new.new_major_version, new.new_revision):
@@ -173,10 +172,10 @@ def _as_plan(request: MigrateWfSpecRequest) -> PutWorkflowMigrationPlanRequest:
     plan = PutWorkflowMigrationPlanRequest(name=name, old_wfSpec=old, major_version=major, revision=revision)
     threads = request.migration.thread_spec_migrations
     for thread in sorted(threads):
-        given, way = threads[thread], plan.thread_migrations[thread]
-        way.new_thread_name = given.new_thread_spec_name
+        given, migration = threads[thread], plan.thread_migrations[thread]
+        migration.new_thread_name = given.new_thread_spec_name
         for node in sorted(given.node_migrations):
-            way.node_migrations[node].new_node_name = given.node_migrations[node].new_node_name
+            migration.node_migrations[node].new_node_name = given.node_migrations[node].new_node_name
     return plan
 
 
@@ -187,7 +186,7 @@ def _start(context: Context, start: MigrationStart) -> None:
     because a WfRun takes a plan only once.
     """
     start.work.asked_ms = max(start.work.asked_ms, context.now_ms)  # The partitions' clocks differ.
-    _go_on(context, start.work, start.plan_created_ms)
+    _schedule_batch(context, start.work, start.plan_created_ms)
     known = context.routing.partitions
     unaddressed, start.partitions = known[start.partitions :], len(known)
     for partition in unaddressed:
@@ -197,26 +196,28 @@ def _start(context: Context, start: MigrationStart) -> None:
 _START: Final = messages.MessageKind("StartMigration", MigrationStart, _start)
 
 
-def _go_on(context: Context, work: MigrationWork, created_ms: int) -> None:
+def _schedule_batch(context: Context, work: MigrationWork, created_ms: int) -> None:
     timer = Timer(migration_work=work, subject_created_ms=created_ms)
     timers.schedule_batch(context, migration_plan_key(context.tenant, work.plan), timer)
 
 
 @timers.on("migration_work")
-def _work(context: Context, work: MigrationWork, created_ms: int) -> None:
-    """A portion of the WfRuns gets the plan, unless that was deleted."""
+def _on_batch_due(context: Context, work: MigrationWork, created_ms: int) -> None:
+    """Gives the plan to the next batch of WfRuns, unless the plan was deleted."""
     plan = context.load(MIGRATION_PLANS, migration_plan_key(context.tenant, work.plan))
     if plan is None or milliseconds(plan.created_at) != created_ms:
         return
-    found = _portion(context, plan.old_wfSpec, work)
+    found = _next_batch(context, plan.old_wfSpec, work)
     for _, id in found:
-        context.send(_apply, ApplyWorkflowMigrationPlanRequest(id=work.plan, wfRun_id=WfRunId.FromString(id)))
+        context.send(_on_migrate, ApplyWorkflowMigrationPlanRequest(id=work.plan, wfRun_id=WfRunId.FromString(id)))
     if len(found) == limits.MIGRATED_PER_BATCH:
-        _go_on(context, MigrationWork(plan=work.plan, begin=found[-1][0] + b"\0", asked_ms=work.asked_ms), created_ms)
+        _schedule_batch(
+            context, MigrationWork(plan=work.plan, begin=found[-1][0] + b"\0", asked_ms=work.asked_ms), created_ms
+        )
 
 
-def _portion(context: Context, old: WfSpecId, work: MigrationWork) -> list[tuple[bytes, bytes]]:
-    """The next WfRuns that have not ended: how their index keys end, and their ids.
+def _next_batch(context: Context, old: WfSpecId, work: MigrationWork) -> list[tuple[bytes, bytes]]:
+    """Returns the suffix of the index key and the id of each of the next unfinished WfRuns.
 
     Both statuses are scanned together, so a WfRun that is stopped or resumed meanwhile is not missed.
     """
@@ -229,6 +230,6 @@ def _portion(context: Context, old: WfSpecId, work: MigrationWork) -> list[tuple
 
 
 @messages.on("MigrateWfRun", ApplyWorkflowMigrationPlanRequest, otherwise=lambda context, request, reason: None)
-def _apply(context: Context, request: ApplyWorkflowMigrationPlanRequest) -> None:
-    """A WfRun that refuses the plan, say because it follows another one, stays as it is."""
+def _on_migrate(context: Context, request: ApplyWorkflowMigrationPlanRequest) -> None:
+    """Gives the plan to one WfRun. A WfRun that refuses it, for example because it has another plan, is skipped."""
     apply_workflow_migration_plan(context, request)

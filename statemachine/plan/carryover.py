@@ -34,7 +34,7 @@ _NO_VALUE: Final = frozenset((UNASSIGNED,))
 
 
 @dataclass(frozen=True, slots=True)
-class Handover:
+class Carryover:
     temporaries: dict[str, str]
     """The old name of each new temporary that keeps its value. All others are unbound."""
     new_stacks: list[str]
@@ -49,7 +49,7 @@ class Handover:
     """Whether a wait that is in progress can be given up, and the new step started."""
 
 
-def handover(old: Plan, source: str, new: Plan, target: str) -> Handover:
+def carryover(old: Plan, source: str, new: Plan, target: str) -> Carryover:
     """Raises FAILED_PRECONDITION."""
     try:
         return _Matcher(old, source, new, target, None).match()
@@ -68,7 +68,7 @@ class _Matcher:
         self._resumes = target if preamble is None else preamble.position
         self._live = self._after.live(self._resumes)
 
-    def match(self) -> Handover:
+    def match(self) -> Carryover:
         leaves, arrives = self._old.entrypoint.nodes[self._source], self._new.entrypoint.nodes[self._target]
         if leaves.node.shielded or arrives.node.shielded:
             raise self._refusal("a run cannot migrate inside `finally` or during compensation. Leave this step out")
@@ -89,7 +89,7 @@ class _Matcher:
                 "Migrate at another step"
             )
         stacks, new_stacks = self._match_stacks()
-        return Handover(
+        return Carryover(
             temporaries=stacks | self._match_temporaries(),
             new_stacks=new_stacks,
             missing=self._missing_variables(),

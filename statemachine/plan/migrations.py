@@ -1,4 +1,4 @@
-"""What a migration plan must hold, so that a WfRun can go from one version of its WfSpec to another."""
+"""Checks migration plans, which move a WfRun from one version of its WfSpec to another."""
 
 from collections.abc import Mapping
 
@@ -10,7 +10,7 @@ from konik.api.pb.workflow_migration_pb2 import (
     ThreadMigrationPlanRequest,
     WorkflowMigrationPlan,
 )
-from konik.statemachine.plan.carryover import handover
+from konik.statemachine.plan.carryover import carryover
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.rejection import failed_precondition, invalid
@@ -19,14 +19,14 @@ from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.static.inference import variables_used
 from konik.statemachine.values.struct_defs import StructDefs
 
-_NO_PLACES = frozenset(("entrypoint", "exit", "nop"))
-"""Types of nodes where no thread ever stands: none can leave from there or arrive there."""
+_PASSED_AT_ONCE = frozenset(("entrypoint", "exit", "nop"))
+"""The types of nodes at which no thread waits. A migration can neither start nor end at one."""
 
 
 def checked(
     migrations: Mapping[str, ThreadMigrationPlanRequest], source: WfSpec, destination: WfSpec
 ) -> dict[str, ThreadMigrationPlan]:
-    """The way of each thread, with the threads that have to go first.
+    """Returns the migration of each thread, with the threads that must migrate before it.
 
     Raises INVALID_ARGUMENT or FAILED_PRECONDITION.
     """
@@ -39,13 +39,13 @@ def checked(
         raise invalid("thread_migrations is empty: the plan would change nothing")
     for name in sorted(migrations):
         _check_thread(name, migrations[name], source, destination)
-    going = {migration.new_thread_name for migration in migrations.values()}
+    targets = {migration.new_thread_name for migration in migrations.values()}
     found = {}
     for name in sorted(migrations):
         new = migrations[name].new_thread_name
         plan = ThreadMigrationPlan(new_thread_name=new, node_migrations=migrations[name].node_migrations)
         if not source.module:
-            plan.thread_spec_dependencies.extend(_goes_after(name, new, source, destination, going))
+            plan.thread_spec_dependencies.extend(_dependencies(name, new, source, destination, targets))
         found[name] = plan
     return found
 
@@ -66,7 +66,7 @@ def missing_variables(migrations: Mapping[str, ThreadMigrationPlan], old: Plan, 
                 f"the old version. Name a node of thread {old.entrypoint.name} that follows them"
             )
         for source in sorted(nodes):
-            missing.update(handover(old, source, new, nodes[source].new_node_name).missing)
+            missing.update(carryover(old, source, new, nodes[source].new_node_name).missing)
     before, after = old.programs.module.definitions.classes, new.programs.module.definitions.classes
     if (problem := next(class_changes.incompatibilities(before, after), None)) is not None:
         raise failed_precondition(f"Cannot migrate the objects that runs have stored: {problem}")
@@ -115,9 +115,9 @@ def _check_nodes(
     for name in sorted(migrations):
         leaves = _node(old, name, "source")
         arrives = _node(new, migrations[name].new_node_name, "destination")
-        if leaves.WhichOneof("node") in _NO_PLACES:
+        if leaves.WhichOneof("node") in _PASSED_AT_ONCE:
             raise invalid(f"Cannot migrate from node {name}: no thread waits there")
-        if arrives.WhichOneof("node") in _NO_PLACES:
+        if arrives.WhichOneof("node") in _PASSED_AT_ONCE:
             raise invalid(f"Cannot migrate to node {migrations[name].new_node_name}: no thread waits there")
 
 
@@ -127,8 +127,8 @@ def _node(thread: tuple[str, ThreadSpec], name: str, which: str) -> Node:
     return thread[1].nodes[name]
 
 
-def _goes_after(old: str, new: str, source: WfSpec, destination: WfSpec, going: set[str]) -> list[str]:
-    """The destination threads that own variables which the moved thread needs and has no other way to see."""
+def _dependencies(old: str, new: str, source: WfSpec, destination: WfSpec, targets: set[str]) -> list[str]:
+    """Returns the destination threads that must migrate first, because they own new variables that this one reads."""
     visible = _visible(old, source)
     owners = {v.var_def.name: name for name, spec in destination.thread_specs.items() for v in spec.variable_defs}
     needed = set()
@@ -136,7 +136,7 @@ def _goes_after(old: str, new: str, source: WfSpec, destination: WfSpec, going: 
         owner = owners[variable]
         if variable in visible or owner == new:
             continue
-        if owner not in going:
+        if owner not in targets:
             raise failed_precondition(
                 f"The variable '{variable}' is required by destination thread '{new}' but the thread that defines it "
                 f"('{owner}') is not included in this migration plan"
@@ -146,7 +146,7 @@ def _goes_after(old: str, new: str, source: WfSpec, destination: WfSpec, going: 
 
 
 def _visible(thread: str, spec: WfSpec) -> set[str]:
-    """The variables of the thread, and of all threads that may be above it."""
+    """Returns the variables of the thread and of all its possible ancestors."""
     starts = {name: _started(each) for name, each in spec.thread_specs.items()}
     above, new = set(), {thread}
     while new:
@@ -156,7 +156,7 @@ def _visible(thread: str, spec: WfSpec) -> set[str]:
 
 
 def _started(thread: ThreadSpec) -> set[str]:
-    """The threads that it may start: children and handlers."""
+    """Returns the children and handlers that the thread can start."""
     found = {interrupt.handler_spec_name for interrupt in thread.interrupt_defs}
     for node in thread.nodes.values():
         found |= {handler.handler_spec_name for handler in node.failure_handlers}

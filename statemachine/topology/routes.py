@@ -1,7 +1,7 @@
 """The route of every RPC: which partitions serve a request.
 
 A route depends only on the request and its caller. A gateway therefore needs no state to find it, and the partition
-that receives the request can check it (`ownership.py`).
+that receives the request can check it (`routing.require_slot`).
 """
 
 from collections.abc import Callable, Mapping

@@ -180,7 +180,7 @@ _COMMANDS_AND_READS = (
     ),
     Mutant(
         "a node out of reach keeps its session",
-        "konik.statemachine.commands.nodes",
+        "konik.statemachine.commands.cluster_nodes",
         "    _lose(context, Process(request.node, request.nonce))\n    return Empty()\n\n\n@internal",
         "    dedup.end_session(context.txn, Process(request.node, request.nonce))\n"
         "    _lose(context, Process(request.node, request.nonce))\n    return Empty()\n\n\n@internal",

@@ -17,7 +17,7 @@ from konik.statemachine.engines.python import node_runs
 from konik.statemachine.engines.python.evaluation import WARNING, evaluator
 from konik.statemachine.engines.python.host import ReadOnlyHost
 from konik.statemachine.engines.python.steps import STEPS
-from konik.statemachine.plan.carryover import WAITS, Handover, handover
+from konik.statemachine.plan.carryover import WAITS, Carryover, carryover
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import ProgramFailed, Session
@@ -32,7 +32,7 @@ class Target(NamedTuple):
     """The step of the new version at which a run continues."""
 
     node: NodePlan
-    handover: Handover
+    carryover: Carryover
 
 
 def check(run: Run) -> None:
@@ -42,7 +42,7 @@ def check(run: Run) -> None:
         old = plan.old_wfSpec
         raise failed_precondition(f"the plan is for runs of {old.name} {old.major_version}.{old.revision}")
     for source in sorted(_targets(run)):
-        _handover(run, source)
+        _carryover(run, source)
     _check_values(run)
 
 
@@ -60,7 +60,7 @@ def target_of(
     if node.name not in targets:
         return None
     try:
-        found = _handover(run, node.name)
+        found = _carryover(run, node.name)
         _check_values(run, has_record_keys)
     except Rejection as refusal:
         old, new = run.wf_run.wf_spec_id, destination(_plan_of(run))
@@ -85,9 +85,9 @@ def leave_wait(at: At) -> Target | None:
         if run.migration is None:
             run.save_node_run(node_run)
         return None
-    can_restart = target.handover.can_restart and not _is_answered(at)
-    if target.handover.is_same_step and not (can_restart and _given(run)):
-        change_version(run, target.handover)
+    can_restart = target.carryover.can_restart and not _is_answered(at)
+    if target.carryover.is_same_step and not (can_restart and _given(run)):
+        change_version(run, target.carryover)
         node_run.wf_spec_id.CopyFrom(run.wf_run.wf_spec_id)
         node_run.thread_spec_name, node_run.node_name = at.thread.thread_spec_name, target.node.name
         run.save_node_run(node_run)
@@ -96,11 +96,11 @@ def leave_wait(at: At) -> Target | None:
         return None
     STEPS[at.plan.kind].cancel(at)
     node_runs.end(at, HALTED)
-    change_version(run, target.handover)
+    change_version(run, target.carryover)
     return target
 
 
-def change_version(run: Run, found: Handover) -> None:
+def change_version(run: Run, found: Carryover) -> None:
     """Switches the run and its values to the new version. No evaluator may be open."""
     given, new, main = _given(run), _new_version(run), run.threads[0]
     with evaluator(run, 0) as programs:
@@ -162,8 +162,8 @@ def _given(run: Run) -> Mapping[str, VariableValue]:
     return {name: assignments[name].literal_value for name in sorted(assignments)}
 
 
-def _handover(run: Run, source: str) -> Handover:
-    found = handover(run.plan, source, _new_version(run), _targets(run)[source])
+def _carryover(run: Run, source: str) -> Carryover:
+    found = carryover(run.plan, source, _new_version(run), _targets(run)[source])
     if missing := [name for name in found.missing if name not in _given(run)]:
         raise invalid(f"the new version needs a value for {', '.join(missing)}; pass it in migration_vars_by_thread")
     return found

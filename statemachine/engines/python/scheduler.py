@@ -79,10 +79,24 @@ def _turn(run: Run, thread: ThreadRun) -> list[int]:
 
 
 def _move(run: Run, thread: ThreadRun) -> list[int]:
+    """Takes a thread that may run from step to step. Returns the threads to move next, in order.
+
+    The thread always stands at a stored NodeRun, so the loop can stop after any round, and a later wake-up resumes it
+    from the state alone. Each round finds that NodeRun in one of three states:
+
+    * Failed. A failure edge leads to the next NodeRun, or else the thread ends with the failure.
+    * Succeeded. It is completed, and the programs after it lead to the next NodeRun. At EXIT the thread ends.
+    * Waiting. The thread stops here. A group first starts one member, and asks for another turn after that member's,
+      so that members start in order and each pays for its own fuel.
+
+    If `_outcome` fails the NodeRun, no branch is taken, and the next round finds it failed. A task that has just been
+    scheduled cannot have finished, so the thread stops there without looking. Without fuel, the thread returns itself,
+    and `wake` puts it into the backlog.
+    """
     at = node_type.current_node(run, thread)
     if run.migration is not None:
         if (target := migration.leave_wait(at)) is not None:
-            transitions.arrive(run, thread, target.node, preamble=target.handover.preamble)
+            transitions.arrive(run, thread, target.node, preamble=target.carryover.preamble)
         at = node_type.current_node(run, thread)
     while True:
         if at.node_run.failures:

@@ -60,9 +60,20 @@ def _failure_sink(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure)
 
 
 def _continue_at(run: Run, thread: ThreadRun, name: str, output: VariableValue | None, caught: Failure | None) -> None:
-    """Runs programs until the thread stands at a new NodeRun: that of a step, or of a program that has failed.
+    """Runs the programs from node `name` on, until the thread stands at a new NodeRun.
 
-    A failed program leaves a NodeRun only if it has logged, if it fails the thread, or if the thread is deferred.
+    The programs read the last step's `output`, or the failure that was `caught`. Each round is one session, which ends
+    in one of three ways:
+
+    * It reaches a step. The step starts while the evaluator is still open, with new fuel, so that its arguments use the
+      heap that is already loaded.
+    * It reaches a step at which the run migrates. The evaluator belongs to the old version, so it is committed first.
+      The new version's step starts with an evaluator of its own.
+    * A program fails. Its writes stay, as in Python, and the next round continues at the matching failure edge.
+
+    A failure that is caught needs no NodeRun, so `try` in a loop does not fill the history. The program gets one only
+    if something must be stored: its log lines, a failure that ends the thread, or the position of a thread whose tenant
+    is out of fuel. The scheduler then finds a failed NodeRun and calls `recover`. That also bounds this loop.
     """
     nodes = run.thread_plan(thread).nodes
     while True:
@@ -78,10 +89,10 @@ def _continue_at(run: Run, thread: ThreadRun, name: str, output: VariableValue |
                 return
         if failure is None:
             assert target is not None
-            migration.change_version(run, target.handover)
+            migration.change_version(run, target.carryover)
             with evaluator(run, thread.number) as programs:
                 programs.host.step_output, programs.host.failure = output, caught
-                arrive(run, thread, target.node, preamble=target.handover.preamble)
+                arrive(run, thread, target.node, preamble=target.carryover.preamble)
             return
         sink = _failure_sink(run, thread, node, failure)
         if sink is None or programs.logs or not backlog.has_fuel(run.context):

@@ -1,11 +1,11 @@
-"""Handovers: how a key with no declared queue gives up an event that its first correlation deletes.
+"""Broadcasts: how a key with no declared queue gives up an event that its first correlation deletes.
 
 Such an event goes to all current waiters, and is deleted. But a wait may have ended while its withdrawal is still in
 another partition's outbox, or deferred in this one. The withdrawal may even have overtaken a deferred registration. The
 key therefore offers the event to its waiters, and keeps it until one has taken it or all have declined.
 
 Meanwhile the event is hidden in the key's `EventQueue`, just before the earliest one. A client may already have seen a
-run take it, so the key must look empty and accept the next event. `queues` holds that one back until the handover ends.
+run take it, so the key must look empty and accept the next event. `queues` holds that one back until the end.
 """
 
 from itertools import islice
@@ -20,6 +20,7 @@ from konik.statemachine.runs.events import external_events
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EVENT_QUEUES, QUEUED_EVENTS, correlation_waiters_prefix, event_queue_key
 
+# The names of these messages are stored, so they cannot follow a new term.
 OFFER: Final = messages.MessageKind("OfferHandover", EventOffer)
 ANSWER: Final = messages.MessageKind("AnswerHandover", EventOfferAnswer)
 
@@ -27,51 +28,51 @@ _POSITION_BYTES: Final = len(keys.number(0))
 
 
 def applies(context: Context, config: CorrelatedEventConfig) -> bool:
-    """Returns whether events with these settings are handed over. Version 1 forwards them unchecked."""
+    """Returns whether events with these settings are broadcast. Version 1 forwards them unchecked."""
     is_consumed = config.delete_after_first_correlation and not config.queue_limit
     return is_consumed and version.EVENT_OFFERS.is_active(context.txn)
 
 
 def begin(context: Context, event: CorrelatedEvent, queue: EventQueue) -> None:
     """Hides an event that has just left the queue, and offers it to the first batch of waiters."""
-    queue.handover.id = context.new_id()
-    queue.handover.next_waiter = _waiters(context, event.id)
+    queue.broadcast.id = context.new_id()
+    queue.broadcast.next_waiter = _waiters(context, event.id)
     context.save(QUEUED_EVENTS, _event_key(context, event.id, queue), event)
     offer_batch(context, event.id, queue)
 
 
 def offer_batch(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     """Offers the event to as many waiters as one transaction may, and saves the queue."""
-    handover, event = queue.handover, _event(context, id, queue)
-    remaining = context.txn.scan(handover.next_waiter, keys.after(_waiters(context, id)))
+    broadcast, event = queue.broadcast, _event(context, id, queue)
+    remaining = context.txn.scan(broadcast.next_waiter, keys.after(_waiters(context, id)))
     waiting = list(islice(remaining, limits.FORWARDED_PER_TRANSACTION_MAX))
     for copy in external_events.copies_for(context, event, waiting):
-        context.send(OFFER, EventOffer(id=id, event=copy, handover_id=handover.id))
-    handover.unanswered += len(waiting)
+        context.send(OFFER, EventOffer(id=id, event=copy, broadcast_id=broadcast.id))
+    broadcast.unanswered += len(waiting)
     # The next batch skips the last thread, which may take this event and wait again before that batch.
     is_full = len(waiting) == limits.FORWARDED_PER_TRANSACTION_MAX
-    handover.next_waiter = keys.after(waiting[-1][0][:-_POSITION_BYTES]) if is_full else b""
+    broadcast.next_waiter = keys.after(waiting[-1][0][:-_POSITION_BYTES]) if is_full else b""
     context.save(QUEUED_EVENTS, _event_key(context, id, queue), event)
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue)
 
 
 def is_decided(queue: EventQueue) -> bool:
     """Returns whether all offers are sent, and one was taken or all were declined."""
-    handover = queue.handover
-    return not handover.next_waiter and (handover.taken or not handover.unanswered)
+    broadcast = queue.broadcast
+    return not broadcast.next_waiter and (broadcast.taken or not broadcast.unanswered)
 
 
 def end(context: Context, id: CorrelatedEventId, queue: EventQueue) -> CorrelatedEvent:
     """Removes the hidden event and returns it. The caller must save or remove the queue."""
     event = _event(context, id, queue)
     context.remove(QUEUED_EVENTS, _event_key(context, id, queue))
-    queue.ClearField("handover")
+    queue.ClearField("broadcast")
     return event
 
 
 def answer(context: Context, offer: EventOffer, *, taken: bool) -> None:
     """Tells the key whether the NodeRun has taken its copy."""
-    context.send(ANSWER, EventOfferAnswer(id=offer.id, guid=offer.handover_id, taken=taken))
+    context.send(ANSWER, EventOfferAnswer(id=offer.id, guid=offer.broadcast_id, taken=taken))
 
 
 def _waiters(context: Context, id: CorrelatedEventId) -> bytes:
@@ -85,5 +86,5 @@ def _event_key(context: Context, id: CorrelatedEventId, queue: EventQueue) -> by
 def _event(context: Context, id: CorrelatedEventId, queue: EventQueue) -> CorrelatedEvent:
     event = context.load(QUEUED_EVENTS, _event_key(context, id, queue))
     if event is None:
-        raise AssertionError(f"a handover of {id.external_event_def_id.name} lacks its event")
+        raise AssertionError(f"a broadcast of {id.external_event_def_id.name} lacks its event")
     return event

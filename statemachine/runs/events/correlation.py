@@ -3,7 +3,7 @@
 The event and its waiters are in the key's home, and a NodeRun is in its WfRun's home. A transaction writes in only one
 home, so the two exchange messages: the WfRun reports when a NodeRun starts or stops waiting, and gets the event.
 Events whose definition has a queue take the path in `queues`. An event that its first correlation deletes takes
-the path in `handovers`.
+the path in `broadcasts`.
 """
 
 from itertools import islice
@@ -83,7 +83,7 @@ def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = Fa
     name, event_key = event.id.external_event_def_id.name, correlated_event_key(context.tenant, event.id)
     prefix = correlation_waiters_prefix(context.tenant, name, event.id.key)
     waiting = list(islice(context.txn.scan(prefix, keys.after(prefix)), limits.FORWARDED_PER_TRANSACTION_MAX))
-    if not is_continuation and _is_handed_over(context, event, has_waiters=bool(waiting)):
+    if not is_continuation and _is_broadcast(context, event, has_waiters=bool(waiting)):
         return
     for forwarded in external_events.copies_for(context, event, waiting):
         if context.routing is routing.SINGLE:
@@ -99,8 +99,8 @@ def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = Fa
         context.save(CORRELATED_EVENTS, event_key, event)
 
 
-def _is_handed_over(context: Context, event: CorrelatedEvent, *, has_waiters: bool) -> bool:
-    """Starts a handover of the event, or queues it behind a running one. Returns False if it needs neither."""
+def _is_broadcast(context: Context, event: CorrelatedEvent, *, has_waiters: bool) -> bool:
+    """Starts a broadcast of the event, or queues it behind a running one. Returns False if it needs neither."""
     if not version.EVENT_OFFERS.is_active(context.txn):
         return False
     if queues.find(context, event.id) is not None:
@@ -110,7 +110,7 @@ def _is_handed_over(context: Context, event: CorrelatedEvent, *, has_waiters: bo
     # An event that lists copies was already received, so it must not come back.
     if not has_waiters or event.external_events or not broadcasts.applies(context, config):
         return False
-    queues.hand_over(context, event, EventQueue(end=1))
+    queues.start_broadcast(context, event, EventQueue(end=1))
     return True
 
 
@@ -149,7 +149,7 @@ def _on_forwarded_with_key(context: Context, sent: EventOffer) -> None:
         _on_forwarded.receive(context, sent.event)
 
 
-def _on_handover_failed(context: Context, offer: EventOffer, reason: str) -> None:
+def _on_broadcast_failed(context: Context, offer: EventOffer, reason: str) -> None:
     """Delivers the event in separate transactions, so that it fails this WfRun instead of each later waiter too."""
     del reason
     is_waiting = _waiting_run(context, offer) is not None
@@ -158,8 +158,8 @@ def _on_handover_failed(context: Context, offer: EventOffer, reason: str) -> Non
         context.send(_on_forwarded, offer.event)
 
 
-@broadcasts.OFFER.on_receipt(otherwise=_on_handover_failed)
-def _on_handover(context: Context, offer: EventOffer) -> None:
+@broadcasts.OFFER.on_receipt(otherwise=_on_broadcast_failed)
+def _on_broadcast(context: Context, offer: EventOffer) -> None:
     """Threads move within this transaction, because one event can end the wait whose offer is next in its batch."""
     _catch_up(context, offer.event)
     run = _waiting_run(context, offer)

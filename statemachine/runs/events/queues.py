@@ -1,11 +1,27 @@
 """Queues of correlated events: each event goes to exactly one NodeRun, in the order of arrival.
 
 The queue is in the key's home and a NodeRun is in its WfRun's home, so the NodeRun may stop waiting while an event is
-on its way. The queue therefore only offers its earliest event, and keeps it until the NodeRun answers. An event that
-was not taken is offered to the next waiter, and no later event can overtake it.
+on its way. The queue therefore only offers its earliest event, the head, and keeps it until the NodeRun answers.
+Sending a declined event back instead would let the next one overtake it.
 
-The earliest event is stored as the key's CorrelatedEvent, so that the reads and searches for those find it.
-A key without a declared queue has one during a handover, and for an event that comes back from it (`handovers`).
+Events are numbered from `first` to `end - 1`. The head is stored as the key's CorrelatedEvent, so that reads and
+searches find it, and the others are in QUEUED_EVENTS. A queue is in one of four states:
+
+* Absent: the key has no queued event. `append` creates the queue, and `pop` deletes it with its last event.
+* Idle: it has a head, and no NodeRun waits. If the head can expire, its timer runs (`expiry_ms`). A new waiter or that
+  timer calls `advance`.
+* Offering: `offered_guid` names the copy that one NodeRun was sent. That NodeRun is no longer registered as a waiter,
+  and nothing else is offered. The head does not expire, because the NodeRun may already have taken it. The answer
+  either pops the head, or makes the queue idle so that the next waiter gets the same event.
+* Broadcasting: the event `first - 1` has left the queue, and is offered to all waiters (`broadcasts.py`). Only a key
+  without a declared queue does that. The queue may be empty meanwhile, or hold back one newer event. If every waiter
+  declines, the event becomes the head again.
+
+`advance` is the only way out of the idle state, and does nothing while an answer is due, so it is safe to call at any
+time. An answer names the offer that it is for. It is ignored if a client has deleted the event meanwhile.
+
+Each offer gets exactly one answer. A NodeRun that no longer waits declines at once (`accepts`). Otherwise it answers
+when it ends, if its engine holds events, and at once if not.
 """
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
@@ -71,7 +87,7 @@ def append(context: Context, event: CorrelatedEvent, limit: int) -> int:
 
 def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     """Drops the earliest event if it has expired, and otherwise offers it to a waiter or starts its expiry timer."""
-    if queue.offered_guid or (queue.HasField("handover") and not _advance_handover(context, id, queue)):
+    if queue.offered_guid or (queue.HasField("broadcast") and not _advance_broadcast(context, id, queue)):
         return
     name, head_key = id.external_event_def_id.name, correlated_event_key(context.tenant, id)
     head, config = context.load(CORRELATED_EVENTS, head_key), external_events.config_of(context, name)
@@ -84,7 +100,7 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
         pop(context, id, queue)
     elif (waiter := context.txn.first(waiters, keys.after(waiters))) is not None:
         if broadcasts.applies(context, config):
-            hand_over(context, head, queue)
+            start_broadcast(context, head, queue)
         else:
             context.txn.delete(waiter[0])
             _offer(context, queue, head, NodeRunId.FromString(waiter[1]))
@@ -99,10 +115,10 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
 def pop(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     """Removes the earliest event. The next one takes its place, and is offered in a later transaction.
 
-    An event that is being handed over is removed too, so that it cannot come back after a client's deletion.
+    An event that is being broadcast is removed too, so that it cannot come back after a client's deletion.
     """
     queue_key, head_key = event_queue_key(context.tenant, id), correlated_event_key(context.tenant, id)
-    if queue.HasField("handover"):
+    if queue.HasField("broadcast"):
         broadcasts.end(context, id, queue)
         if queue.first == queue.end:
             context.remove(EVENT_QUEUES, queue_key)
@@ -124,26 +140,26 @@ def pop(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
 
 def awaits_answer(queue: EventQueue) -> bool:
     """Returns whether the queue can offer nothing until a NodeRun has answered."""
-    return bool(queue.offered_guid) or (queue.HasField("handover") and not queue.handover.next_waiter)
+    return bool(queue.offered_guid) or (queue.HasField("broadcast") and not queue.broadcast.next_waiter)
 
 
-def hand_over(context: Context, head: CorrelatedEvent, queue: EventQueue) -> None:
+def start_broadcast(context: Context, head: CorrelatedEvent, queue: EventQueue) -> None:
     """Removes the earliest event, and offers it to all waiters."""
     pop(context, head.id, queue)
     broadcasts.begin(context, head, queue)
-    if queue.handover.next_waiter:
+    if queue.broadcast.next_waiter:
         context.send(_on_advance, head.id)
 
 
-def _advance_handover(context: Context, id: CorrelatedEventId, queue: EventQueue) -> bool:
-    """Continues the handover, and ends it if it is decided. Returns whether the queue has an event to offer now."""
-    if queue.handover.next_waiter:
+def _advance_broadcast(context: Context, id: CorrelatedEventId, queue: EventQueue) -> bool:
+    """Continues the broadcast, and ends it if it is decided. Returns whether the queue has an event to offer now."""
+    if queue.broadcast.next_waiter:
         broadcasts.offer_batch(context, id, queue)
-        if queue.handover.next_waiter:
+        if queue.broadcast.next_waiter:
             context.send(_on_advance, id)
     if not broadcasts.is_decided(queue):
         return False
-    is_taken = queue.handover.taken
+    is_taken = queue.broadcast.taken
     event = broadcasts.end(context, id, queue)
     if not is_taken:
         _put_back(context, event, queue)
@@ -163,12 +179,12 @@ def _put_back(context: Context, event: CorrelatedEvent, queue: EventQueue) -> No
 
 
 @broadcasts.ANSWER.on_receipt()
-def _on_handover_answer(context: Context, answer: EventOfferAnswer) -> None:
+def _on_broadcast_answer(context: Context, answer: EventOfferAnswer) -> None:
     queue = find(context, answer.id)
-    if queue is None or queue.handover.id != answer.guid:
+    if queue is None or queue.broadcast.id != answer.guid:
         return  # Another NodeRun has taken the event, or a client has deleted it.
-    queue.handover.unanswered -= 1
-    queue.handover.taken |= answer.taken
+    queue.broadcast.unanswered -= 1
+    queue.broadcast.taken |= answer.taken
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, answer.id), queue)
     advance(context, answer.id, queue)
 
@@ -247,7 +263,7 @@ def accepts(run: wf_runs.Run, node_run: NodeRun, offer: EventOffer) -> bool:
         return False
     if node_run.status in wf_runs.TERMINAL or node_run.HasField("cancellation") or waiting.timed_out:
         return False
-    if offer.handover_id or remote_waits.are_possible(run.context):
+    if offer.broadcast_id or remote_waits.are_possible(run.context):
         # A migration leaves the NodeRun HALTED, like a pause, but its thread has moved on.
         thread = run.active_thread(node_run.id.thread_run_number)
         if thread is None or thread.current_node_position != node_run.id.position:
