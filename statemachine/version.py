@@ -71,6 +71,9 @@ REWORDED_MESSAGES: Final = Change(2)
 
 # Version 3, of release 0.3.0.
 
+VALUES_IN_FAILURES: Final = Change(3)
+"""In a WfSpec without a module, a failure's message shows the offending value unless it is masked."""
+
 
 class UnknownVersion(Exception):
     """The log or the state needs a later release. The replica must stop before it applies anything."""

@@ -38,7 +38,9 @@ def as_failure(error: NodeFailure | EvaluationError | Rejection) -> NodeFailure:
     """Converts an error at a node to a NodeFailure. A Rejection means that an object would have been too large."""
     if isinstance(error, NodeFailure):
         return error
-    return NodeFailure("VAR_SUB_ERROR", error.message if isinstance(error, Rejection) else str(error))
+    failure = NodeFailure("VAR_SUB_ERROR", error.message if isinstance(error, Rejection) else str(error))
+    failure.__cause__ = error
+    return failure
 
 
 _ROOTS: Final = ("Exception", "BaseException")

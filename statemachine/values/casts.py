@@ -25,7 +25,7 @@ from konik.statemachine.limits import WF_RUN_ID_ANCESTORS_MAX
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.keys import wf_run_text
 from konik.statemachine.values import types
-from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.errors import EvaluationError, shortened
 from konik.statemachine.values.numbers import double_text, parse_double, parse_int, truncate
 from konik.statemachine.values.value import (
     is_null,
@@ -119,7 +119,9 @@ def _timestamp_text(value: VariableValue) -> str:
 
 
 def _unreadable(value: VariableValue, as_type: VariableType) -> EvaluationError:
-    return EvaluationError(f"Cannot parse {kind_name(value)} as {VariableType.Name(as_type)}; {_READABLE[as_type]}.")
+    rest = f"as {VariableType.Name(as_type)}; {_READABLE[as_type]}."
+    shown = f"Cannot parse '{shortened(to_text(value))}' {rest}"
+    return EvaluationError(f"Cannot parse {kind_name(value)} {rest}", with_values=shown)
 
 
 def _str_to_int(value: VariableValue) -> VariableValue:

@@ -74,7 +74,9 @@ def _item_type(array: VariableValue) -> TypeDefinition | None:
 def _remove_item_at(left: VariableValue, right: VariableValue, struct_defs: StructDefs) -> VariableValue:
     index = to_int(right)
     if not 0 <= index < len(left.array.items):
-        raise EvaluationError("Index out of bounds: the ARRAY has no such item")
+        raise EvaluationError(
+            "Index out of bounds: the ARRAY has no such item", with_values=f"Index out of bounds: {index}"
+        )
     made = VariableValue(array=left.array)
     del made.array.items[index]
     return made

@@ -408,7 +408,7 @@ def test_a_dynamic_task_that_nobody_defined_is_a_failure(cluster: Cluster) -> No
     cluster.put_workflow(dynamic)
     cluster.start(task="nowhere")
     assert last_failure(cluster, 0, 1).failure_name == "VAR_SUB_ERROR"
-    assert "there is no TaskDef" in last_failure(cluster, 0, 1).message
+    assert "No TaskDef named nowhere!" in last_failure(cluster, 0, 1).message
 
 
 def test_an_argument_of_the_wrong_type_is_named_by_its_type(cluster: Cluster) -> None:

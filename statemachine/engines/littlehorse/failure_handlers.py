@@ -15,7 +15,7 @@ from konik.api.pb.wf_run_pb2 import (
     ThreadRun,
 )
 from konik.api.pb.wf_spec_pb2 import FailureHandlerDef
-from konik.statemachine.engines.littlehorse import halts, threads
+from konik.statemachine.engines.littlehorse import disclosure, halts, threads
 from konik.statemachine.names import TECHNICAL_FAILURES
 from konik.statemachine.runs import variables
 from konik.statemachine.runs.failures import NodeFailure, recorded
@@ -57,6 +57,7 @@ def fail_node(
     plan = run.node_plan(node_run)
     handlers = plan.node.failure_handlers if may_be_handled and not node_run.failures else ()
     handler = handler_for(failure.name, handlers)
+    disclosure.disclose(run, thread, node_run, failure)
     _record(run, node_run, failure)
     if handler is None:
         fail_thread(run, thread, failure)

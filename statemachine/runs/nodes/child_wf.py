@@ -18,7 +18,7 @@ from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.values.casts import to_text
-from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.errors import EvaluationError, shortened
 from konik.statemachine.values.expressions.evaluate import evaluate
 from konik.statemachine.values.value import MASK, ancestors, is_null, of_wf_run_id
 
@@ -50,7 +50,11 @@ def _plan(at: At, scope: Scope) -> Plan:
     key = child_key(at.run.context, node, name)
     plan = None if key is None else at.run.context.plan(key)
     if plan is None:
-        raise NodeFailure("CHILD_FAILURE", f"Couldn't find WfSpec {node.wf_spec_name or 'of that name'}")
+        message = f"Couldn't find WfSpec {node.wf_spec_name or 'of that name'}"
+        shown = "" if node.wf_spec_name else f"Couldn't find WfSpec {shortened(name)}"
+        raise NodeFailure("CHILD_FAILURE", message) from EvaluationError(
+            message, with_values=shown, source=node.wf_spec_var
+        )
     return plan
 
 

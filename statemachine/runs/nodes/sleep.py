@@ -14,7 +14,7 @@ from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.values import types
 from konik.statemachine.values.casts import coerce, to_text
-from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.errors import EvaluationError, shortened
 from konik.statemachine.values.expressions.evaluate import evaluate
 from konik.statemachine.values.value import is_null
 
@@ -33,7 +33,8 @@ def _maturation_ms(at: At, now_ms: int) -> int:
     else:
         due = _iso_ms(to_text(evaluate(node.iso_date, scope)))
     if not 0 <= due <= limits.TIME_MS_MAX:
-        raise EvaluationError("the time to sleep until must lie in the years 1970 to 9999")
+        message = "the time to sleep until must lie in the years 1970 to 9999"
+        raise EvaluationError(message, with_values=f"{message}, not {due} ms after 1970")
     return due
 
 
@@ -48,7 +49,8 @@ def _iso_ms(text: str) -> int:
     try:
         parsed = datetime.fromisoformat(text)
     except ValueError as error:
-        raise EvaluationError("iso_date must be an ISO-8601 time such as 2026-12-31T00:00:00.000Z") from error
+        message = "iso_date must be an ISO-8601 time such as 2026-12-31T00:00:00.000Z"
+        raise EvaluationError(message, with_values=f"{message}, not '{shortened(text)}'") from error
     aware = parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)
     elapsed = aware - datetime(1970, 1, 1, tzinfo=UTC)
     return elapsed.days * 86_400_000 + elapsed.seconds * 1000 + elapsed.microseconds // 1000

@@ -14,15 +14,15 @@ from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import TASK_DEFS, TASK_RUNS, task_def_key, task_run_part
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.conform import conform
-from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.errors import EvaluationError, shortened
 from konik.statemachine.values.expressions.evaluate import evaluate
 
 
 def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None:
     """Completes a new TaskRun that has its `task_guid` and `source`, stores it, and offers it to the workers.
 
-    Raises NodeFailure if the TaskDef does not exist or an input cannot be evaluated, and Rejection if the inputs are
-    too large to store.
+    Raises NodeFailure or EvaluationError if the TaskDef does not exist or an input cannot be evaluated, and Rejection
+    if the inputs are too large to store.
     """
     task_def = _task_def(run, node, scope)
     task_run.task_def_id.CopyFrom(task_def.id)
@@ -46,7 +46,11 @@ def _task_def(run: Run, node: TaskNode, scope: Scope) -> TaskDef:
     name = to_text(evaluate(node.dynamic_task, scope)) if dynamic else node.task_def_id.name
     task_def = run.context.definition(TASK_DEFS, task_def_key(run.context.tenant, name))
     if task_def is None and dynamic:
-        raise NodeFailure("VAR_SUB_ERROR", "Failed calculating dynamic task: there is no TaskDef of that name")
+        raise EvaluationError(
+            "Failed calculating dynamic task: there is no TaskDef of that name",
+            with_values=f"Failed calculating dynamic task: No TaskDef named {shortened(name)}!",
+            source=node.dynamic_task,
+        )
     if task_def is None:
         raise NodeFailure("TASK_ERROR", f"there is no TaskDef {name}")
     return task_def

@@ -130,12 +130,17 @@ def _power(left: VariableValue, right: VariableValue) -> VariableValue:
         raise EvaluationError(f"Cannot raise to the power of {kind_name(right)}")
     result = power(to_double(left), to_double(right))
     if not math.isfinite(result):
-        raise EvaluationError("The result of POW is not finite")
+        raise _bad_power(left, right, "is not finite")
     if kind(left) == DOUBLE or kind(right) == DOUBLE:
         return of_double(result)
     if abs(result) > -INT_MIN:
-        raise EvaluationError("The result of POW is out of range for INT")
+        raise _bad_power(left, right, "is out of range for INT")
     return of_int(truncate(result))
+
+
+def _bad_power(base: VariableValue, exponent: VariableValue, problem: str) -> EvaluationError:
+    shown = f"The result of {to_text(base)} ^ {to_text(exponent)} {problem}"
+    return EvaluationError(f"The result of POW {problem}", with_values=shown)
 
 
 # --- Booleans -------------------------------------------------------------------------------------------------------
@@ -202,7 +207,9 @@ def _remove_equal_members(left: VariableValue, right: VariableValue) -> Variable
 def _remove_member_at(left: VariableValue, right: VariableValue) -> VariableValue:
     members, index = _members(left), to_int(right)
     if not 0 <= index < len(members):
-        raise EvaluationError("Index out of bounds: the JSON_ARR has no such element")
+        raise EvaluationError(
+            "Index out of bounds: the JSON_ARR has no such element", with_values=f"Index out of bounds: {index}"
+        )
     return of_json_arr(json_text.write([*members[:index], *members[index + 1 :]]))
 
 

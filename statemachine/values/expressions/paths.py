@@ -122,7 +122,9 @@ def _index(array: VariableValue, selector: VariableValue) -> int:
     if selector.int < 0:
         raise EvaluationError("Array index cannot be negative")
     if selector.int >= len(array.array.items):
-        raise EvaluationError("Index out of bounds: the ARRAY has no such item")
+        raise EvaluationError(
+            "Index out of bounds: the ARRAY has no such item", with_values=f"Index out of bounds: {selector.int}"
+        )
     return selector.int
 
 

@@ -56,7 +56,8 @@ def _filled(token: re.Match[str], arguments: Sequence[VariableValue]) -> str:
     if placeholder is None or style is None:
         place = f"what begins at character {token.start()} of the template"
         examples = "{0} or {0,number,#.00}"
-        raise EvaluationError(f"Error formatting variable: {place} is no placeholder such as {examples}")
+        message = f"Error formatting variable: {place} is no placeholder such as {examples}"
+        raise EvaluationError(message, with_values=message.replace(place, f"'{token[0][:20]}'"))
     index = int(placeholder["index"])
     if index >= len(arguments):
         return f"{{{index}}}"

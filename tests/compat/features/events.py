@@ -135,6 +135,16 @@ def a_correlated_event_waits_for_whoever_asks_for_its_key(lh: Story) -> None:
     lh.ends("two")
 
 
+@shows(
+    "tasks-and-events 13.2",
+    own="An INT sent to a correlated event that is declared STR is stored as a STR. LittleHorse keeps the INT.",
+)
+def an_int_is_sent_to_a_correlated_event_declared_str(lh: Story) -> None:
+    lh.event_def("signed", "STR", correlated_event_config={})
+    lh.correlate("signed", "contract", 42)
+    lh.ask("GetCorrelatedEvent", key="contract", external_event_def_id="signed")
+
+
 @shows("tasks-and-events 13.1")
 def a_correlated_event_may_serve_only_once(lh: Story) -> None:
     def entrypoint(wf: WorkflowThread) -> None:

@@ -40,6 +40,18 @@ def somebody_of_a_group_takes_a_form_and_fills_it_in(lh: Story) -> None:
     lh.do("pay")
 
 
+@shows(
+    "execution 7.9",
+    own="An interrupt cancels an open user task, and its thread then fails with USER_TASK_CANCELLED. "
+    "LittleHorse cancels it too, but the thread waits forever.",
+)
+def an_interrupt_arrives_at_an_open_user_task(lh: Story) -> None:
+    lh.event_def("call")
+    office(lh, lambda wf, form: wf.add_interrupt_handler("call", lambda handler: handler.execute("remind", "ada")))
+    lh.event("call")
+    lh.do("remind")
+
+
 @shows("tasks-and-events 8")
 def whoever_completes_a_form_has_it_then(lh: Story) -> None:
     office(lh, user_id="ada")

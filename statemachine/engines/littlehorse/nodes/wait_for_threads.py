@@ -55,7 +55,9 @@ def _numbers(at: At) -> list[int]:
 def _check(at: At, number: int) -> None:
     """Raises EvaluationError if the thread does not exist, or if waiting for it would deadlock."""
     if not 0 <= number <= at.run.wf_run.greatest_threadrun_number:
-        raise EvaluationError("there is no thread of that number to wait for")
+        raise EvaluationError(
+            "there is no thread of that number to wait for", with_values=f"there is no thread {number} to wait for"
+        )
     ancestor: ThreadRun | None = at.thread
     while ancestor is not None:
         if ancestor.number == number:
