@@ -1,7 +1,7 @@
 """Leaves runs of `workflows.py` waiting in every way that 0.2.0 has, and states the result that each must reach."""
 
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
-from konik.statemachine.partitions import slots
+from konik.statemachine.topology import slots
 from tests.releases.api import Api, value
 
 FAILED_RUNS = 24
