@@ -73,6 +73,11 @@ REWORDED_MESSAGES: Final = Change(2)
 
 VALUES_IN_FAILURES: Final = Change(3)
 """In a WfSpec without a module, a failure's message shows the offending value unless it is masked."""
+SUPERSEDED_REGISTRATION: Final = Change(3)
+"""A WfSpec without a fingerprint that repeats an earlier version does not replace a version that has one.
+
+A WfSpec without a module may have a fingerprint, with which a rollback marks its copy.
+"""
 
 
 class UnknownVersion(Exception):

@@ -29,17 +29,17 @@ from konik.statemachine.plan.scope import ThreadScope, scopes
 from konik.statemachine.rejection import invalid
 
 
-def check(request: PutWfSpecRequest, definitions: Definitions) -> WfSpec:
-    """Returns the WfSpec to store. Raises INVALID_ARGUMENT.
+def normalised(request: PutWfSpecRequest, definitions: Definitions, *, allows_fingerprint: bool = False) -> WfSpec:
+    """Returns the WfSpec with the server's defaults, before the registration rules. Raises INVALID_ARGUMENT.
 
-    The version, frozen variables and creation time are not set yet, because they depend on the previous version.
+    `allows_fingerprint` says whether a WfSpec without a module may have a fingerprint.
     """
     require_name("WfSpec", request.name)
     what = f"WfSpec {request.name}"
     check_struct_defs(request, definitions)
     spec = _wf_spec(admitted(request, what, definitions))
     if not request.module:
-        refuse_extensions(request)
+        refuse_extensions(request, ("fingerprint",) if allows_fingerprint else ())
     _require_node_types(spec, what)
     if len(spec.fingerprint.encode()) > limits.FINGERPRINT_BYTES_MAX:
         raise invalid(f"a fingerprint has {limits.FINGERPRINT_BYTES_MAX} bytes at most")
@@ -47,6 +47,15 @@ def check(request: PutWfSpecRequest, definitions: Definitions) -> WfSpec:
     if spec.entrypoint_thread_name not in spec.thread_specs:
         raise invalid(f"unknown entrypoint thread: {spec.entrypoint_thread_name}")
     convert_defaults(spec, definitions)
+    return spec
+
+
+def check(request: PutWfSpecRequest, definitions: Definitions, *, allows_fingerprint: bool = False) -> WfSpec:
+    """Returns the WfSpec to store. Raises INVALID_ARGUMENT.
+
+    The version, frozen variables and creation time are not set yet, because they depend on the previous version.
+    """
+    spec = normalised(request, definitions, allows_fingerprint=allows_fingerprint)
     parent = _parent(spec, definitions)
     if spec.module:
         with within("PutWfSpecRequest is invalid"):

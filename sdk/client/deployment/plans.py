@@ -9,6 +9,7 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
+from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment import effects, shared_types
 from konik.sdk.client.deployment.registration import (
@@ -24,6 +25,8 @@ from konik.sdk.client.schedules import list_schedules
 from konik.sdk.errors import DeployError
 from konik.sdk.language.workflows import WorkflowFunction, with_children
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
+
+_PROTECTS_DEPLOYS_VERSION = 3
 
 
 @dataclass(frozen=True)
@@ -111,9 +114,17 @@ async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> 
         raise DeployError(f"{name} has only the version {version_text(latest)}, so there is none to roll back to")
     target = earlier[-1] if to is None else _chosen([*earlier, latest], to)
     restored, current = [await client.call("GetWfSpec", id, WfSpec) for id in (target, latest)]
+    if current.fingerprint and not restored.fingerprint and await _protects_deploys(client):
+        # Without one, the cluster would take the copy for the restart of an old process, and ignore it.
+        restored.fingerprint = f"copy-of-{version_text(target)}"
     is_changed = target != latest and not (current.fingerprint and current.fingerprint == restored.fingerprint)
     change = await _change(client, _request_of(restored), current, is_changed, None)
     return target, replace(change, unrestored_events=shared_types.unrestored_events(restored, current))
+
+
+async def _protects_deploys(client: ApiClient) -> bool:
+    """Whether the cluster recognises old processes. An earlier version refuses a fingerprint without a module."""
+    return (await client.call("GetMachineVersion", Empty(), MachineVersion)).active >= _PROTECTS_DEPLOYS_VERSION
 
 
 async def roll_back(client: MetadataClient, change: WorkflowChange, *, force: bool = False) -> WfSpec:

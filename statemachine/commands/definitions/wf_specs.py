@@ -13,6 +13,7 @@ from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecReq
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import version
+from konik.statemachine.commands.definitions.superseded import registered_before
 from konik.statemachine.commands.definitions.usage import require_unused, wf_spec_version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import StoredDefinitions, fingerprint_key, latest_key
@@ -32,11 +33,16 @@ from konik.statemachine.timing import timers
 def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
     """Stores the next version, or returns the latest one if it is equal, regardless of `allowed_updates`.
 
-    With `unless_known`, it returns any version that has the request's fingerprint. Raises INVALID_ARGUMENT,
-    ALREADY_EXISTS or FAILED_PRECONDITION.
+    With `unless_known`, it returns any version that has the request's fingerprint. A request without a fingerprint
+    gets the version with its code, if a deploy has superseded that. Raises INVALID_ARGUMENT, ALREADY_EXISTS or
+    FAILED_PRECONDITION.
     """
     definitions = StoredDefinitions(context)
-    spec = check(request, definitions)
+    protects_deploys = version.SUPERSEDED_REGISTRATION.is_active(context.txn)
+    # Before the check, because the old code may not fit the child workflows that were deployed since.
+    if protects_deploys and (earlier := registered_before(context, request)) is not None:
+        return earlier
+    spec = check(request, definitions, allows_fingerprint=protects_deploys)
     known = fingerprint_key(context, request.name, request.fingerprint) if request.unless_known else None
     key = known or latest_key(context, request.name)
     latest = None if key is None else context.load(WF_SPECS, key)

@@ -4,7 +4,7 @@ Programs replace conditions, mutations and failure handlers, and thread groups r
 The runtime in `statemachine/engines/python/` relies on every rule here.
 """
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import contextmanager
 from typing import Final
 
@@ -227,12 +227,16 @@ def check_input_index(spec: WfSpec) -> None:
 FIRST_EXTENSION_NUMBER: Final = 1000
 
 
-def refuse_extensions(message: Message) -> None:
-    """Raises INVALID_ARGUMENT if an extension field is set anywhere in the message, except in a value."""
+def refuse_extensions(message: Message, allowed: Container[str] = ()) -> None:
+    """Raises INVALID_ARGUMENT if an extension field is set anywhere in the message, except in a value.
+
+    `allowed` has the paths of further exceptions.
+    """
     for place, part in walk(message, ""):
         if isinstance(part, VariableValue):
             continue
         for field, _ in part.ListFields():
             if field.number >= FIRST_EXTENSION_NUMBER:
                 name = f"{place}.{field.name}" if place else field.name
-                raise invalid(f"{name} can only be used in a WfSpec that has a module")
+                if name not in allowed:
+                    raise invalid(f"{name} can only be used in a WfSpec that has a module")
