@@ -12,8 +12,20 @@ from tests.releases.recording import replay
 SHOWN_MAX = 20
 CONTEXT_BYTES = 200
 
+RENAMED_LIMITS = {
+    "CLIENT_IDS_EXPIRED_PER_PORTION": "CLIENT_IDS_EXPIRED_PER_BATCH",
+    "DELETED_PER_STEP_MAX": "DELETED_PER_TRANSACTION_MAX",
+    "FORWARDED_PER_STEP_MAX": "FORWARDED_PER_TRANSACTION_MAX",
+    "INDEXED_PER_PORTION": "INDEXED_PER_BATCH",
+    "MIGRATED_PER_PORTION": "MIGRATED_PER_BATCH",
+}
+"""Today's name of each limit that a release's tests lower under another name."""
+
 
 def first_difference(steps):
+    for step in steps:
+        if step[0] == "limits":
+            step[1] = {RENAMED_LIMITS.get(name, name): value for name, value in step[1].items()}
     outcomes = replay.outcomes(steps)
     for kind, argument, expected in steps:
         try:
