@@ -9,6 +9,9 @@ import time
 from collections.abc import Callable
 from typing import Protocol
 
+MARGIN_MS = 5_000
+"""How far an estimate of the cluster time stays behind a clock. It covers the difference between nodes' clocks."""
+
 
 class Clock(Protocol):
     """Tells the time."""

@@ -9,12 +9,9 @@ from collections.abc import Iterable
 from statistics import median_low
 from typing import Final, NamedTuple
 
-from konik.cluster.clock import Clock
+from konik.cluster.clock import MARGIN_MS, Clock
 from konik.cluster.partitions.interface import ReplicaStatus
 from konik.statemachine.limits import CLIENT_ID_AGE_MS_MAX
-
-MARGIN_MS: Final = 5_000
-"""How far an estimate stays behind a time that no replica has reported."""
 
 LAG_MS_MAX: Final = CLIENT_ID_AGE_MS_MAX // 2
 """How old an id may be when it is new. The other half of its life is for retries."""

@@ -12,7 +12,7 @@ import structlog
 
 from konik.cluster.applier import Applier
 from konik.cluster.callers.services import CallerServices, WatchableState
-from konik.cluster.clock import Clock, LeaderClock, Scheduler
+from konik.cluster.clock import MARGIN_MS, Clock, LeaderClock, Scheduler
 from konik.cluster.config.address import Address
 from konik.cluster.config.resources import DEFAULT_MEMORY, DEFAULT_SHARES, Memory, TenantShares
 from konik.cluster.consensus.driver import Driver
@@ -184,9 +184,13 @@ class Services:
 
     @property
     def now_ms(self) -> int:
-        """Cluster time in milliseconds: the leader's clock or, at a follower, the time of the last entry."""
+        """The time with which clients date request ids, in milliseconds: that of the last entry, unless it is old.
+
+        An idle leader gives its clock's time, less a margin. The next leader's clock may be behind, and an id that is
+        dated after its entry is refused.
+        """
         leader_clock = self.callers.proposer.leader_clock
-        return self.machine.time_ms if leader_clock is None else leader_clock.now_ms()
+        return max(self.machine.time_ms, 0 if leader_clock is None else leader_clock.now_ms() - MARGIN_MS)
 
     @property
     def leader_elsewhere(self) -> str | None:

@@ -11,11 +11,11 @@ from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.cluster.callers.proposer import QUEUE_FULL, UNKNOWN_OUTCOME
-from konik.cluster.clock import SystemClock
+from konik.cluster.clock import MARGIN_MS, SystemClock
 from konik.cluster.config.resources import Memory
 from konik.cluster.gateway import router as module
 from konik.cluster.gateway.router import Router
-from konik.cluster.links.cluster_time import LAG_MS_MAX, MARGIN_MS
+from konik.cluster.links.cluster_time import LAG_MS_MAX
 from konik.cluster.replica.frontend import DRAINING, HELD_CALL_BYTES, Call
 from konik.statemachine.entry import DONE, ClientId, Result, ok
 from konik.statemachine.rejection import Code

@@ -15,6 +15,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, ALL_ACTIONS, Principal, Tena
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster import entries
 from konik.cluster.callers.state_reader import QUERY_SECONDS
+from konik.cluster.clock import MARGIN_MS
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Peer
 from konik.cluster.maintenance.member_view import SILENT_SECONDS_MAX
@@ -226,6 +227,15 @@ def test_a_peer_that_has_not_answered_this_leader_is_out_of_reach_whatever_its_c
     world.lead()
     world.clock.advance(1.0)
     assert "konik.ForgetNode" not in world.methods()
+
+
+def test_a_leader_gives_clients_no_time_that_the_next_leader_may_not_have_reached(world: World) -> None:
+    world.lead()
+    logged_ms = world.services.machine.time_ms
+    world.clock.advance(1.0)
+    assert world.services.now_ms == logged_ms > 0
+    world.clock.advance(3_599.0)
+    assert world.services.now_ms == pytest.approx(world.clock.wall() * 1000 - MARGIN_MS, abs=1)
 
 
 def test_a_peer_whose_connection_stands_and_that_is_silent_is_lost(world: World) -> None:
