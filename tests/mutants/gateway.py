@@ -16,6 +16,13 @@ MUTANTS = (
         ROUTER_TESTS + "test_a_callers_request_id_is_kept_and_a_report_gets_none",
     ),
     Mutant(
+        "a command that a caller repeats at another gateway runs once",
+        ROUTER,
+        "if call.client_id is None and not traits_of(call.method).idempotent:",
+        "if not traits_of(call.method).idempotent:",
+        "sim/partitions/test_partitions.py::test_nothing_is_lost_or_applied_twice_between_partitions",
+    ),
+    Mutant(
         "a search that overlaps the first split is repeated",
         ROUTER,
         "            if self._is_still_direct():\n",

@@ -75,8 +75,7 @@ class BackupAndRestore(Nodes):
         awake = [node for node in self.nodes if node.is_awake]
         if awake:
             node = self._rng.choice(awake)
-            taking = SimLoop(node.time).create_task(self._take(node))
-            taking.add_done_callback(asyncio.Task.result)
+            SimLoop(node.time).create_task(self._take(node))
         self.world.after(2 * self._rng.random() * self._every, self._request_backup)
 
     async def _take(self, node: Node) -> None:

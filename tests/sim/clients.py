@@ -4,9 +4,8 @@ They run outside the nodes. When a node dies, they notice it and turn to another
 """
 
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from google.protobuf.message import Message
 
@@ -18,7 +17,6 @@ from konik.api.pb.runs_pb2 import AbortWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, PollTaskResponse, ReportTaskRun, ScheduledTask
 from konik.cluster.callers.polls import PollStream
 from konik.cluster.replica import frontend
-from konik.cluster.store.errors import StoreError
 from konik.statemachine.entry import ClientId, Delivery, Process, Result
 from konik.statemachine.rejection import Code
 from tests.sim.workload import ABORTED, FIRST, TASK_TIMEOUT_SECONDS, WAITING, WF_SPECS
@@ -33,6 +31,24 @@ ANSWER_SECONDS_MAX = 20.0
 
 RETRYABLE = frozenset((Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED, Code.DEADLINE_EXCEEDED))
 """The status codes after which a caller retries."""
+
+
+class Server(Protocol):
+    """A node or a gateway, as a caller sees it."""
+
+    name: str
+
+    @property
+    def running_process(self) -> object | None:
+        """A value that identifies its process, or None while it is down."""
+
+    @property
+    def is_awake(self) -> bool: ...
+
+    def submit(
+        self, call: frontend.Call, request: bytes, done: Callable[[Result], None], seconds: float
+    ) -> Callable[[], object]:
+        """Starts a command with a deadline. Returns a function that abandons it."""
 
 
 def event_for(cluster: "Nodes", wf_run: str) -> "Call":
@@ -69,15 +85,14 @@ class Call:
 
     def send(self) -> None:
         cluster, world = self.cluster, self.cluster.world
-        node = cluster.node_for(self.method, self.tenant, self.request)
-        if node is None or node.services is None:
+        if (server := cluster.server_for(self)) is None:
             world.after(0.1, self.send)
             return
         if self.once and self.client_id is None:
             cluster.requests[self.tenant] += 1
-            self.client_id = ClientId(f"request-{cluster.requests[self.tenant]}", cluster.time_at(node))
+            self.client_id = ClientId(f"request-{cluster.requests[self.tenant]}", cluster.time_at(server))
         self.tries += 1
-        CallAttempt(self, node)
+        CallAttempt(self, server)
 
     def answered(self, sent_as: ClientId | None, result: Result) -> None:
         """Handles the result of the attempt that had this request id."""
@@ -102,39 +117,35 @@ class Call:
 class CallAttempt:
     """One attempt of a call, at one process and with a deadline."""
 
-    def __init__(self, call: Call, node: "Node") -> None:
-        services, world = node.services, call.cluster.world
-        assert services is not None
-        self.call, self.node, self.process, self.is_over = call, node, services.process, False
+    def __init__(self, call: Call, server: Server) -> None:
+        world = call.cluster.world
+        self.call, self.server, self.process, self.is_over = call, server, server.running_process, False
         self.sent_as = call.client_id
         self.sent_at = world.now
         timeout = world.random.choice((0.1, 1.0, ANSWER_SECONDS_MAX))
-        self.number = 0
-        with suppress(StoreError):  # The node has died of this error.
-            called = frontend.Call(call.method, call.tenant, "anonymous", call.client_id)
-            server = frontend.Frontend(services)
-            self.number = server.submit(called, call.request, self._answered, timeout)
+        called = frontend.Call(call.method, call.tenant, "anonymous", call.client_id)
+        self._abandon = server.submit(called, call.request, self._answered, timeout)
         self._gives_up_at = world.now + timeout
         world.after(0.05, self._check)
 
     def _answered(self, result: Result) -> None:
-        """Runs in the node, and sends the result to the caller."""
+        """Runs in the server, and sends the result to the caller."""
         if not self.is_over:
             self.is_over = True
             self.call.cluster.world.after(0.001, partial(self.call.answered, self.sent_as, result))
 
     def _check(self) -> None:
-        world, services = self.call.cluster.world, self.node.services
+        world = self.call.cluster.world
         if self.is_over:
             return
-        if services is None or services.process != self.process:
+        if self.server.running_process != self.process:
             self.is_over = True
             self.call.send()
         elif world.now >= self._gives_up_at:
             self.is_over = True
-            if world.now - self.sent_at >= ANSWER_SECONDS_MAX and self.node.is_awake:
-                raise Violation(f"{self.node.name} does not answer {self.call.method}")
-            services.callers.proposer.abandon(self.number)
+            if world.now - self.sent_at >= ANSWER_SECONDS_MAX and self.server.is_awake:
+                raise Violation(f"{self.server.name} does not answer {self.call.method}")
+            self._abandon()
             self.call.send()
         else:
             world.after(0.05, self._check)
@@ -175,8 +186,8 @@ class Caller:
             world.after(world.between(0, 2.0), call.send)
 
     def _read(self, id: str) -> None:
-        def then(node: "Node", found: Result) -> None:
-            self.cluster.guarantees.read(node.name, id, found)
+        def then(server: str, found: Result) -> None:
+            self.cluster.guarantees.read(server, id, found)
             self.cluster.counts["reads"] += 1
 
         self.cluster.read("GetWfRun", WfRunId(id=id), then)

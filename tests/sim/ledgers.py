@@ -16,7 +16,6 @@ from tests.sim.clients import Call
 from tests.sim.world import Violation
 
 if TYPE_CHECKING:
-    from tests.sim.node import Node
     from tests.sim.nodes import Nodes
 
 
@@ -82,7 +81,7 @@ class LedgerClient:
         """Reads at one node. If that node dies, the read is left out of the history."""
         called = self.cluster.world.now
 
-        def then(node: "Node", found: Result) -> None:
+        def then(server: str, found: Result) -> None:
             guids = (event.id.guid for event in ExternalEventList.FromString(found.body).results)
             self._record(ledger, called, "read", tuple(sorted(guids)))
 

@@ -6,7 +6,7 @@ Its disks survive a crash. Everything else is lost with the process.
 import shutil
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -24,6 +24,7 @@ from konik.cluster.peers.wire import LENGTH_BYTES, Wire
 from konik.cluster.raft.invariant import BrokenInvariant
 from konik.cluster.raft.membership import FOUNDER, Member, Membership, unpack
 from konik.cluster.raft.messages import Message
+from konik.cluster.replica.frontend import Call, Frontend
 from konik.cluster.replica.services import Services
 from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
 from konik.cluster.store.errors import StoreError
@@ -54,6 +55,8 @@ class SkewedTime(NodeTime):
         """`fatal` gets each StoreError that a callback raises, like the exception handler of a server's loop."""
         super().__init__(world, rate)
         self._skew_seconds, self._fatal = skew_seconds, fatal
+        self.context: Callable[[], AbstractContextManager[None]] = nullcontext
+        """Each event of the process runs in this context."""
 
     def wall(self) -> float:
         return super().wall() + self._skew_seconds
@@ -64,7 +67,8 @@ class SkewedTime(NodeTime):
 
     def _happen(self, event: Event) -> None:
         try:
-            super()._happen(event)
+            with self.context():
+                super()._happen(event)
         except StoreError as error:
             self._fatal(error)
 
@@ -132,6 +136,10 @@ class Node:
         shutil.rmtree(self.state, ignore_errors=True)
         newcomer = Member(self.name, False, identity.hex())
         self._format(identity, Membership.of(*self.cluster.names).including(newcomer))
+
+    @property
+    def running_process(self) -> Process | None:
+        return None if self.services is None else self.process
 
     @property
     def is_awake(self) -> bool:
@@ -255,14 +263,27 @@ class Node:
             world.note(self.name, "disk", what)
         self.cluster.network.leave(self.name, noticed=world.chance(self.cluster.network.conditions.notice))
 
-    def read(self, method: str, request: ProtoMessage, then: Callable[["Node", Result], None]) -> None:
-        """Answers a query of the first tenant once the state is current."""
+    def submit(
+        self, call: Call, request: bytes, done: Callable[[Result], None], seconds: float
+    ) -> Callable[[], object]:
+        """See `clients.Server`."""
+        services, number = self.services, 0
+        assert services is not None
+        with suppress(StoreError):  # The node has died of this error.
+            number = Frontend(services).submit(call, request, done, seconds)
+        return partial(services.callers.proposer.abandon, number)
+
+    def read(self, method: str, request: ProtoMessage, then: Callable[[str, Result], None]) -> None:
+        """Answers a query of the first tenant once the state is current. `then` gets the node's name and the answer."""
         services = self.services
         assert services is not None
 
         def current() -> None:
             with suppress(StoreError):  # The node has died of this error.
-                then(self, services.callers.reader.query(method, "default", "anonymous", request.SerializeToString()))
+                then(
+                    self.name,
+                    services.callers.reader.query(method, "default", "anonymous", request.SerializeToString()),
+                )
 
         services.callers.reads.when_current(current)
 

@@ -24,7 +24,7 @@ from konik.statemachine.entry import ClientId, Result
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Rejection
 from tests.linearisability.checker import Operation
-from tests.sim.clients import Call, Caller, Worker
+from tests.sim.clients import Call, Caller, Server, Worker
 from tests.sim.corruption import BAD_DISKS, Corruption
 from tests.sim.counts import check_counts_and_metrics
 from tests.sim.faults import BROKEN_CONNECTIONS, DELAYED_FRAMES, SLOW_SNAPSHOTS, SLOW_SYNCS, Cause, Faults
@@ -181,11 +181,11 @@ class Nodes:
         awake = [node for node in self.nodes if node.is_awake]
         return self.world.random.choice(awake) if awake else None
 
-    def node_for(self, method: str, tenant: str, request: bytes) -> Node | None:
-        """Returns a node that may take the request now."""
+    def server_for(self, call: Call) -> Server | None:
+        """Returns a server that can take the call now."""
         return self.any_node()
 
-    def read(self, method: str, request: Message, then: Callable[[Node, Result], None]) -> None:
+    def read(self, method: str, request: Message, then: Callable[[str, Result], None]) -> None:
         """Runs a linearisable query at one node. If that node dies, `then` is never called."""
         if (node := self.any_node()) is not None:
             node.read(method, request, then)

@@ -1,4 +1,4 @@
-"""Clients whose work crosses partitions: they use correlation keys and event queues, and they change definitions."""
+"""Clients whose work crosses partitions: correlation keys, event queues, changes of definitions and searches."""
 
 from collections import Counter
 from functools import partial
@@ -12,14 +12,15 @@ from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExtern
 from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
 from konik.api.pb.ids_pb2 import CorrelatedEventId, TaskDefId, VariableId, WfRunId
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, PutTaskDefRequest, PutWfSpecRequest
+from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import TerminateWfRunRequest
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
-from tests.sim.guarantees import query
-from tests.sim.node import Node
+from konik.statemachine.storage import keys
+from tests.sim.guarantees import SEARCH_PAGE, query
 from tests.sim.world import Violation
 
 if TYPE_CHECKING:
@@ -167,7 +168,7 @@ class Registrar:
             self._cluster.call("PutTaskDef", PutTaskDefRequest(name=name), lambda _: self._on_answer(name, Code.OK))
 
     def _on_answer(self, name: str, expected: Code) -> None:
-        def then(number: int, node: Node, found: Result) -> None:
+        def then(number: int, node: str, found: Result) -> None:
             self._cluster.counts["copies read"] += 1
             if found.code is not expected and (expected is Code.NOT_FOUND or name not in self._deleted):
                 raise Violation(f"after its change was answered, partition {number} answers {found} for {name}")
@@ -186,3 +187,38 @@ class Registrar:
             found = query(self._cluster.groups[0].machine, "GetTaskDef", TaskDefId(name=name))
             if (found.code is Code.OK) == (name in self._deleted):
                 raise Violation(f"partition 0 answers {found} for {name}")
+
+
+class Searcher:
+    """Pages through all WfRuns. A search must return each run once, and every run that was acknowledged before it."""
+
+    def __init__(self, cluster: "Partitioned", pause: float) -> None:
+        self._cluster, self._pause = cluster, pause
+
+    def begin(self) -> None:
+        cluster, world = self._cluster, self._cluster.world
+        if cluster.is_faulty:
+            self._ask(SearchWfRunRequest(limit=SEARCH_PAGE), set(cluster.guarantees.started), Counter())
+            world.after(world.between(0, 2) * self._pause, self.begin)
+
+    def _ask(self, request: SearchWfRunRequest, acknowledged: set[str], found: Counter[str]) -> None:
+        def on_page(gateway: str, result: Result) -> None:
+            if result.code is not Code.OK:
+                raise Violation(f"{gateway} answers a search with {result}")
+            page = WfRunIdList.FromString(result.body)
+            found.update(map(keys.wf_run_text, page.results))
+            if page.HasField("bookmark"):
+                self._ask(SearchWfRunRequest(limit=request.limit, bookmark=page.bookmark), acknowledged, found)
+                return
+            self._cluster.counts["searches checked"] += 1
+            missing, repeated = acknowledged - found.keys(), [id for id, times in found.items() if times > 1]
+            if missing or repeated:
+                raise Violation(f"a search has missed {sorted(missing)}, and has repeated {repeated}")
+
+        self._cluster.read("SearchWfRun", request, on_page)
+
+    def is_done(self) -> bool:
+        return True
+
+    def check(self) -> None:
+        """Each search is checked at its last page."""

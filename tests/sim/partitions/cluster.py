@@ -1,4 +1,4 @@
-"""Several partitions of whole nodes in one simulated world, with clients that reach them as a gateway does.
+"""Several partitions of whole nodes in one simulated world, with clients that call the nodes' gateways.
 
 Each partition has the faults of `tests/sim/nodes.py`. In addition, whole machines crash, and links lose, repeat and
 reorder batches. When the faults end, every run must complete, every message must have taken effect once and in its
@@ -7,6 +7,7 @@ promised order, every history must be linearisable, and all partitions must have
 
 from collections import Counter
 from collections.abc import Callable, Container, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Protocol, cast
 from unittest.mock import patch
@@ -14,16 +15,14 @@ from unittest.mock import patch
 from google.protobuf.message import Message
 from structlog.testing import capture_logs
 
-from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.routing_pb2 import InitialisePartition
 from konik.cluster import courier
 from konik.statemachine import limits
 from konik.statemachine.entry import ClientId, Result
 from konik.statemachine.partitions import definitions, outbox
-from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
-from konik.statemachine.topology import routes, routing, slots
+from konik.statemachine.topology import routing, slots
 from tests.linearisability.checker import Operation
 from tests.sim import workload
 from tests.sim.clients import Call, Caller
@@ -31,12 +30,15 @@ from tests.sim.counts import check_metrics
 from tests.sim.faults import Cause
 from tests.sim.guarantees import Guarantees
 from tests.sim.ledgers import LedgerClient, check_ledgers
-from tests.sim.node import Node
+from tests.sim.loop import SimLoop
+from tests.sim.node import SkewedTime
 from tests.sim.nodes import NAMES, REST_SECONDS, ROUNDS, SMALL_LIMITS, Nodes
 from tests.sim.partitions import background, clients, tracers
 from tests.sim.partitions.cuts import Cuts
+from tests.sim.partitions.gateway import Gateway, simulated_environment
 from tests.sim.partitions.group import Group, Replica
 from tests.sim.partitions.links import BAD_LINKS, Links
+from tests.sim.partitions.sockets import BAD_SOCKETS, Sockets
 from tests.sim.partitions.steps import Step, StepCrashes
 from tests.sim.workload import FIRST
 from tests.sim.world import Violation, World
@@ -89,11 +91,15 @@ class Partitioned:
         """With a small limit, many messages are deferred."""
         trouble = draw((0.0, 0.03, 0.15))
         self.links, self.cuts = Links(self, 0.0 if BAD_LINKS in left_out else trouble), Cuts(self, draw((0.5, 2.0)))
+        self.sockets = Sockets(self, 0.0 if BAD_SOCKETS in left_out else trouble / 5)
+        self.gateways: dict[str, Gateway] = {}
+        """The latest gateway of each node."""
+        self._loops: list[SimLoop] = []
         self.groups: list[Group] = []
         for _ in range(draw(COUNTS)):
             self.add_group()
         self.routing = routing.Routing(routing.even([[], *[NAMES[:3]] * (len(self.groups) - 1)]))
-        """The table by which clients are routed. It is refreshed only when a partition refuses a slot."""
+        """The table with which the cluster is founded."""
         self._founds_with_faults = world.chance(0.3)
         as_nodes = cast(Nodes, self)
         self._callers = [Caller(as_nodes, 0.6) for _ in range(draw((0, 1, 1, 2)))]
@@ -105,6 +111,7 @@ class Partitioned:
             background.Backfiller(self, 2.0),
             background.Cleaner(self),
             clients.Terminator(self, 0.5),
+            clients.Searcher(self, 0.5),
         )
         self._clients += [client for client in optional if world.chance(0.6)]
 
@@ -115,7 +122,7 @@ class Partitioned:
         self.groups.append(self.group_class(self, number, seed, self.directory / str(number), self.left_out))
         return self.groups[number]
 
-    # -- the gateway ------------------------------------------------------------------------------------------------
+    # -- the gateways -----------------------------------------------------------------------------------------------
 
     def home(self, wf_run: str) -> Group:
         """Returns the partition of a WfRun, according to the latest table."""
@@ -128,43 +135,61 @@ class Partitioned:
         known = [node.services.machine.routing for group in self.groups for node in group.nodes if node.serves]
         return max([self.routing, *known], key=lambda table: table.version)
 
-    def node_for(self, method: str, tenant: str, request: bytes) -> Node | None:
-        if method == tracers.SEND:
-            number = self.routing.owner(tracers.slot_of_writer(ExternalEvent.FromString(request)))
-        else:
-            route = routes.route(method, tenant, "anonymous", None, METHODS[method].request.FromString(request))
-            number = self.routing.owner(route.slot) if route.reach is routes.Reach.SLOT else routing.DEFINITIONS
-        return self.groups[number].serving() if number < len(self.groups) else None
+    def new_loop(self, time: SkewedTime) -> SimLoop:
+        """Returns the event loop of a new process. It is the running loop during all events of that process."""
+        self._loops.append(loop := SimLoop(time))
+        time.context = loop.running
+        return loop
+
+    def on_started(self, replica: Replica) -> None:
+        """A node's gateway starts with its replica of partition 0, unless it has outlived that."""
+        gateway = self.gateways.get(replica.name)
+        if replica.cluster.number == routing.DEFINITIONS and (gateway is None or gateway.running_process is None):
+            self.gateways[replica.name] = Gateway(self, replica)
+        self.step_crashes.on_progress(replica)
+
+    def _any_gateway(self) -> Gateway | None:
+        awake = [gateway for gateway in self.gateways.values() if gateway.is_awake]
+        return self.world.random.choice(awake) if awake else None
+
+    def server_for(self, call: Call) -> Gateway | None:
+        """A caller cannot make a request id before a gateway has told it the cluster time."""
+        gateway = self._any_gateway()
+        return None if gateway is None or (call.once and call.client_id is None and not gateway.now_ms) else gateway
+
+    def time_at(self, gateway: Gateway) -> int:
+        return gateway.now_ms
 
     def interpret(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
-        self._is_misrouted(result)
         return result
-
-    def _is_misrouted(self, result: Result) -> bool:
-        if routing.refused_slot(result) is None:
-            return False
-        self.counts["wrong partitions"] += 1
-        self.routing = self._latest()
-        return True
 
     def call(self, method: str, request: Message, then: Callable[[Result], object] = id, tenant: str = FIRST) -> None:
         """Runs a command once, and repeats it until it is answered."""
         Call(cast(Nodes, self), method, request, then, once=True, tenant=tenant).send()
 
-    def read(self, method: str, request: Message, then: Callable[[Node, Result], None]) -> None:
-        """See `Nodes.read`. A read that reaches the wrong partition is dropped too."""
-        if (node := self.node_for(method, FIRST, request.SerializeToString())) is not None:
-            node.read(method, request, lambda node, found: None if self._is_misrouted(found) else then(node, found))
-
-    def time_at(self, node: Node) -> int:
-        """A replica that has applied nothing has no time, and a request id that is dated 0 is refused as too old."""
-        group = cast(Group, node.cluster)
-        return group.time_at(node) or group.first_time_ms
+    def read(self, method: str, request: Message, then: Callable[[str, Result], None]) -> None:
+        """See `Gateway.read`."""
+        if (gateway := self._any_gateway()) is not None:
+            gateway.read(method, request, then)
 
     def encoded(self, request: Message) -> bytes:
         return request.SerializeToString(deterministic=True)
 
     # -- one simulation ---------------------------------------------------------------------------------------------
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """The context in which the cluster can run. All its processes end with it."""
+        with tracers.declared(), simulated_environment(self.world):
+            try:
+                yield
+            finally:
+                for group in self.groups:
+                    self.counts += group.counts
+                    for node in group.running():
+                        node.crash()
+                for loop in self._loops:
+                    loop.close()
 
     def simulate(self, seconds: float) -> None:
         """Founds the cluster, and runs it with faults for that long. Raises Violation."""
@@ -229,10 +254,12 @@ class Partitioned:
         self.world.after(self.world.between(0, 8.0), self._crash_machine)
 
     def _crash_machine(self) -> None:
-        """Crashes one node's replicas of all partitions at once."""
+        """Crashes one node's gateway and its replicas of all partitions at once."""
         name, seconds = self.world.random.choice(NAMES[:3]), self.world.between(0, 2.0)
         if self.is_faulty and DEAD_MACHINES not in self.left_out:
             self.counts["machines crashed"] += 1
+            if name in self.gateways:
+                self.gateways[name].crash()
             for group in self.groups:
                 group.crash(group.node(name), seconds)
 
@@ -304,7 +331,7 @@ def run(
     try:
         with (
             capture_logs() as lines,
-            tracers.declared(),
+            cluster.running(),
             patch.multiple(limits, **SMALL_LIMITS, SENT_PER_ENTRY_MAX=cluster.sent_per_entry),
             patch.object(courier, "BATCH_RECORDS_MAX", cluster.batch_records),
         ):
@@ -314,9 +341,4 @@ def run(
             raise Violation(f"logged: {errors}")
     except Exception as error:
         raise SimulationFailure(cluster, error) from error
-    finally:
-        for group in cluster.groups:
-            cluster.counts += group.counts
-            for node in group.running():
-                node.crash()
     return cluster

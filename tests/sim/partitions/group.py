@@ -4,14 +4,18 @@ from collections.abc import Callable, Container
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, cast
 
+from konik.cluster.links.roster import Roster
+from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.store.errors import StoreError
-from konik.statemachine.entry import ClientId, Result
+from konik.statemachine.entry import Result
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import definitions
 from konik.statemachine.storage.transaction import View
-from tests.sim.clients import Call
+from konik.statemachine.topology.routing import DEFINITIONS
+from tests.sim.clients import Call, Server
 from tests.sim.counts import check_counts
 from tests.sim.faults import Cause
 from tests.sim.node import Node
@@ -44,7 +48,7 @@ class _Labelled:
 
 
 class Replica(Node):
-    """A node whose courier is connected to the other partitions."""
+    """A node whose courier is connected to the other partitions, and which serves the gateways' links."""
 
     cluster: "Group"
 
@@ -53,7 +57,22 @@ class Replica(Node):
         super()._start()
         assert self.services is not None
         self.services.courier.connect(partial(self.cluster.whole.links.send, self))
-        self.cluster.whole.step_crashes.on_progress(self)
+        self.loop = self.cluster.whole.new_loop(self.time)
+        as_real = SimpleNamespace(config=SimpleNamespace(node=self.name), services=self.services, store=self.store)
+        self.partition = LocalPartition(cast(Any, as_real), self.cluster.number)
+        self.cluster.whole.on_started(self)
+
+    def crash(self) -> None:
+        if self.services is not None:
+            super().crash()
+            self.cluster.whole.sockets.on_exit(self.loop)
+
+    @property
+    def roster(self) -> Roster | None:
+        """The cluster's nodes, which a running replica of partition 0 knows."""
+        if self.services is None or self.cluster.number != DEFINITIONS:
+            return None
+        return Roster(self.hello(), self.services.driver.core.membership, {}, {})
 
     @property
     def serves(self) -> bool:
@@ -67,8 +86,6 @@ class Replica(Node):
     def after_entry(self, index: int, term: int, commands: int) -> None:
         self.cluster.whole.cuts.on_entry(self, index)
         self.cluster.has_applied = True
-        if not self.cluster.first_time_ms and self.services is not None:
-            self.cluster.first_time_ms = self.services.machine.time_ms
         self.cluster.whole.step_crashes.on_progress(self)
         super().after_entry(index, term, commands)
 
@@ -86,8 +103,6 @@ class Group(Nodes):
         self.whole, self.number = whole, number
         self.has_applied = False
         """Whether any replica has applied an entry."""
-        self.first_time_ms = 0
-        """The first entry time that any replica has had."""
         super().__init__(seed, directory, left_out, cast(World, _Labelled(whole.world, number)))
 
     @property
@@ -102,15 +117,12 @@ class Group(Nodes):
         return max(running, key=lambda services: services.applier.applied).machine
 
     def serving(self) -> Replica | None:
-        """Returns a replica that a gateway could use now."""
+        """Returns a replica that can answer a query now."""
         found = [node for node in self.nodes if node.serves]
         return self.world.random.choice(found) if found else None
 
-    def node_for(self, method: str, tenant: str, request: bytes) -> Node | None:
-        return self.whole.node_for(method, tenant, request)
-
-    def interpret(self, call: Call, sent_as: ClientId | None, result: Result) -> Result:
-        return self.whole.interpret(call, sent_as, result)
+    def server_for(self, call: Call) -> Server | None:
+        return self.whole.server_for(call)
 
     def submit_internal(self, method: str, request: bytes, done: Callable[[Result], None]) -> None:
         """Hands the command to any replica that runs. `done` is never called if there is none, or if it dies."""

@@ -22,7 +22,7 @@ from konik.cluster.partitions.split import directory as fork_directory
 from konik.cluster.partitions.split import forker
 from konik.cluster.partitions.split.coordinator import one_round
 from konik.cluster.store.image import TABLES
-from konik.statemachine import limits, meta
+from konik.statemachine import limits
 from konik.statemachine.entry import Forked, Result
 from konik.statemachine.rejection import Code
 from konik.statemachine.splits import belonging, census, plans, records
@@ -70,7 +70,7 @@ class ForkingReplica(Replica):
 
         def noted(forked: Forked) -> None:
             on_forked(forked)
-            self.cluster.whole.on_forked(self, forked.child)
+            self.cluster.whole.on_forked(self)
 
         self.services.on_forked = noted
         made.start()
@@ -140,8 +140,6 @@ class Splitting(Partitioned):
         with patch.object(cluster, "COUNTS", (1, 1, 2)):
             super().__init__(seed, directory, _AndBadDisks(left_out))
         self.is_founded = True
-        self._times_ms: dict[int, int] = {}
-        """The entry time that each child is known to have reached."""
         if len(self.groups) == 1:
             self.routing = routing.SINGLE
 
@@ -179,18 +177,10 @@ class Splitting(Partitioned):
             self.groups[0].submit_internal("konik.BeginSplit", request.SerializeToString(), lambda _: None)
             self.world.after(self.world.between(0, 1.0), self._ask_for_split)
 
-    def time_at(self, node: Node) -> int:
-        """A request may move to a child. As at a gateway, its id is therefore not dated after any child's time."""
-        for group in self.groups:
-            if group.is_child and group.running():
-                self._times_ms[group.number] = max(self._times_ms[group.number], group.machine.time_ms)
-        return min([super().time_at(node), *self._times_ms.values()])
-
-    def on_forked(self, node: ForkingReplica, child: int) -> None:
+    def on_forked(self, node: ForkingReplica) -> None:
         """Injects faults between the fork and the child's first entry, a short time that random faults rarely hit."""
         world, group = self.world, node.cluster
         version = routing.current(node.store).version
-        self._times_ms.setdefault(child, meta.now_ms(node.store))
         self.counts["forks applied"] += 1
         if world.chance(0.3):
             self.counts["crashes at a fork"] += 1

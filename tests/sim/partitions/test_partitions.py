@@ -1,37 +1,42 @@
 """Clusters with several partitions keep their guarantees during faults."""
 
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
-from tests.sim.partitions.cluster import run
+from tests.sim.partitions.cluster import Partitioned, run
 from tests.sim.partitions.moves import Moving
 from tests.sim.partitions.splits import Splitting
 from tests.sim.partitions.steps import steps_of
 
+SECONDS = 6.0
 
-@pytest.mark.thorough
+
 def test_nothing_is_lost_or_applied_twice_between_partitions(seed: int, tmp_path: Path) -> None:
-    run(seed, 6.0, tmp_path)
+    run(seed, SECONDS, tmp_path)
 
 
-@pytest.mark.thorough
 def test_nothing_is_lost_or_applied_twice_while_partitions_split(seed: int, tmp_path: Path) -> None:
-    run(seed, 6.0, tmp_path, kind=Splitting)
+    run(seed, SECONDS, tmp_path, kind=Splitting)
 
 
-@pytest.mark.thorough
 def test_nothing_is_lost_or_applied_twice_while_replicas_move(seed: int, tmp_path: Path) -> None:
-    run(seed, 6.0, tmp_path, kind=Moving)
+    run(seed, SECONDS, tmp_path, kind=Moving)
 
 
 @pytest.mark.thorough
-def test_a_short_simulation_crashes_replicas_during_a_split(tmp_path: Path) -> None:
-    counts = run(1, 2.0, tmp_path, kind=Splitting, short=True).counts
-    assert counts["aimed crashes"] > 0
+def test_short_simulations_cover_crashes_in_a_split_and_the_gateways_faults(tmp_path: Path) -> None:
+    counts = Counter[str]()
+    for seed in range(2000, 2006):
+        counts += run(seed, 3.0, tmp_path / str(seed), kind=Splitting, short=True).counts
     assert any(counts[step.counter] for step in steps_of("SPLIT"))
+    for event in ("aimed crashes", "splits", "gateway links broken", "gateway links stalled", "searches checked"):
+        assert counts[event] > 0, f"no {event} in {counts}"
 
 
 @pytest.mark.thorough
-def test_the_first_request_may_reach_a_replica_that_has_applied_nothing(tmp_path: Path) -> None:
-    run(12, 0.1, tmp_path, short=True)
+@pytest.mark.parametrize("kind", [Partitioned, Splitting, Moving])
+def test_the_same_seed_gives_the_same_simulation(kind: type[Partitioned], tmp_path: Path) -> None:
+    first, second = (run(7, 3.0, tmp_path / name, kind=kind, short=True).world for name in ("first", "second"))
+    assert (first.fingerprint, first.events) == (second.fingerprint, second.events)

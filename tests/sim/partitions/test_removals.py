@@ -3,15 +3,14 @@
 from pathlib import Path
 
 from konik.api.pb.routing_pb2 import DrainNode, Placement
-from tests.sim.partitions import tracers
 from tests.sim.partitions.moves import NODES, Moving
 
 
 def test_a_dead_node_can_be_removed_while_the_removal_of_a_live_one_waits_for_it(tmp_path: Path) -> None:
     cluster = Moving(1, tmp_path)
     cluster._founds_with_faults = False
-    staying, simulate, dead = sorted(cluster.routing.table.placements[1].nodes)
-    [spare] = set(NODES) - {staying, simulate, dead}
+    staying, live, dead = sorted(cluster.routing.table.placements[1].nodes)
+    [spare] = set(NODES) - {staying, live, dead}
 
     def remove(name: str, until: Placement) -> None:
         def is_placed() -> bool:
@@ -22,17 +21,12 @@ def test_a_dead_node_can_be_removed_while_the_removal_of_a_live_one_waits_for_it
 
         cluster._until(is_placed, f"the removal of {name} is stuck")
 
-    try:
-        with tracers.declared():
-            cluster._supervise()
-            cluster._found()
-            remove(spare, until=Placement(nodes=[staying, simulate, dead]))
-            for group in cluster.groups:
-                group.node(dead).crash()
-            cluster.world.run(cluster.world.now + 2)
-            remove(simulate, until=Placement(nodes=[staying, dead], leaving=simulate))
-            remove(dead, until=Placement(nodes=[staying]))
-    finally:
+    with cluster.running():
+        cluster._supervise()
+        cluster._found()
+        remove(spare, until=Placement(nodes=[staying, live, dead]))
         for group in cluster.groups:
-            for node in group.running():
-                node.crash()
+            group.node(dead).crash()
+        cluster.world.run(cluster.world.now + 2)
+        remove(live, until=Placement(nodes=[staying, dead], leaving=live))
+        remove(dead, until=Placement(nodes=[staying]))

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from itertools import combinations
 from typing import TYPE_CHECKING, Final
+from unittest.mock import patch
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -23,7 +24,7 @@ from konik.statemachine.release import THIS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFERRED, EXTERNAL_EVENTS, external_event_key
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.topology import routing, slots
+from konik.statemachine.topology import routes, routing, slots
 from tests.sim.workload import FIRST
 from tests.sim.world import Violation
 
@@ -90,19 +91,17 @@ def in_transit(state: View) -> list[str]:
     return [ExternalEvent.FromString(message.request).id.guid for message in waiting if message.kind == _KIND]
 
 
-RELEASE: Final = THIS._replace(
-    methods=ChainMap({SEND: Method(SEND, Kind.INTERNAL, ExternalEvent, None, lambda tracer: tracer, _send)}, METHODS)
-)
+_METHOD: Final = {SEND: Method(SEND, Kind.INTERNAL, ExternalEvent, None, lambda tracer: tracer, _send)}
+RELEASE: Final = THIS._replace(methods=ChainMap(_METHOD, METHODS))
 
 
 @contextmanager
 def declared() -> Iterator[None]:
-    """Adds the kind of message for the time of one simulation."""
-    messages.MessageKind(_KIND, ExternalEvent, _receive)
-    try:
+    """Adds the command, its route and the kind of message for the time of one simulation."""
+    rules = {**routes.RULES, SEND: lambda tenant, tracer: routes.Route(routes.Reach.SLOT, slot_of_writer(tracer))}
+    with patch.dict(METHODS, _METHOD), patch.object(routes, "RULES", rules), patch.dict(messages.KINDS):
+        messages.MessageKind(_KIND, ExternalEvent, _receive)
         yield
-    finally:
-        del messages.KINDS[_KIND]
 
 
 class Writer:
