@@ -82,8 +82,8 @@ class LocalPartition:
         tries = int(START_SECONDS_MAX / START_POLL_SECONDS)
         while (refusal := self._refusal(call, request)) is not None:
             tries -= 1
-            if refusal.code is Code.PERMISSION_DENIED:
-                # Another node may have created the tenant, or granted the permission, a moment ago.
+            if refusal.code in (Code.PERMISSION_DENIED, Code.UNIMPLEMENTED):
+                # This replica may not have applied the tenant, the permission or the method's version yet.
                 behind = await self.frontend.catch_up(call.tenant)
                 return self._refusal(call, request) if behind is None else self._named(behind)
             is_starting = refusal.code is Code.UNAVAILABLE and refusal.cause is None and refused_slot(refusal) is None

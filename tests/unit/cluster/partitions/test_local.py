@@ -7,6 +7,8 @@ import pytest
 from konik.cluster.callers.proposer import NO_LEADER, no_leader
 from konik.cluster.partitions import local
 from konik.cluster.replica.frontend import Call
+from konik.statemachine.entry import refused
+from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing
 
 
@@ -28,3 +30,14 @@ async def test_a_missing_leader_is_reported_with_its_partition_if_there_are_seve
     calls = replica.command(call, b"", None), replica.query(call, b"", None)
     for asking in (*calls, replica.operate("returns", b""), replica.operate("raises", b"")):
         assert await asking == NO_LEADER._replace(message=message)
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize("code", [Code.PERMISSION_DENIED, Code.UNIMPLEMENTED])
+@pytest.mark.parametrize("is_still_refused", [False, True])
+async def test_a_replica_catches_up_before_it_refuses_a_call_because_of_its_state(monkeypatch, code, is_still_refused):
+    refusal, node = refused(code, "according to an old state"), Mock()
+    monkeypatch.setattr(local, "Frontend", lambda _: Mock(catch_up=AsyncMock(return_value=None)))
+    node.services.draining, current = False, refusal if is_still_refused else None
+    node.services.callers.reader.authorise.side_effect = [refusal, current]
+    assert await local.LocalPartition(node).admit(Call("TerminateWfRun", "t", "ada"), b"") == current
