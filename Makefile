@@ -52,7 +52,7 @@ layers: setup ## import-linter: the order of packages
 
 # Tests that wait for real processes, sockets and timers leave CPU time unused. The checks that only compute run
 # concurrently with them, at a low priority, so that they cannot cause a timeout.
-COMPUTING := tests/engine tests/sim tests/workflows tests/house tests/contract tests/scenarios tests/hazards \
+COMPUTING := tests/engine tests/limits tests/sim tests/workflows tests/house tests/contract tests/scenarios tests/hazards \
 	tests/mutants tests/linearisability tests/unit/statemachine
 
 test: lint layers ## Everything that CI checks

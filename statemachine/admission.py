@@ -7,17 +7,22 @@ A field that creates a name has a short limit. A field that refers to an object 
 an object from before a limit can still be read, run and deleted.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Hashable, Iterable, Iterator, Mapping
 from functools import cache
-from typing import Any, Final, NamedTuple, TypeVar
+from operator import attrgetter
+from typing import Any, Final, NamedTuple, TypeVar, cast
 
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
+from google.protobuf.descriptor_pb2 import DescriptorProto
 from google.protobuf.message import DecodeError, Message
 
 from konik.api.pb.enums_pb2 import TASK_ERROR, TASK_OUTPUT_SERDE_ERROR, TASK_PENDING, TASK_RUNNING
+from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.statemachine.limits import DEFINITION_MESSAGES_MAX, OBJECT_BYTES_MAX
 from konik.statemachine.rejection import Code, Rejection, invalid
+from konik.statemachine.requests import altered
+from konik.statemachine.values import work
 
 M = TypeVar("M", bound=Message)
 
@@ -149,6 +154,7 @@ _FIELDS_BY_LIMIT: Final = {
         WaitForThreadsNode.ThreadsToWaitFor.threads WaitForThreadsNode.per_thread_failure_handlers
         UserTaskNode.actions UTActionTrigger.UTATask.mutations RunChildWfNode.inputs
         VariableAssignment.FormatString.args InlineStructBuilder.fields MapBuilder.entries
+        InlineStruct.fields InlineStructDef.fields
         PutWorkflowMigrationPlanRequest.thread_migrations ThreadMigrationPlanRequest.node_migrations
         ApplyWorkflowMigrationPlanRequest.migration_vars_by_thread MigrationVars.var_assignment_by_var_name
         WfSpecVersionMigration.thread_spec_migrations ThreadSpecMigration.node_migrations
@@ -157,7 +163,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutPrincipalRequest.per_tenant_acls ServerACLs.acls
         AwaitWorkflowEventRequest.workflow_events_to_ignore HeldAttempts.attempts
     """,
-    VALUE_ITEMS_MAX: "Array.items Map.entries InlineStruct.fields InlineStructDef.fields",
+    VALUE_ITEMS_MAX: "Array.items Map.entries",
 }
 
 FIELDS: Final[Mapping[str, Limit]] = {
@@ -172,14 +178,14 @@ DEPTH_MAX: Final = 100
 class Totals(NamedTuple):
     """The limits of a whole request, which bound the product of its nested lists."""
 
-    bytes_max: int = 4 << 20
+    bytes_max: int = 2 << 20
     parts_max: int = 100_000
     """Messages, and items of lists and maps."""
-    json_elements_max: int = OBJECT_BYTES_MAX
-    """Commas and opening brackets in all its JSON values. No document that can be stored has more."""
+    json_elements_max: int = 600_000
+    """In all its JSON values together. It is more than the numbers that fit into one stored object."""
 
 
-_WITH_VALUES: Final = Totals(parts_max=VALUE_ITEMS_MAX.most + 1_000)
+_WITH_VALUES: Final = Totals(bytes_max=4 << 20, parts_max=VALUE_ITEMS_MAX.most + 1_000)
 
 TOTALS: Final[Mapping[str, Totals]] = {
     "RunWfRequest": _WITH_VALUES._replace(bytes_max=8 << 20),  # Each input is stored on its own.
@@ -195,26 +201,20 @@ TOTALS: Final[Mapping[str, Totals]] = {
 
 
 def read(kind: type[M], raw: bytes) -> M:
-    """Parses and checks a request. Raises Rejection, naming the field, its size and its limit.
+    """Checks and parses a request. Raises Rejection, naming the field, its size and its limit.
 
     A task's report that exceeds a limit becomes a report of that failure instead. Workers resend a refused report, and
     its task would wait for its timeout.
     """
-    rules = _rules(kind.DESCRIPTOR)
-    if len(raw) > rules.totals.bytes_max and kind is not ReportTaskRun:
-        raise _too_large(kind, len(raw), rules.totals.bytes_max, "bytes")
-    try:
-        request = kind.FromString(raw)
-    except DecodeError:
-        cause = f"it is malformed, or nests more than {DEPTH_MAX} messages"
-        raise invalid(f"the request cannot be read as {kind.DESCRIPTOR.name}: {cause}") from None
+    rules = _rules(cast("Hashable", kind))
     if len(raw) > rules.safe_bytes:
         try:
-            _check(request, len(raw), rules)
+            _check(raw, rules)
         except Rejection as rejection:
-            if not isinstance(request, ReportTaskRun):
+            if kind is not ReportTaskRun:
                 raise
-            _replace_result(request, rejection.message)
+            raw = _without_result(raw, rejection.message)
+    request = _parse(kind, raw)
     request.DiscardUnknownFields()
     return request
 
@@ -227,18 +227,28 @@ def canonical(kind: type[Message], raw: bytes) -> bytes:
 def canonical_report(report: ReportTaskRun) -> bytes:
     """Like `canonical`, for one of the reports in a WorkRequest. `read` leaves them unchecked."""
     raw = report.SerializeToString(deterministic=True)
-    return raw if len(raw) <= _rules(ReportTaskRun.DESCRIPTOR).safe_bytes else canonical(ReportTaskRun, raw)
+    return raw if len(raw) <= _rules(ReportTaskRun).safe_bytes else canonical(ReportTaskRun, raw)
 
 
-def _replace_result(report: ReportTaskRun, reason: str) -> None:
-    """Gives the report the result that LittleHorse gives one that is too large. Raises Rejection for a bad id."""
-    report.ClearField("result")
-    report.ClearField("log_output")
+def _parse(kind: type[M], raw: bytes) -> M:
+    try:
+        return kind.FromString(raw)
+    except DecodeError:
+        cause = f"it is malformed, or nests more than {DEPTH_MAX} messages"
+        raise invalid(f"the request cannot be read as {kind.DESCRIPTOR.name}: {cause}") from None
+
+
+def _without_result(raw: bytes, reason: str) -> bytes:
+    """Gives a report the result that LittleHorse gives one that is too large. Raises Rejection for a bad id."""
+    report: Any = _parse(_rules(ReportTaskRun).plain, raw)
+    _check(report.task_run_id.SerializeToString(), _rules(TaskRunId))
+    for field in ("output", "error", "exception", "log_output"):
+        report.ClearField(field)
     if report.status not in (TASK_RUNNING, TASK_PENDING):
         report.status, report.error.type = TASK_OUTPUT_SERDE_ERROR, TASK_ERROR
         message = f"RESOURCE_EXHAUSTED: the report is too large to be stored: {reason}"
         report.error.message = report.log_output.str = message
-    _check(report.task_run_id, report.task_run_id.ByteSize(), _rules(report.task_run_id.DESCRIPTOR))
+    return bytes(report.SerializeToString())
 
 
 class _Rule(NamedTuple):
@@ -257,6 +267,8 @@ class _Rule(NamedTuple):
 class _Rules(NamedTuple):
     """What is checked in one type of request."""
 
+    plain: type[Message]
+    """The request without maps. protobuf needs seconds to build a huge map, so the limits are checked before that."""
     totals: Totals
     fields: Mapping[FieldDescriptor, _Rule]
     safe_bytes: int
@@ -265,61 +277,75 @@ class _Rules(NamedTuple):
     """The same for the limits within each type of message. In a smaller request, such a message is skipped."""
 
 
-def _check(request: Message, size: int, rules: _Rules) -> None:
+def _check(raw: bytes, rules: _Rules) -> None:
     """Checks the lengths of all lists on one level before it enters any of them, so it stops early."""
-    totals, level, parts, json_elements = rules.totals, [[request]], 0, 0
+    size, totals, parts, json_elements = len(raw), rules.totals, 0, 0
     if size > totals.bytes_max:
-        raise _too_large(request, size, totals.bytes_max, "bytes")
+        raise _too_large(rules, size, totals.bytes_max, "bytes")
+    level: list[Iterable[Message]] = [(_parse(rules.plain, raw),)]
     while level:
-        below: list[Any] = []
-        for field, value in (each for messages in level for message in messages for each in message.ListFields()):
+        above, level = level, []
+        for field, value in (each for messages in above for message in messages for each in message.ListFields()):
             if (rule := rules.fields.get(field)) is None:
                 continue
             name, items, text, inner, is_map = rule
-            if items is not None and len(value) > items.most:
+            if items is None:
+                value = (value,)
+            elif len(value) > items.most:
                 raise _exceeded(name, len(value), items)
-            parts += 1 if items is None and inner is not None else 0 if items is None else len(value)
-            if parts > totals.parts_max:
-                raise _too_large(request, parts, totals.parts_max, "or more messages and list items")
+            if (items or inner) and (parts := parts + len(value)) > totals.parts_max:
+                raise _too_large(rules, parts, totals.parts_max, "or more messages and list items")
             if text is not None and size > text.most:
-                _check_texts(rule, text, (value,) if items is None else value)
-            if text is JSON_BYTES_MAX and size > totals.json_elements_max:
-                json_elements += value.count(",") + value.count("[") + value.count("{")
+                _check_texts(rule, text, map(attrgetter(_MAP_KEY), value) if is_map else value)
+            if text is JSON_BYTES_MAX:
+                json_elements += work.json_elements(value[0])
             if inner is not None and size > rules.safe_bytes_in[inner]:
-                below.append((value,) if items is None else value.values() if is_map else value)
-        level = below
+                level.append(map(attrgetter("value"), value) if is_map else value)
     if json_elements > totals.json_elements_max:
-        raise _too_large(request, json_elements, totals.json_elements_max, "JSON elements")
+        raise _too_large(rules, json_elements, totals.json_elements_max, "JSON elements")
 
 
-def _check_texts(rule: _Rule, limit: Limit, texts: Any) -> None:
+def _check_texts(rule: _Rule, limit: Limit, texts: Iterable[str | bytes]) -> None:
     for text in texts:
-        if 4 * len(text) > limit.most and (size := len(text if text.isascii() else _encoded(text))) > limit.most:
+        if 4 * len(text) > limit.most and (size := len(text.encode() if isinstance(text, str) else text)) > limit.most:
             place = "" if rule.items is None else "a key of " if rule.is_map else "an item of "
             raise _exceeded(place + rule.name, size, limit)
-
-
-def _encoded(text: str | bytes) -> bytes:
-    return text.encode() if isinstance(text, str) else text
 
 
 def _exceeded(what: str, size: int, limit: Limit) -> Rejection:
     return Rejection(limit.code, f"{what} has {size:,} {limit.unit}; the limit is {limit.most:,}")
 
 
-def _too_large(request: Message | type[Message], size: int, most: int, unit: str) -> Rejection:
-    return _exceeded(f"the {request.DESCRIPTOR.name}", size, Limit(most, unit, Code.RESOURCE_EXHAUSTED))
+def _too_large(rules: _Rules, size: int, most: int, unit: str) -> Rejection:
+    return _exceeded(f"the {rules.plain.DESCRIPTOR.name}", size, Limit(most, unit, Code.RESOURCE_EXHAUSTED))
+
+
+_MAP_KEY: Final = "key_of_map"
+
+
+def _make_plain(messages: Iterable[DescriptorProto]) -> None:
+    """Turns maps into lists of entries, and members of a oneof into ordinary fields, which displace nothing."""
+    for message in messages:
+        if message.options.map_entry:
+            message.options.map_entry, message.field[0].name = False, _MAP_KEY
+        del message.oneof_decl[:]
+        for field in message.field:
+            field.ClearField("oneof_index")
+            field.ClearField("proto3_optional")
+        _make_plain(message.nested_type)
 
 
 @cache
-def _rules(request: Descriptor) -> _Rules:
+def _rules(kind: type[Message]) -> _Rules:
+    plain = altered(kind, lambda file: _make_plain(file.message_type))
+    request: Any = plain.DESCRIPTOR
     totals = TOTALS.get(request.name, Totals())
     fields = dict(_rules_within(request))
     safe_bytes_in = {
         message: min((*totals, *(limit.most for _, rule in _rules_within(message) for limit in rule[1:3] if limit)))
         for message in {request, *(rule.inner for rule in fields.values() if rule.inner)}
     }
-    return _Rules(totals, fields, safe_bytes_in[request], safe_bytes_in)
+    return _Rules(plain, totals, fields, safe_bytes_in[request], safe_bytes_in)
 
 
 def _rules_within(root: Descriptor) -> Iterator[tuple[FieldDescriptor, _Rule]]:
@@ -338,9 +364,9 @@ def _rules_within(root: Descriptor) -> Iterator[tuple[FieldDescriptor, _Rule]]:
 @cache
 def _rule(field: FieldDescriptor) -> _Rule:
     name, inner = field.full_name.removeprefix("konik.v1."), field.message_type
-    if is_map := inner is not None and inner.GetOptions().map_entry:
+    if is_map := inner is not None and _MAP_KEY in inner.fields_by_name:
         inner = inner.fields_by_name["value"].message_type
-    if inner is ReportTaskRun.DESCRIPTOR:
+    if name == "WorkRequest.reports":
         inner = None  # One report must not end its stream.
     if field.is_repeated:
         return _Rule(name, FIELDS.get(name), FIELDS.get(f"{name}[]"), inner, is_map)

@@ -11,7 +11,7 @@ from google.protobuf.message import Message
 
 from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.struct_def_pb2 import StructDef
-from konik.statemachine import limits, meta
+from konik.statemachine import limits, meta, version
 from konik.statemachine.budget import FuelBudget
 from konik.statemachine.entry import Command, Effect
 from konik.statemachine.indexing import index_entries
@@ -33,6 +33,7 @@ from konik.statemachine.storage.tables import (
 from konik.statemachine.storage.transaction import Readable, Transaction, View
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import Routing
+from konik.statemachine.values import work
 from konik.statemachine.values.struct_defs import LATEST
 
 M = TypeVar("M", bound=Message)
@@ -132,6 +133,8 @@ class Reader:
         """Returns whether the query has used up its time on the event loop. Always False for a command."""
         self.loaded_bytes = 0
         """The total size of the objects that the query has loaded, as a measure of its work."""
+        self.work = 0
+        """What `spend` has counted."""
 
     @property
     def routing(self) -> Routing:
@@ -142,6 +145,12 @@ class Reader:
     def is_partitioned(self) -> bool:
         """Whether the state has a routing table. Without one, this log holds every home."""
         return self.routing is not routing.SINGLE
+
+    def spend(self, units: int) -> None:
+        """Counts work. Raises WorkExceeded. The count must not depend on what is cached across transactions."""
+        self.work += units
+        if self.work > limits.WORK_PER_TRANSACTION_MAX and version.WORK_LIMITS.is_active(self.txn):
+            raise work.WorkExceeded
 
     def require(self, permission: Permission, name: str) -> None:
         """Raises PERMISSION_DENIED unless the caller also has this permission, for an object besides the subject."""
@@ -281,7 +290,9 @@ class Context(Reader):
         The size is checked now instead of at the flush, so that the code that creates the object can handle the
         Rejection.
         """
-        self.require_capacity(table, message.ByteSize() + grows_by)
+        size = message.ByteSize()
+        self.require_capacity(table, size + grows_by)
+        self.spend(work.PER_OBJECT + size // work.STORED_BYTES_PER_UNIT)
         self.save(table, key, message)
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -327,7 +338,7 @@ class Context(Reader):
 
     def reuse(self, tenant: str) -> "Context":
         """Resets this committed context for the next transaction, which usually needs the same loaded objects."""
-        self.tenant = tenant
+        self.tenant, self.work = tenant, 0
         self.sent, self.effects, self.counted, self.bytes_max = [], [], [], limits.OBJECT_BYTES_MAX
         if len(self._slots) > limits.OBJECTS_HELD_MAX:
             self._slots = {}

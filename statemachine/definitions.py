@@ -29,6 +29,7 @@ from konik.statemachine.storage.tables import (
     wf_spec_prefix,
     workflow_event_def_key,
 )
+from konik.statemachine.values import work
 
 
 class StoredDefinitions:
@@ -43,6 +44,9 @@ class StoredDefinitions:
     def external_event_def(self, name: str) -> ExternalEventDef | None:
         return self._reader.load(EXTERNAL_EVENT_DEFS, external_event_def_key(self._reader.tenant, name))
 
+    def spend(self, units: int) -> None:
+        self._reader.spend(units)
+
     def struct_def(self, id: StructDefId) -> StructDef | None:
         return self._reader.struct_def(id)
 
@@ -56,6 +60,7 @@ class StoredDefinitions:
     def user_task_def(self, name: str, version: int | None) -> UserTaskDef | None:
         if version is None:
             raw = _first(self._reader, user_task_def_prefix(self._reader.tenant, name))
+            self.spend(len(raw or b"") // work.STORED_BYTES_PER_UNIT)
             return None if raw is None else USER_TASK_DEFS.parse(raw)
         if version < 0:
             return None

@@ -118,6 +118,12 @@ PASSES_PER_COMMAND_MAX = 512
 SENT_PER_ENTRY_MAX = 1_000
 """Messages that an entry delivers in each phase (timers, deferred messages, commands): about 0.1 s each."""
 
+WORK_PER_TRANSACTION_MAX = 10_000_000
+"""The work of one transaction or query outside programs, in the units of `values/work.py`."""
+
+WORK_PER_PHASE_MAX = 2_000_000
+"""The work after which an entry leaves the remaining timers and messages of a phase to later entries."""
+
 SPOOL_RECORDS_MAX = 100_000
 SPOOL_BYTES_MAX = 256 << 20
 """What may wait for other partitions, in an outbox or as definition updates. Beyond it, new work is refused."""

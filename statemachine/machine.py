@@ -44,6 +44,7 @@ from konik.statemachine.entry import (
     Result,
     TransactionOutput,
     ok,
+    refused,
     rejected,
 )
 from konik.statemachine.metrics import counters
@@ -65,8 +66,14 @@ from konik.statemachine.storage.tables import DEFERRED
 from konik.statemachine.storage.transaction import View
 from konik.statemachine.timing import timers
 from konik.statemachine.topology import routes, routing
+from konik.statemachine.values.work import WorkExceeded
 
 _INTERNAL = "An unexpected internal error occurred; the log of the server has the details."
+
+_TOO_MUCH_WORK = (
+    f"the request or step needs more than {limits.WORK_PER_TRANSACTION_MAX:,} units of work at once; use fewer or "
+    "smaller values, or compute them in a task"
+)
 
 _PROCESS_ERRORS = (MemoryError, OSError, version.UnknownVersion)
 """Errors of the process, not of one transaction. The node must stop before the entry counts as applied."""
@@ -188,7 +195,7 @@ class Machine:
         self._budget.begin_phase()
         yield from self._fire_timers(progress)
         yield from self._deliver_deferred(progress)
-        progress.messages_left = limits.SENT_PER_ENTRY_MAX
+        progress.begin_phase()
         self._budget.begin_phase()
         for command in entry.commands:
             self._budget.begin_command()
@@ -281,6 +288,8 @@ class Machine:
             return ok(self._stored(answer) if isinstance(answer, StoredAnswer) else answer.SerializeToString())
         except Rejection as rejection:
             return rejected(rejection)
+        except WorkExceeded:
+            return refused(Code.RESOURCE_EXHAUSTED, _TOO_MUCH_WORK)
 
     def undelivered(self, node: str, nonce: bytes) -> list[Delivery]:
         """Returns the attempts that are assigned to the process's tickets and not confirmed as delivered.
@@ -304,9 +313,16 @@ class Machine:
         self._view = self._split.current
         yield TransactionOutput(None, None, effects)
 
+    def _has_capacity(self, progress: "_Progress") -> bool:
+        """Whether the phase may do more work that no caller waits for. The rest is due at the next entry."""
+        return progress.work <= limits.WORK_PER_PHASE_MAX or not version.WORK_LIMITS.is_active(self._view)
+
+    def _may_deliver(self, progress: "_Progress") -> bool:
+        return progress.messages_left > 0 and self._has_capacity(progress)
+
     def _fire_timers(self, progress: "_Progress") -> Iterator[TransactionOutput]:
-        progress.messages_left = limits.SENT_PER_ENTRY_MAX
-        while (found := timers.first(self._view, progress.time_ms)) is not None:
+        progress.begin_phase()
+        while self._has_capacity(progress) and (found := timers.first(self._view, progress.time_ms)) is not None:
             key, timer = found
             timers.take(self._view, key)
             context = self._context(timer.tenant, "", timers.due_of(key), progress.index, progress.used)
@@ -316,8 +332,8 @@ class Machine:
 
     def _deliver_deferred(self, progress: "_Progress") -> Iterator[TransactionOutput]:
         """Delivers the messages that earlier entries deferred, up to this entry's limit."""
-        progress.messages_left = limits.SENT_PER_ENTRY_MAX
-        while progress.messages_left > 0 and (found := self._first_deferred()) is not None:
+        progress.begin_phase()
+        while self._may_deliver(progress) and (found := self._first_deferred()) is not None:
             key, raw = found
             self._view.delete(key)
             deferred = DEFERRED.parse(raw)
@@ -391,7 +407,7 @@ class Machine:
         entry takes, even if the chain of messages never ends.
         """
         pending = deque(context.sent)
-        while pending and progress.messages_left > 0:
+        while pending and self._may_deliver(progress):
             progress.messages_left -= 1
             tenant, name, request = pending.popleft()
             kind = messages.KINDS[name]
@@ -445,16 +461,20 @@ class Machine:
                 definitions.record(context)
             if context.sent and context.routing is not routing.SINGLE:
                 outbox.post(context)
-        except Rejection:
+        except (Rejection, WorkExceeded) as error:
             context.roll_back()
             progress.used = context.counter
+            progress.work += context.work
             self._charge(context)
+            if isinstance(error, WorkExceeded):
+                raise Rejection(Code.RESOURCE_EXHAUSTED, _TOO_MUCH_WORK) from None
             raise
         except Exception as error:
             context.roll_back()
             raise self._internal_error(progress, subject if isinstance(subject, Command) else None, error) from error
         context.commit()
         progress.used = context.counter
+        progress.work += context.work
         if context.counted:
             progress.counted += context.counted
         if context.fuel:
@@ -490,8 +510,8 @@ class _Progress:
     its numbers. One that met an internal error gives them back, because replicas may have failed at different points of
     it.
 
-    `messages_left` is how many messages the current phase may still deliver. `counted` collects the status changes for
-    the metric windows.
+    `messages_left` is how many messages the current phase may still deliver, and `work` is what it has spent. `counted`
+    collects the status changes for the metric windows.
     """
 
     index: int
@@ -500,6 +520,10 @@ class _Progress:
     transactions: int = 0
     messages_left: int = 0
     counted: list[Counted] = field(default_factory=list)
+    work: int = 0
+
+    def begin_phase(self) -> None:
+        self.messages_left, self.work = limits.SENT_PER_ENTRY_MAX, 0
 
 
 def _on_timer_failed(context: Context, timer: Timer, reason: str) -> None:

@@ -78,6 +78,8 @@ SUPERSEDED_REGISTRATION: Final = Change(3)
 
 A WfSpec without a module may have a fingerprint, with which a rollback marks its copy.
 """
+WORK_LIMITS: Final = Change(3)
+"""The work of a transaction outside programs has a limit, and an entry defers what follows much work."""
 
 
 class UnknownVersion(Exception):

@@ -60,7 +60,7 @@ def put_workflow_migration_plan(context: Context, request: PutWorkflowMigrationP
     destination, source = _require_spec(context, new, "Destination"), _require_spec(context, old, "Source")
     plan = WorkflowMigrationPlan(old_wfSpec=old, major_version=new.major_version, revision=new.revision)
     plan.workflow_migration_plan_id.name = request.name
-    for name, migration in migrations.checked(request.thread_migrations, source, destination).items():
+    for name, migration in migrations.checked(request.thread_migrations, source, destination, context).items():
         plan.thread_migrations[name].CopyFrom(migration)
     missing_variables(context, plan)
     key = migration_plan_key(context.tenant, plan.workflow_migration_plan_id)
@@ -79,7 +79,7 @@ def missing_variables(context: Context, plan: WorkflowMigrationPlan) -> list[str
     """Returns the variables for which a run with a module needs values. Raises FAILED_PRECONDITION for a bad plan."""
     old, new = (context.plan(wf_spec_key(context.tenant, id)) for id in (plan.old_wfSpec, wf_runs.destination(plan)))
     assert old is not None and new is not None, "the versions of a plan exist when it is stored"
-    return migrations.missing_variables(plan.thread_migrations, old, new)
+    return migrations.missing_variables(plan.thread_migrations, old, new, context)
 
 
 def _require_spec(context: Context, id: WfSpecId, role: str) -> WfSpec:

@@ -1,5 +1,6 @@
 """ReportTask, and the timers for an attempt's timeout and backoff. `runs/tasks/attempts.py` schedules the retries."""
 
+from contextlib import suppress
 from operator import attrgetter
 
 from google.protobuf.empty_pb2 import Empty
@@ -34,6 +35,7 @@ from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
 from konik.statemachine.timing import timers
 from konik.statemachine.values.errors import InvalidValue, MalformedJson
 from konik.statemachine.values.ingest import ingest, ingest_output
+from konik.statemachine.values.work import WorkExceeded
 
 
 # LittleHorse's workers retry a report only at the node that gave them the task, so a draining node must accept it.
@@ -107,9 +109,10 @@ def _status(request: ReportTaskRun) -> TaskStatus:
 def _record(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatus:
     """Stores the result, and returns the attempt's status. An unusable output overrides the reported status."""
     if request.ByteSize() <= limits.OBJECT_BYTES_MAX:
-        status = _copy_result(task, request, status)
-        if history.trim(task.task_run):
-            return status
+        with suppress(WorkExceeded):  # A worker would resend a refused report.
+            status = _copy_result(task, request, status)
+            if history.trim(task.task_run):
+                return status
     for field in ("log_output", "output", "error", "exception"):
         task.attempt.ClearField(field)
     message = "RESOURCE_EXHAUSTED: the report is too large to be stored"

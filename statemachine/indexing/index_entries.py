@@ -30,6 +30,8 @@ def update(context: IndexedContext, table: Table[Any], stored: bytes | None, mes
     now = None if message is None or indexed.status is None else indexed.status(message)
     if was is not None and now == was:
         return now
+    if indexed.work is not None and message is not None:
+        context.spend(indexed.work(context, message))
     facts = None if message is None else indexed.facts(context, message)
     if facts is None:
         if message is None and stored is not None:  # Whether an object is indexed never changes.

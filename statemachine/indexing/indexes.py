@@ -54,7 +54,7 @@ from konik.statemachine.storage.tables import (
     wf_spec_key,
 )
 from konik.statemachine.storage.transaction import Transaction
-from konik.statemachine.values.text.render import index_texts
+from konik.statemachine.values.text.render import index_texts, indexing_work
 
 M = TypeVar("M", bound=Message)
 
@@ -102,6 +102,8 @@ class IndexedContext(Protocol):
 
     def plan(self, key: bytes) -> Plan | None: ...
 
+    def spend(self, units: int) -> None: ...
+
 
 @dataclass(frozen=True)
 class Indexed(Generic[M]):
@@ -116,6 +118,8 @@ class Indexed(Generic[M]):
     status: Callable[[M], Any] | None = None
     """Returns the last of the facts, if the others rarely change. Code that changes one calls `Context.reindex`."""
     id: Callable[[M], Message] = attrgetter("id")
+    work: Callable[[IndexedContext, M], int] | None = None
+    """For an object with any number of entries: the work of writing them. Deleting them is never refused."""
 
 
 # Each of these functions returns the key prefix that a search scans. An argument of None matches any value.
@@ -157,7 +161,7 @@ def variables(
     return _variables_of_name(tenant, wf_spec, name) + bounded_text(text) + version(major, revision)
 
 
-@lru_cache(maxsize=CACHED_GROUPS)
+@keys.cached(CACHED_GROUPS)
 def _variables_of_name(tenant: str, wf_spec: str, name: str) -> bytes:
     return under(tenant, _VARIABLE, wf_spec) + bounded_text(name)
 
@@ -301,6 +305,14 @@ def _variable_facts(context: IndexedContext, variable: Variable) -> Facts | None
     return _version_of(spec), tuple(texts)
 
 
+def _variable_work(context: IndexedContext, variable: Variable) -> int:
+    if variable.value.WhichOneof("value") not in ("json_obj", "json_arr"):
+        return 0
+    plan = context.plan(wf_spec_key(context.tenant, variable.wf_spec_id))
+    declared = None if plan is None else plan.variables.get(variable.id.name)
+    return indexing_work(variable.value) if declared and (declared.searchable or declared.json_indexes) else 0
+
+
 def _variable_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
     (wf_spec, major, revision), texts = facts
     return tuple(variables(tenant, wf_spec, name, text, major, revision) for name, text in texts)
@@ -426,6 +438,7 @@ INDEXED: Final[dict[Table[Any], Indexed[Any]]] = {
     ),
     VARIABLES: Indexed(
         facts=_variable_facts,
+        work=_variable_work,
         groups=_variable_groups,
         created=lambda variable: variable.created_at,
         id_text=_variable_text,

@@ -1,6 +1,5 @@
 """The subject of a metric window: a version of a WfSpec, a TaskDef, a whole tenant, or a quota."""
 
-from functools import lru_cache
 from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import QUOTA_USAGE_METRIC, TASK_METRIC, WORKFLOW_METRIC, MetricWindowType
@@ -45,7 +44,7 @@ class Subject(NamedTuple):
         return _key(*self)
 
 
-@lru_cache(maxsize=4096)
+@keys.cached(4096)
 def _key(tenant: str, type: MetricWindowType, name: str, major: int, revision: int) -> bytes:
     numbers = keys.number(major) + keys.number(revision)
     return keys.text(tenant) + keys.number(type) + keys.text(name) + numbers

@@ -108,6 +108,7 @@ class Dataflow:
         self._summaries: dict[str, _Point] = {}
         self._exits = defaultdict[_Point, list[list[tuple[_Point, Any]]]](list)
         """For the entry of a node, the assignments to temporaries that precede each `exit` to it."""
+        self._predecessors = defaultdict[str, list[Node]](list)
         self._visits = 0
         self._handlers_read = set[str]().union(
             *(self._thread_summary(each.handler_spec_name).reads for each in self._thread.interrupt_defs)
@@ -133,8 +134,7 @@ class Dataflow:
 
     def preamble(self, node_name: str) -> Preamble | None:
         """Returns None if the step has no preamble, or can be reached in several ways."""
-        ways, nodes = self._exits[self._entries[node_name]], self._thread.nodes.values()
-        before = [node for node in nodes if any(edge.sink_node_name == node_name for edge in node.outgoing_edges)]
+        ways, before = self._exits[self._entries[node_name]], self._predecessors[node_name]
         if len(before) != 1 or len(ways) != 1 or not ways[0]:
             return None
         position = f"before {node_name}"
@@ -167,6 +167,8 @@ class Dataflow:
 
     def _add_node(self, name: str, node: Node) -> None:
         entry = self._entries[name]
+        for sink in {edge.sink_node_name for edge in node.outgoing_edges}:
+            self._predecessors[sink].append(node)
         sinks = [self._entries[edge.sink_node_name] for edge in node.outgoing_edges]
         failed = _Point(successors=[self._entries[edge.sink_node_name] for edge in node.failure_edges])
         failed.writes.append(NameWrite(OUTCOME, "failure"))

@@ -1,5 +1,6 @@
 """Checks migration plans, which move a WfRun from one version of its WfSpec to another."""
 
+from collections import defaultdict
 from collections.abc import Mapping
 
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
@@ -14,6 +15,7 @@ from konik.statemachine.plan.carryover import carryover
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.rejection import failed_precondition, invalid
+from konik.statemachine.values import work
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.static.inference import variables_used
@@ -24,7 +26,7 @@ _PASSED_AT_ONCE = frozenset(("entrypoint", "exit", "nop"))
 
 
 def checked(
-    migrations: Mapping[str, ThreadMigrationPlanRequest], source: WfSpec, destination: WfSpec
+    migrations: Mapping[str, ThreadMigrationPlanRequest], source: WfSpec, destination: WfSpec, meter: work.WorkMeter
 ) -> dict[str, ThreadMigrationPlan]:
     """Returns the migration of each thread, with the threads that must migrate before it.
 
@@ -40,17 +42,19 @@ def checked(
     for name in sorted(migrations):
         _check_thread(name, migrations[name], source, destination)
     targets = {migration.new_thread_name for migration in migrations.values()}
-    found = {}
+    dependencies, found = _Dependencies(source, destination, targets, meter), {}
     for name in sorted(migrations):
         new = migrations[name].new_thread_name
         plan = ThreadMigrationPlan(new_thread_name=new, node_migrations=migrations[name].node_migrations)
         if not source.module:
-            plan.thread_spec_dependencies.extend(_dependencies(name, new, source, destination, targets))
+            plan.thread_spec_dependencies.extend(dependencies.of(name, new))
         found[name] = plan
     return found
 
 
-def missing_variables(migrations: Mapping[str, ThreadMigrationPlan], old: Plan, new: Plan) -> list[str]:
+def missing_variables(
+    migrations: Mapping[str, ThreadMigrationPlan], old: Plan, new: Plan, meter: work.WorkMeter
+) -> list[str]:
     """Checks a plan between WfSpecs with modules, and returns the variables that need a value when it is applied.
 
     Raises FAILED_PRECONDITION.
@@ -58,6 +62,8 @@ def missing_variables(migrations: Mapping[str, ThreadMigrationPlan], old: Plan, 
     if not old.spec.module:
         return []
     missing = set()
+    names = sum(len(plan.programs.owned[plan.entrypoint.name]) for plan in (old, new))
+    classes = len(old.programs.module.definitions.classes)
     for thread in sorted(migrations):
         nodes = migrations[thread].node_migrations
         if nodes and thread != old.entrypoint.name:
@@ -66,6 +72,7 @@ def missing_variables(migrations: Mapping[str, ThreadMigrationPlan], old: Plan, 
                 f"the old version. Name a node of thread {old.entrypoint.name} that follows them"
             )
         for source in sorted(nodes):
+            meter.spend((names + classes) * work.PER_PART)
             missing.update(carryover(old, source, new, nodes[source].new_node_name).missing)
     before, after = old.programs.module.definitions.classes, new.programs.module.definitions.classes
     if (problem := next(class_changes.incompatibilities(before, after), None)) is not None:
@@ -127,32 +134,50 @@ def _node(thread: tuple[str, ThreadSpec], name: str, which: str) -> Node:
     return thread[1].nodes[name]
 
 
-def _dependencies(old: str, new: str, source: WfSpec, destination: WfSpec, targets: set[str]) -> list[str]:
-    """Returns the destination threads that must migrate first, because they own new variables that this one reads."""
-    visible = _visible(old, source)
-    owners = {v.var_def.name: name for name, spec in destination.thread_specs.items() for v in spec.variable_defs}
-    needed = set()
-    for variable in sorted(variables_used(destination.thread_specs[new])):
-        owner = owners[variable]
-        if variable in visible or owner == new:
-            continue
-        if owner not in targets:
-            raise failed_precondition(
-                f"The variable '{variable}' is required by destination thread '{new}' but the thread that defines it "
-                f"('{owner}') is not included in this migration plan"
-            )
-        needed.add(owner)
-    return sorted(needed)
+class _Dependencies:
+    """Finds the threads that must migrate before another one. It reads each WfSpec once, for all threads of a plan."""
 
+    def __init__(self, source: WfSpec, destination: WfSpec, targets: set[str], meter: work.WorkMeter) -> None:
+        self._targets, self._meter = targets, meter
+        self._used = {name: sorted(variables_used(destination.thread_specs[name])) for name in targets}
+        self._owners = {
+            each.var_def.name: name
+            for name, thread in destination.thread_specs.items()
+            for each in thread.variable_defs
+        }
+        self._declared = {
+            name: [each.var_def.name for each in thread.variable_defs] for name, thread in source.thread_specs.items()
+        }
+        self._starters = defaultdict[str, list[str]](list)
+        for name, thread in source.thread_specs.items():
+            for started in _started(thread):
+                self._starters[started].append(name)
 
-def _visible(thread: str, spec: WfSpec) -> set[str]:
-    """Returns the variables of the thread and of all its possible ancestors."""
-    starts = {name: _started(each) for name, each in spec.thread_specs.items()}
-    above, new = set(), {thread}
-    while new:
-        above |= new
-        new = {name for name, started in starts.items() if started & new} - above
-    return {variable.var_def.name for name in above for variable in spec.thread_specs[name].variable_defs}
+    def of(self, old: str, new: str) -> list[str]:
+        """Returns the destination threads that must migrate first, because they own new variables that it reads."""
+        visible, needed = self._visible(old), set()
+        self._meter.spend(len(visible) + len(self._used[new]))
+        for variable in self._used[new]:
+            owner = self._owners[variable]
+            if variable in visible or owner == new:
+                continue
+            if owner not in self._targets:
+                raise failed_precondition(
+                    f"The variable '{variable}' is required by destination thread '{new}' but the thread that defines "
+                    f"it ('{owner}') is not included in this migration plan"
+                )
+            needed.add(owner)
+        return sorted(needed)
+
+    def _visible(self, thread: str) -> set[str]:
+        """Returns the variables of the thread, and of all its possible ancestors."""
+        above, pending = {thread}, [thread]
+        while pending:
+            starters = self._starters[pending.pop()]
+            pending += (name for name in starters if name not in above)
+            above.update(starters)
+        self._meter.spend(sum(1 + len(self._starters[name]) for name in above))
+        return {variable for name in above for variable in self._declared[name]}
 
 
 def _started(thread: ThreadSpec) -> set[str]:

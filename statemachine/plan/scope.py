@@ -70,6 +70,9 @@ class ThreadScope:
             self._outputs[name] = self._resolve(name)
         return self._outputs[name]
 
+    def spend(self, units: int) -> None:
+        self.definitions.spend(units)
+
     def struct_def(self, id: StructDefId) -> StructDef | None:
         return self.definitions.struct_def(id)
 

@@ -75,6 +75,9 @@ class Scope:
     def json_path_dialect(self) -> Dialect:
         return Dialect(self._run.plan_of(self._thread).spec.json_path_dialect)
 
+    def spend(self, units: int) -> None:
+        self._run.context.spend(units)
+
     def struct_def(self, id: StructDefId) -> StructDef | None:
         return self._run.context.struct_def(id)
 

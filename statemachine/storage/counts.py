@@ -34,7 +34,7 @@ def node_runs(tenant: str, wf_spec: str | None = None, *version: int) -> bytes:
     return prefix if wf_spec is None else prefix + keys.text(wf_spec) + b"".join(map(keys.number, version))
 
 
-@lru_cache(maxsize=4096)
+@keys.cached(4096)
 def waiting_task_runs(tenant: str, task_def: str) -> bytes:
     """Returns the key of the number of TaskRuns that wait for a worker."""
     return keys.COUNT + keys.text(tenant) + _WAITING_TASK_RUNS + keys.text(task_def)

@@ -4,9 +4,10 @@ A key is a table (one byte) followed by its parts. Numbers have a fixed width. A
 inside, so no encoded string is a prefix of another.
 """
 
-from functools import lru_cache
+from collections.abc import Callable
+from functools import lru_cache, wraps
 from hashlib import blake2b
-from typing import Final
+from typing import Final, ParamSpec, cast
 
 from konik.api.pb.ids_pb2 import WfRunId
 
@@ -110,6 +111,9 @@ PART_INCIDENT_CAUSE = b"\x61"
 
 TEXT_BYTES_MAX = 80
 _TEXT_BYTES_KEPT = 48
+_CACHED_CHARACTERS_MAX = 1_024
+
+P = ParamSpec("P")
 
 LIVE_THREADS: Final = PART_THREAD_SET + b"\x01"
 FAILED_THREADS: Final = PART_THREAD_SET + b"\x02"
@@ -130,7 +134,27 @@ def rare_text(value: str) -> bytes:
     return raw + b"\0"
 
 
-text = lru_cache(maxsize=8192)(rare_text)
+def cached(maxsize: int) -> Callable[[Callable[P, bytes]], Callable[P, bytes]]:
+    """Like `lru_cache`, for a function that makes a key from strings that callers choose.
+
+    A long string empties the cache, which therefore holds at most one of them. A hit costs nothing extra.
+    """
+
+    def decorate(make: Callable[P, bytes]) -> Callable[P, bytes]:
+        @lru_cache(maxsize)
+        @wraps(make)
+        def remembered(*arguments: P.args, **keywords: P.kwargs) -> bytes:
+            for argument in arguments:
+                if isinstance(argument, str) and len(argument) > _CACHED_CHARACTERS_MAX:
+                    remembered.cache_clear()
+            return make(*arguments, **keywords)
+
+        return cast("Callable[P, bytes]", remembered)
+
+    return decorate
+
+
+text = cached(8192)(rare_text)
 """`rare_text` with a cache, for strings that recur, such as names and the ids of active objects."""
 
 

@@ -186,7 +186,7 @@ def wf_spec_key(tenant: str, wf_spec_id: WfSpecId) -> bytes:
     return _wf_spec_key(tenant, wf_spec_id.name, wf_spec_id.major_version, wf_spec_id.revision)
 
 
-@lru_cache(maxsize=1024)
+@keys.cached(1024)
 def _wf_spec_key(tenant: str, name: str, major: int, revision: int) -> bytes:
     return wf_spec_prefix(tenant, name) + keys.descending(major) + keys.descending(revision)
 
@@ -244,7 +244,7 @@ def node_run_key(tenant: str, node_run_id: NodeRunId) -> bytes:
     return keys.wf_run(tenant, node_run_id.wf_run_id) + part
 
 
-@lru_cache(maxsize=4096)
+@keys.cached(4096)
 def task_run_part(guid: str) -> bytes:
     return keys.PART_TASK_RUN + keys.text(guid)
 
@@ -265,7 +265,7 @@ def heartbeat_key(task_run: bytes) -> bytes:
     return task_run[:part] + keys.PART_HEARTBEAT + task_run[part + 1 :]
 
 
-@lru_cache(maxsize=4096)
+@keys.cached(4096)
 def variable_part(thread: int, name: str) -> bytes:
     return keys.PART_VARIABLE + keys.number(thread) + keys.text(name)
 

@@ -5,7 +5,7 @@ StructDef's version and its masked fields, and an array or map has its element t
 """
 
 from konik.api.pb.values_pb2 import Array, InlineMapDef, Map, Struct, TypeDefinition, VariableValue
-from konik.statemachine.values import types
+from konik.statemachine.values import types, work
 from konik.statemachine.values.casts import coerce
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.struct_defs import StructDefs, name_of, required
@@ -58,6 +58,7 @@ def _mismatch(value: VariableValue, declared: TypeDefinition) -> EvaluationError
 
 
 def _array(given: Array, item_type: TypeDefinition, struct_defs: StructDefs) -> Array:
+    struct_defs.spend(item_type.ByteSize() + len(given.items) * work.PER_PART)
     made = Array(element_type=item_type)
     for index, item in enumerate(given.items):
         made.items.append(_part(item, item_type, struct_defs, f"item {index}"))
@@ -65,6 +66,7 @@ def _array(given: Array, item_type: TypeDefinition, struct_defs: StructDefs) -> 
 
 
 def _map(given: Map, declared: InlineMapDef, struct_defs: StructDefs) -> Map:
+    struct_defs.spend(declared.ByteSize() + 2 * len(given.entries) * work.PER_PART)
     made = Map(map_type=declared)
     keys = set()
     for index, entry in enumerate(given.entries):
@@ -84,6 +86,7 @@ def _struct(given: Struct, declared: TypeDefinition, struct_defs: StructDefs) ->
     if struct_def is None:
         raise EvaluationError(f"StructDef {name_of(id)} does not exist.")
     fields, known = given.struct.fields, struct_def.struct_def.fields
+    struct_defs.spend((len(known) + len(fields)) * work.PER_PART)
     place = f"Struct incompatible with StructDef {name_of(id)}"
     for name in required(struct_def.struct_def):
         if name not in fields:

@@ -6,17 +6,20 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.statemachine.limits import TIME_ZONE_BYTES_MAX, WF_RUN_ID_ANCESTORS_MAX
-from konik.statemachine.values import types
+from konik.statemachine.values import types, work
 from konik.statemachine.values.conform import conform
 from konik.statemachine.values.errors import EvaluationError, InvalidValue, MalformedJson
 from konik.statemachine.values.struct_defs import StructDefs, pin, struct_defs_named
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import NULL, ancestors, of_json_arr, of_json_obj, parts, require_depth
+from konik.statemachine.values.work import WorkMeter
 
 _FIRST_SECOND = -62_135_596_800
 """0001-01-01T00:00:00Z, the earliest timestamp that protobuf allows."""
 _LAST_SECOND = 253_402_300_799
 """9999-12-31T23:59:59Z, the latest timestamp that protobuf allows."""
+
+_CONTAINERS = ("struct", "array", "map")
 
 _NO_OBJECT = "Error deserializing JSON Obj"
 _NO_LIST = "Error deserializing JSON Arr"
@@ -31,7 +34,7 @@ def ingest(value: VariableValue, declared: TypeDefinition | None, what: str, str
 
     Raises InvalidValue, or its subclass MalformedJson.
     """
-    checked = _checked(value, what)
+    checked = _checked(value, what, struct_defs)
     if declared is None and (declared := types.own_type(checked)) is not None:
         for id in struct_defs_named(declared):
             pin(id, struct_defs)
@@ -53,38 +56,48 @@ def ingest_output(output: VariableValue, declared: TypeDefinition | None, struct
     return normal
 
 
-def _checked(value: VariableValue, what: str) -> VariableValue:
+def _checked(value: VariableValue, what: str, meter: WorkMeter) -> VariableValue:
     zone = str(value.time_zone)
     if zone and (len(zone.encode()) > TIME_ZONE_BYTES_MAX or not value.HasField("utc_timestamp")):
         raise InvalidValue(f"{what}: only a TIMESTAMP has a time zone, of at most {TIME_ZONE_BYTES_MAX} bytes")
     match value.WhichOneof("value"):
         case "json_obj":
-            return _normal_json(value.json_obj, of_json_obj, f"{what}: {_NO_OBJECT}")
+            return _normal_json(value.json_obj, of_json_obj, f"{what}: {_NO_OBJECT}", meter)
         case "json_arr":
-            return _normal_json(value.json_arr, of_json_arr, f"{what}: {_NO_LIST}")
+            return _normal_json(value.json_arr, of_json_arr, f"{what}: {_NO_LIST}", meter)
         case "utc_timestamp":
             _check_timestamp(value.utc_timestamp, what)
         case "wf_run_id":
             if ancestors(value.wf_run_id) > WF_RUN_ID_ANCESTORS_MAX:
                 raise InvalidValue(f"{what}: a WfRunId has {WF_RUN_ID_ANCESTORS_MAX} ancestors at most")
         case "struct" | "array" | "map":
-            return _checked_container(value, what)
+            return _checked_container(value, what, meter)
     return value
 
 
-def _checked_container(value: VariableValue, what: str) -> VariableValue:
+def _checked_container(value: VariableValue, what: str, meter: WorkMeter) -> VariableValue:
     try:
         require_depth(value)
     except EvaluationError as error:
         raise InvalidValue(f"{what}: {error}") from error
     made = VariableValue()
     made.CopyFrom(value)
-    for part in parts(made):
-        part.CopyFrom(_checked(part, what))
+    meter.spend(made.ByteSize() // work.WALKED_BYTES_PER_UNIT)
+    _check_parts(made, what, meter)
     return made
 
 
-def _normal_json(text: str, make: Callable[[str], VariableValue], refusal: str) -> VariableValue:
+def _check_parts(container: VariableValue, what: str, meter: WorkMeter) -> None:
+    """Normalises the parts in place, so that none is copied once for each level above it."""
+    for part in parts(container):
+        if part.WhichOneof("value") in _CONTAINERS and not part.time_zone:
+            _check_parts(part, what, meter)
+        else:
+            part.CopyFrom(_checked(part, what, meter))
+
+
+def _normal_json(text: str, make: Callable[[str], VariableValue], refusal: str, meter: WorkMeter) -> VariableValue:
+    meter.spend(len(text) // work.COPIED_BYTES_PER_UNIT + work.json_elements(text) * work.PER_WRITTEN_ELEMENT)
     try:
         document = json_text.parse(text)
         return NULL if document is None else make(json_text.write(document))

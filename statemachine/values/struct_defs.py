@@ -11,13 +11,14 @@ from konik.api.pb.values_pb2 import InlineStructDef, StructFieldDef, TypeDefinit
 from konik.statemachine.limits import VALUE_DEPTH_MAX
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.walk import walk
+from konik.statemachine.values.work import WorkMeter
 
 LATEST: Final = -1
 """The version that clients send if they name none."""
 
 
-class StructDefs(Protocol):
-    """Looks up the StructDefs of one tenant."""
+class StructDefs(WorkMeter, Protocol):
+    """Looks up the StructDefs of one tenant, and counts the work of converting values."""
 
     def struct_def(self, id: StructDefId) -> StructDef | None:
         """Returns that version or the latest one, or None. The result must not be changed."""

@@ -17,6 +17,8 @@ from konik.statemachine.rejection import Code
 from konik.testing import Cluster as Kit
 from konik.testing.engine import Refused
 from tests.engine.workshop import Cluster, compiled, value, works
+from tests.limits.cost import measure
+from tests.limits.examples import world
 
 LONG = "x" * 100_000
 LONG_CRON = ",".join(["0-59"] * 2_000) + " * * * *"
@@ -76,3 +78,38 @@ def test_a_report_beyond_a_limit_ends_its_task():
     cluster.report(task, output=value("x" * 5_000_000))
     assert cluster.get("GetWfRun", WfRunId(id="run"), WfRun).status == ERROR
     assert "the limit is 1,047,000" in cluster.get("GetTaskRun", task.task_run_id, TaskRun).attempts[0].error.message
+
+
+@pytest.mark.parametrize(
+    ("expression", "code", "calls"),
+    [
+        (lambda: "0-59," * 600_000 + "0 * * * *", Code.RESOURCE_EXHAUSTED, 10_000),
+        (lambda: "0-59," * 600_000 + "L * * * *", Code.INVALID_ARGUMENT, 10_000),
+        (lambda: "0," * 3_500_000 + "0 * * * *", Code.RESOURCE_EXHAUSTED, 10_000),
+        (lambda: "0 0 1 * " + "7/2," * 1_750_000 + "8", Code.INVALID_ARGUMENT, 10_000),
+        (lambda: "10 " * 2_300_000, Code.INVALID_ARGUMENT, 10_000),
+        pytest.param(
+            lambda: "".join(f"0/{step}," for step in range(1, 790_000)) + "0 * * * *",
+            Code.RESOURCE_EXHAUSTED,
+            8_000_000,
+            marks=pytest.mark.thorough,
+        ),
+    ],
+    ids=["3 MB", "3 MB, invalid", "7 MB", "7 MB, invalid", "7 MB of fields", "7 MB of distinct terms"],
+)
+def test_an_entry_with_a_huge_cron_expression_is_applied_cheaply(expression, code, calls):
+    raw = ScheduleWfRequest(wf_spec_name="wf", cron_expression=expression(), options={}).SerializeToString()
+    cost = measure(world()[0], lambda meter: meter.apply("ScheduleWf", raw).code)
+    assert cost.outcome is code and cost.is_within(calls, megabytes=128), cost
+
+
+def test_a_backfill_parses_a_long_stored_expression_once():
+    def scenario(meter):
+        stored = ScheduleWfRequest(id="long", wf_spec_name="wf", cron_expression=LONG_CRON)
+        meter.apply("ScheduleWf", stored.SerializeToString())
+        meter.cluster.now_ms += 999 * 60_000
+        backfill = BackfillScheduleRequest(id={"id": "long"}, start={"seconds": 1_000})
+        return meter.send("BackfillSchedule", backfill.SerializeToString()).code
+
+    cost = measure(world()[0], scenario)
+    assert cost.outcome is Code.OK and cost.is_within(100_000, megabytes=16), cost

@@ -11,6 +11,7 @@ from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest
 from konik.api.pb.schedules_pb2 import ScheduleOptions, TimeZone
 from konik.statemachine.timing import cron
 from tests.engine.workshop import compiled
+from tests.limits.examples import SCHEMA, assignment, builder, mutating, request, variable
 from tests.releases.history import release
 from tests.releases.recording import outcomes
 
@@ -33,16 +34,16 @@ def assert_same_as_released(logs):
 
 
 def entry(time_s, **requests):
-    return time_s * 1000, [(method, request.SerializeToString()) for method, request in requests.items()]
+    return time_s * 1000, [(method, sent.SerializeToString()) for method, sent in requests.items()]
 
 
 def schedule_log(expression, now_s=1_800_000_000, options=None, backfill_s=DAY_S, pauses_s=(60, 3600)):
     """Creates a schedule with a derived id and one with a chosen id, which is backfilled. Both then fire."""
-    request = ScheduleWfRequest(wf_spec_name="wf", cron_expression=expression, options=options or ScheduleOptions())
-    log = [entry(now_s, PutWfSpec=compiled(lambda thread: None, "wf"), ScheduleWf=request)]
-    request.id = "chosen"
+    schedule = ScheduleWfRequest(wf_spec_name="wf", cron_expression=expression, options=options or ScheduleOptions())
+    log = [entry(now_s, PutWfSpec=compiled(lambda thread: None, "wf"), ScheduleWf=schedule)]
+    schedule.id = "chosen"
     backfill = BackfillScheduleRequest(id={"id": "chosen"}, start={"seconds": max(0, now_s - backfill_s)})
-    log.append(entry(now_s, ScheduleWf=request, BackfillSchedule=backfill, CancelBackfill=backfill.id))
+    log.append(entry(now_s, ScheduleWf=schedule, BackfillSchedule=backfill, CancelBackfill=backfill.id))
     log += [entry(now_s + pause_s) for pause_s in pauses_s]
     return [*log, entry(now_s + pauses_s[-1], DeleteScheduledWfRun=DeleteScheduledWfRunRequest(id=backfill.id))]
 
@@ -103,3 +104,23 @@ def test_random_cron_expressions_give_the_released_results(seed, count, monkeypa
 )
 def test_long_cron_expressions_give_the_released_results(term, count, rest, code):
     assert code in assert_same_as_released([schedule_log(f"{','.join([term] * count)} {rest}", backfill_s=3600)])
+
+
+@pytest.mark.thorough
+def test_other_expensive_entries_give_the_released_results():
+    def running(mutation, **inputs):
+        start = request("RunWf", wf_spec_name="new", id="run", variables=inputs)
+        schema = request("PutStructDef", name="point", struct_def=SCHEMA)
+        return [entry(1, PutStructDef=schema, PutWfSpec=builder(mutating(mutation)), RunWf=start)]
+
+    union, numbers = "[" + "0," * 40 + "0]", {"json_arr": f"[[[{'0,' * 3_000}0]]]"}
+    cast = variable("text", target_type={"primitive_type": "DOUBLE"})
+    fields = [{"name": f"f{number % 5_000}"} for number in range(5_002)]
+    logs = [
+        running(assignment("list", variable("list", json_path=path)), list=numbers)
+        for path in (f"${union}{union}", f"$[?(${union}{union} == @)]", f"$[?($[0][0] == @[0])]{union}")
+    ]
+    logs.append(running(assignment("text", cast), text={"str": "9" * 10_000 + "x"}))
+    logs.append(running(assignment("n", variable("n")), list={"json_arr": f"[{'1e6,' * 900_000}0]"}))
+    logs.append([entry(1, PutUserTaskDef=request("PutUserTaskDef", name="form", fields=fields))])
+    assert assert_same_as_released(logs) == {"OK", "INVALID_ARGUMENT"}

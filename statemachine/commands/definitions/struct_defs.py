@@ -58,9 +58,11 @@ def put_struct_def(context: Context, request: PutStructDefRequest) -> StructDef:
 def _earlier_equal(context: Context, definition: StructDef) -> StructDef | None:
     """Returns the latest of the recent versions that has the same fields and description."""
     prefix = struct_def_prefix(context.tenant, definition.id.name)
+    fields = _unpinned(definition)
     for _, raw in islice(context.scan(prefix, keys.after(prefix)), limits.COMPARED_STRUCT_DEFS_MAX):
+        context.spend(len(raw))
         earlier = STRUCT_DEFS.parse(raw)
-        if earlier.description == definition.description and _unpinned(earlier) == _unpinned(definition):
+        if earlier.description == definition.description and _unpinned(earlier) == fields:
             return earlier
     return None
 

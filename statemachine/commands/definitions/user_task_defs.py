@@ -1,5 +1,7 @@
 """Commands on UserTaskDefs, which are forms. Any change creates the next version."""
 
+from collections import Counter
+
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import UserTaskDefId
@@ -25,8 +27,7 @@ def put_user_task_def(context: Context, request: PutUserTaskDefRequest) -> UserT
     """
     require_name("UserTaskDef", request.name)
     request = admitted(request, f"UserTaskDef {request.name}", context)
-    names = [field.name for field in request.fields]
-    duplicates = sorted({name for name in names if names.count(name) > 1})
+    duplicates = sorted(name for name, count in Counter(field.name for field in request.fields).items() if count > 1)
     if duplicates:
         raise invalid(f"UserTaskDef {request.name} has two fields called {duplicates[0]}")
     form = UserTaskDef(name=request.name, fields=request.fields)

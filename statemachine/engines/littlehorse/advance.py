@@ -39,6 +39,7 @@ from konik.statemachine.runs.node_type import NODE_TYPES, At
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.encoding import set_timestamp
+from konik.statemachine.values import work
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition
 
@@ -209,6 +210,7 @@ def _follow_edge(at: At, scope: Scope, with_mutations: bool) -> str:
 
 def activate(run: Run, thread: ThreadRun, node_name: str) -> bool:
     """Creates the thread's next NodeRun and starts its work. Returns False if this type of node always waits."""
+    run.context.spend(work.PER_STEP)
     thread.current_node_position += 1
     plan = run.thread_plan(thread).nodes[node_name]
     node_type = NODE_TYPES[plan.kind]

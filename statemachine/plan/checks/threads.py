@@ -50,11 +50,12 @@ def _convert_default(declared: VariableDef, thread: str, definitions: Definition
 def check_variables(spec: WfSpec, parent: WfSpec | None) -> None:
     """Raises INVALID_ARGUMENT. `parent` is the WfSpec that this one declares as its parent, if any."""
     owners: dict[str, str] = {}
+    of_parent = {} if parent is None else _access_levels(parent)
     for name in sorted(spec.thread_specs):
         for variable in spec.thread_specs[name].variable_defs:
             _check_declared_once(owners, variable.var_def.name, name)
             if variable.access_level == INHERITED_VAR:
-                _check_inherited(variable.var_def.name, parent)
+                _check_inherited(variable.var_def.name, parent, of_parent)
     for name in sorted(spec.thread_specs):
         _check_declared(spec.thread_specs[name], name, owners)
 
@@ -66,13 +67,20 @@ def _check_declared_once(owners: dict[str, str], variable: str, thread: str) -> 
     owners[variable] = thread
 
 
-def _check_inherited(name: str, parent: WfSpec | None) -> None:
+def _access_levels(spec: WfSpec) -> dict[str, int]:
+    levels: dict[str, int] = {}
+    for thread in spec.thread_specs.values():
+        for variable in thread.variable_defs:
+            levels.setdefault(variable.var_def.name, variable.access_level)
+    return levels
+
+
+def _check_inherited(name: str, parent: WfSpec | None, access_levels: dict[str, int]) -> None:
     if parent is None:
         raise invalid(f"Only child workflows are allowed to access INHERITED variables, and {name} is one")
-    declared = [v for thread in parent.thread_specs.values() for v in thread.variable_defs if v.var_def.name == name]
-    if not declared:
+    if name not in access_levels:
         raise invalid(f"INHERITED variable {name} does not exist in parent WfSpec {parent.id.name}")
-    if declared[0].access_level == PRIVATE_VAR:
+    if access_levels[name] == PRIVATE_VAR:
         raise invalid(f"Inherited variable {name} is defined as PRIVATE in parent WfSpec {parent.id.name}")
 
 

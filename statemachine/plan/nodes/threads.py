@@ -10,7 +10,7 @@ from konik.statemachine.names import INPUT, TECHNICAL_FAILURES, is_name
 from konik.statemachine.plan.nodes.plain import no_output
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
 from konik.statemachine.rejection import invalid
-from konik.statemachine.values import types
+from konik.statemachine.values import types, work
 from konik.statemachine.values.static import inference
 from konik.statemachine.values.static.inference import Known, StaticType
 from konik.statemachine.values.static.static_type import bare_text
@@ -84,6 +84,7 @@ def check_inputs(
     implicit: Container[str] = (),
 ) -> None:
     """Raises INVALID_ARGUMENT. `name` is the thread's name, and `implicit` has the inputs that the engine supplies."""
+    scope.spend(len(thread.variable_defs) * work.PER_PART)
     declared = {v.var_def.name: v for v in thread.variable_defs if v.access_level != INHERITED_VAR}
     for input in sorted(given):
         if input not in declared:

@@ -26,7 +26,6 @@ among its WfRun's keys, so that it leaves the queue when the WfRun is deleted.
 """
 
 from collections.abc import Collection, Iterable
-from functools import lru_cache
 from struct import Struct
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
@@ -284,7 +283,7 @@ def _next_position(context: Context) -> bytes:
     return keys.long(context.index) + keys.number(context.next_number())
 
 
-@lru_cache(maxsize=1024)
+@keys.cached(1024)
 def _queue(table: bytes, tenant: str, task_def: str) -> bytes:
     return table + keys.text(tenant) + keys.text(task_def)
 

@@ -9,6 +9,7 @@ from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import LegacyEdgeCondition
+from konik.statemachine.values import work
 from konik.statemachine.values.casts import cast
 from konik.statemachine.values.containers import items
 from konik.statemachine.values.errors import EvaluationError
@@ -47,19 +48,30 @@ def evaluate(assignment: VariableAssignment, scope: Scope) -> VariableValue:
     if source is None:
         raise EvaluationError(MISSING_SOURCE)
     value = _SOURCE[source](assignment, scope)
+    scope.spend(work.PER_PART + work.of_passing(value))
     try:
         return _converted(assignment, value, scope)
     except EvaluationError as error:
         raise EvaluationError(f"{_name(assignment)}: {error}") from error
 
 
+def _operand(assignment: VariableAssignment, scope: Scope) -> VariableValue:
+    """Like `evaluate`, for a value whose parts are then visited."""
+    value = evaluate(assignment, scope)
+    scope.spend(work.of_walking(value))
+    return value
+
+
 def _converted(assignment: VariableAssignment, value: VariableValue, scope: Scope) -> VariableValue:
     """Applies the assignment's path and cast to the value of its source."""
     if assignment.HasField("json_path"):
-        value = read_json_path(value, assignment.json_path, scope.json_path_dialect())
+        value = read_json_path(value, assignment.json_path, scope, scope.json_path_dialect())
     elif assignment.HasField("lh_path"):
         value = read_lh_path(value, selectors(assignment.lh_path, scope), scope)
-    return cast(value, assignment.target_type) if assignment.HasField("target_type") else value
+    if assignment.HasField("target_type"):
+        scope.spend(work.of_walking(value))
+        value = cast(value, assignment.target_type)
+    return value
 
 
 def _name(assignment: VariableAssignment) -> str:
@@ -76,7 +88,7 @@ def _name(assignment: VariableAssignment) -> str:
 def condition(of: VariableAssignment | LegacyEdgeCondition, scope: Scope) -> bool:
     """Whether a condition holds. Raises EvaluationError if it cannot be evaluated or does not give a BOOL."""
     if isinstance(of, LegacyEdgeCondition):
-        left, right = evaluate(of.left, scope), evaluate(of.right, scope)
+        left, right = _operand(of.left, scope), _operand(of.right, scope)
         return compare(of.comparator, left, right)
     value = evaluate(of, scope)
     if not value.HasField("bool"):
@@ -109,12 +121,13 @@ def _format(assignment: VariableAssignment, scope: Scope) -> VariableValue:
     template = evaluate(parts.format, scope)
     if kind(template) != STR:
         raise EvaluationError(f"Format String template isn't a STR but {kind_name(template)}")
-    return of_str(fill(template.str, [evaluate(argument, scope) for argument in parts.args]))
+    scope.spend(template.str.count("{") * work.PER_PART + template.str.count("'"))
+    return of_str(fill(template.str, [_operand(argument, scope) for argument in parts.args]))
 
 
 def _expression(assignment: VariableAssignment, scope: Scope) -> VariableValue:
     expression = assignment.expression
-    left, right = evaluate(expression.lhs, scope), evaluate(expression.rhs, scope)
+    left, right = _operand(expression.lhs, scope), _operand(expression.rhs, scope)
     match expression.WhichOneof("operation"):
         case "comparator":
             return of_bool(compare(expression.comparator, left, right))
@@ -125,7 +138,7 @@ def _expression(assignment: VariableAssignment, scope: Scope) -> VariableValue:
 
 
 def _size(assignment: VariableAssignment, scope: Scope) -> VariableValue:
-    operand = evaluate(assignment.size_of.operand, scope)
+    operand = _operand(assignment.size_of.operand, scope)
     if kind(operand) == STR:
         return of_int(len(operand.str.encode("utf-16-le")) // 2)
     try:
@@ -150,7 +163,7 @@ def _built(fields: InlineStructBuilder, id: StructDefId, scope: Scope) -> Variab
 def _field(given: InlineStructFieldValue, struct_def: StructDef, name: str, scope: Scope) -> VariableValue:
     if given.HasField("sub_structure"):
         return _built(given.sub_structure, _struct_of_field(struct_def, name), scope)
-    return evaluate(given.simple_value, scope)
+    return _operand(given.simple_value, scope)
 
 
 def _struct_of_field(struct_def: StructDef, name: str) -> StructDefId:
@@ -163,7 +176,7 @@ def _struct_of_field(struct_def: StructDef, name: str) -> StructDefId:
 
 def _map(assignment: VariableAssignment, scope: Scope) -> VariableValue:
     builder = assignment.map_builder
-    parts = (evaluate(part, scope) for entry in builder.entries for part in (entry.key, entry.value))
+    parts = (_operand(part, scope) for entry in builder.entries for part in (entry.key, entry.value))
     return build_map(parts, builder.map_type if builder.HasField("map_type") else None, scope)
 
 

@@ -6,7 +6,7 @@ from konik.api.pb.expressions_pb2 import POW, VariableAssignment, VariableMutati
 from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
-from konik.statemachine.values import types
+from konik.statemachine.values import types, work
 from konik.statemachine.values.conform import assign
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import Scope, evaluate, selectors
@@ -60,6 +60,9 @@ class _Written:
     def program(self, assignment: VariableAssignment) -> VariableValue:
         return self._scope.program(assignment)
 
+    def spend(self, units: int) -> None:
+        self._scope.spend(units)
+
     def struct_def(self, id: StructDefId) -> StructDef | None:
         return self._scope.struct_def(id)
 
@@ -69,6 +72,7 @@ def _mutated(
 ) -> VariableValue:
     left = scope.variable(mutation.lhs_name)
     right = _right_side(mutation, scope, left_node)
+    scope.spend(work.PER_PART + sum(work.of_passing(each) + work.of_walking(each) for each in (left, right)))
 
     def change(old: VariableValue, of: TypeDefinition | None) -> VariableValue:
         """Computes the new value of the addressed part.
@@ -82,7 +86,7 @@ def _mutated(
         return operate(mutation.operation, old, right, scope, of)
 
     if mutation.HasField("lhs_json_path"):
-        changed = change_json_path(left, mutation.lhs_json_path, change, scope.json_path_dialect())
+        changed = change_json_path(left, mutation.lhs_json_path, change, scope, scope.json_path_dialect())
         return assign(changed, declared, scope)
     if mutation.HasField("lhs_lh_path"):
         path = selectors(mutation.lhs_lh_path, scope)
@@ -104,9 +108,10 @@ def _right_side(mutation: VariableMutation, scope: Scope, left_node: str) -> Var
 
 def _output_of_left_node(source: VariableMutation.NodeOutputSource, scope: Scope, left_node: str) -> VariableValue:
     output = scope.node_output(left_node)
+    scope.spend(work.of_passing(output))
     match source.WhichOneof("path"):
         case "jsonpath":
-            return read_json_path(output, source.jsonpath, scope.json_path_dialect())
+            return read_json_path(output, source.jsonpath, scope, scope.json_path_dialect())
         case "lh_path":
             return read_lh_path(output, selectors(source.lh_path, scope), scope)
         case _:

@@ -7,7 +7,7 @@ INT is an index or a key.
 from collections.abc import Callable, Sequence
 
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
-from konik.statemachine.values import containers, types
+from konik.statemachine.values import containers, types, work
 from konik.statemachine.values.conform import assign, conform
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.json_path import access
@@ -16,6 +16,7 @@ from konik.statemachine.values.json_path.query import Query
 from konik.statemachine.values.struct_defs import StructDefs, name_of
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import NULL, kind_name
+from konik.statemachine.values.work import WorkMeter
 
 Selectors = Sequence[VariableValue]
 
@@ -23,18 +24,31 @@ Change = Callable[[VariableValue, TypeDefinition | None], VariableValue]
 """Computes a part's new value from its old value and declared type. Parts of JSON have no declared type."""
 
 
-def read_json_path(value: VariableValue, path: str | Query, dialect: Dialect = Dialect.LITTLEHORSE) -> VariableValue:
+def read_json_path(
+    value: VariableValue, path: str | Query, meter: WorkMeter, dialect: Dialect = Dialect.LITTLEHORSE
+) -> VariableValue:
     """Reads a JSONPath in a JSON value. Raises EvaluationError for other values and for malformed paths."""
-    return json_text.to_value(access.read(_document(value), path, dialect))
+    return _as_value(access.read(_document(value), path, dialect, meter), meter)
 
 
 def change_json_path(
-    value: VariableValue, path: str | Query, change: Change, dialect: Dialect = Dialect.LITTLEHORSE
+    value: VariableValue, path: str | Query, change: Change, meter: WorkMeter, dialect: Dialect = Dialect.LITTLEHORSE
 ) -> VariableValue:
     """Returns the JSON value with the part at the path changed. Raises EvaluationError if there is none."""
     document = _document(value)
-    new = change(json_text.to_value(access.read(document, path, dialect)), None)
-    return json_text.to_value(access.set_path(document, path, json_text.from_value(new), dialect))
+    new = change(_as_value(access.read(document, path, dialect, meter), meter), None)
+    return _as_value(access.set_path(document, path, json_text.from_value(new), dialect, meter), meter)
+
+
+def _as_value(document: json_text.Json, meter: WorkMeter) -> VariableValue:
+    """A path can repeat a part many times, so the work does not follow from the size of its input."""
+    try:
+        value = json_text.to_value(document)
+    except EvaluationError:
+        meter.spend(work.PER_OVERSIZED_RESULT)
+        raise
+    meter.spend(work.of_passing(value) + work.of_walking(value))
+    return value
 
 
 def _document(value: VariableValue) -> json_text.Json:
@@ -54,8 +68,9 @@ def read_lh_path(value: VariableValue, selectors: Selectors, struct_defs: Struct
     """
     for index, selector in enumerate(selectors):
         if _is_json(value):
-            return read_json_path(value, _as_json_path(selectors[index:]))
+            return read_json_path(value, _as_json_path(selectors[index:]), struct_defs)
         if value.HasField("map"):
+            struct_defs.spend(len(value.map.entries) * work.PER_PART)
             found = containers.entry(value, selector)
             if found is None:
                 return NULL
@@ -75,7 +90,7 @@ def change_lh_path(
     if not selectors:
         raise EvaluationError("the path to what is to be changed is empty")
     if _is_json(value):
-        return change_json_path(value, _as_json_path(selectors), change)
+        return change_json_path(value, _as_json_path(selectors), change, struct_defs)
     selector, rest = selectors[0], selectors[1:]
     old, declared = _part(value, selector, struct_defs)
     if declared is None:

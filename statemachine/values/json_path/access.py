@@ -13,6 +13,7 @@ from konik.statemachine.values.json_path.query import Query, follow
 from konik.statemachine.values.json_path.steps import Element, JsonPlace, Name, Visit
 from konik.statemachine.values.json_path.syntax import PathSyntaxError, parse
 from konik.statemachine.values.text.json_text import Json
+from konik.statemachine.values.work import WorkMeter
 
 
 @lru_cache(maxsize=4096)
@@ -30,7 +31,9 @@ def literal_path(parts: Iterable[str | int]) -> Query:
     return Query(steps, function=None, from_root=True)
 
 
-def read(document: Json, path: str | Query, dialect: Dialect = Dialect.LITTLEHORSE) -> Json:
+def read(
+    document: Json, path: str | Query, dialect: Dialect = Dialect.LITTLEHORSE, meter: WorkMeter | None = None
+) -> Json:
     """Returns the value at the path, None if there is none, or a list if the path can match several values.
 
     Raises EvaluationError for a malformed path, and for an aggregate without numbers.
@@ -38,13 +41,19 @@ def read(document: Json, path: str | Query, dialect: Dialect = Dialect.LITTLEHOR
     query = path if isinstance(path, Query) else compile_path(path, dialect)
     root = JsonPlace([document], 0)
     try:
-        found = query.value(root, Visit(root))
+        found = query.value(root, Visit(root, meter))
     except EvaluationError as error:
         raise _failure(path, error) from error
     return None if isinstance(found, Missing) else found
 
 
-def set_path(document: Json, path: str | Query, content: Json, dialect: Dialect = Dialect.LITTLEHORSE) -> Json:
+def set_path(
+    document: Json,
+    path: str | Query,
+    content: Json,
+    dialect: Dialect = Dialect.LITTLEHORSE,
+    meter: WorkMeter | None = None,
+) -> Json:
     """Sets every match of the path to `content`, and returns the document. The argument must not be reused.
 
     A missing last member is created, but its parents are not. Raises EvaluationError if the path is malformed or has no
@@ -52,7 +61,7 @@ def set_path(document: Json, path: str | Query, content: Json, dialect: Dialect 
     """
     query = path if isinstance(path, Query) else compile_path(path, dialect)
     root = JsonPlace([document], 0)
-    visit = Visit(root)
+    visit = Visit(root, meter)
     try:
         for place in _targets(query, root, visit):
             place.put(content)

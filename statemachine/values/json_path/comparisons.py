@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import Final, TypeGuard
 
+from konik.statemachine.limits import JSON_PATH_VISITS_MAX
 from konik.statemachine.values.numbers import double_text, parse_double
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
@@ -27,15 +28,14 @@ def effort(operator: str, left: Compared, right: Compared) -> int:
 
 
 def _weight(content: Compared) -> int:
-    match content:
-        case str():
-            return 1 + len(content) // 1000
-        case list():
-            return 1 + sum(map(_weight, content))
-        case dict():
-            return 1 + sum(map(_weight, content.values()))
-        case _:
-            return 1
+    """Stops counting beyond the budget of a whole path, because a list of matches can repeat a large part."""
+    weight, pending = 0, [content]
+    while pending and weight + len(pending) <= JSON_PATH_VISITS_MAX:
+        part = pending.pop()
+        weight += 1 + len(part) // 1000 if isinstance(part, str) else 1
+        if isinstance(part, list | dict):
+            pending += part if isinstance(part, list) else part.values()
+    return weight + len(pending)
 
 
 def _equal(left: Compared, right: Compared) -> bool:

@@ -27,6 +27,7 @@ class Query:
         return self.function is not None or all(step.definite for step in self.steps)
 
     def value(self, at: JsonPlace, visit: Visit) -> Json | Missing:
+        visit.spend(2 + len(self.steps))
         places = follow(self.steps, visit.root if self.from_root else at, visit)
         if places is None:
             return MISSING
@@ -38,6 +39,7 @@ class Query:
         if self.per_match and not self._aggregates_scalars(places):
             visit.look(sum(len(place.content) for place in places if isinstance(place.content, list | dict)))
             return [function(place.content) for place in places]
+        visit.spend(len(found) // 3 if isinstance(found, list | dict) else 0)
         return function(found)
 
     def _aggregates_scalars(self, places: list[JsonPlace]) -> bool:

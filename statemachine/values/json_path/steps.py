@@ -12,6 +12,7 @@ from konik.statemachine.limits import JSON_PATH_VISITS_MAX
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.json_path.comparisons import COMPARISONS, Missing, effort
 from konik.statemachine.values.text.json_text import Json
+from konik.statemachine.values.work import PER_VISIT, WorkMeter
 
 
 class JsonPlace(NamedTuple):
@@ -32,15 +33,22 @@ class JsonPlace(NamedTuple):
 class Visit:
     """One evaluation of a path: the document's root, and the remaining budget of visits."""
 
-    def __init__(self, root: JsonPlace) -> None:
+    def __init__(self, root: JsonPlace, meter: WorkMeter | None) -> None:
         self.root = root
+        self._meter = meter
         self._left = JSON_PATH_VISITS_MAX
 
     def look(self, places: int) -> None:
         """Charges visits to the budget. Raises EvaluationError when it is exhausted."""
+        self.spend(min(places, self._left))
         self._left -= places
         if self._left < 0:
             raise EvaluationError(f"the path looks at more than {JSON_PATH_VISITS_MAX} places")
+
+    def spend(self, attempts: int) -> None:
+        """Counts work that is no visit, such as an index that a list lacks, against the transaction's limit only."""
+        if self._meter is not None:
+            self._meter.spend(attempts * PER_VISIT)
 
 
 class PathStep(ABC):
@@ -83,12 +91,14 @@ class Names(PathStep):
         content = at.content
         if not isinstance(content, dict):
             return None
+        visit.spend(len(self.names))
         if self.definite:
             return [JsonPlace([{name: content[name] for name in self.names if name in content}], 0)]
         return [JsonPlace(content, name) for name in self.names if name in content]
 
     def targets(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         content = at.content
+        visit.spend(len(self.names))
         return [JsonPlace(content, name) for name in self.names] if isinstance(content, dict) else None
 
 
@@ -127,6 +137,7 @@ class Elements(PathStep):
         content = at.content
         if not isinstance(content, list):
             return None
+        visit.spend(len(self.indexes))
         return [JsonPlace(content, index) for index in self.indexes if -len(content) <= index < len(content)]
 
 

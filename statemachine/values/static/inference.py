@@ -19,7 +19,7 @@ from konik.api.pb.expressions_pb2 import (
 from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.api.pb.wf_spec_pb2 import LegacyEdgeCondition
-from konik.statemachine.values import types
+from konik.statemachine.values import types, work
 from konik.statemachine.values.errors import EvaluationError, InvalidValue
 from konik.statemachine.values.expressions.evaluate import MISSING_SOURCE
 from konik.statemachine.values.json_path.access import compile_path
@@ -266,6 +266,7 @@ def _check_fields(builder: InlineStructBuilder, id: StructDefId, scope: StaticSc
     struct_def = scope.struct_def(id)
     if struct_def is None:
         raise InvalidValue(f"StructDef not found: {name_of(id)}")
+    scope.spend(len(struct_def.struct_def.fields) * work.PER_PART)
     missing = [name for name in required(struct_def.struct_def) if name not in builder.fields]
     if missing:
         raise InvalidValue(f"Missing required field(s) for StructDef {name_of(id)}: {', '.join(missing)}")

@@ -39,13 +39,16 @@ def fill(template: str, arguments: Sequence[VariableValue]) -> str:
 
 
 def _parts(template: str, arguments: Sequence[VariableValue]) -> Iterator[str]:
+    filled: dict[str, str] = {}  # A large argument can have a short text, and be repeated many times.
     for token in _TOKEN.finditer(template):
         if token["apostrophe"]:
             yield "'"
         elif token["quoted"] is not None:
             yield token["quoted"].replace("''", "'")
         elif token["end"] is not None:
-            yield _filled(token, arguments)
+            if token[0] not in filled:
+                filled[token[0]] = _filled(token, arguments)
+            yield filled[token[0]]
         else:
             yield token[0]
 

@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from konik.api.pb.enums_pb2 import BYTES, DOUBLE, JSON_ARR, JSON_OBJ
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine.limits import JSON_DEPTH_MAX
+from konik.statemachine.limits import JSON_DEPTH_MAX, JSON_PATH_VISITS_MAX, VALUE_BYTES_MAX
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.numbers import INT_MAX, INT_MIN, double_text
@@ -40,7 +40,10 @@ _BETWEEN_BRACKETS: Final = re.compile(r'"[^"\\]*+(?:\\.[^"\\]*+)*+"?|[^\[\]{}"]+
 _DEPTH_CHANGE: Final = {"{": 1, "[": 1, "}": -1, "]": -1}
 _HTML_ESCAPES: Final = {character: f"\\u{ord(character):04x}" for character in "<>&='\u2028\u2029"}
 """These characters can occur only inside JSON strings, so replacing them in the whole document is safe."""
+_INT_CHARACTERS_MAX: Final = len(str(INT_MIN))
 _SURROGATE_ESCAPE: Final = re.compile(r"\\u[dD][89a-fA-F]")
+_WRITTEN_CHARACTERS_MAX: Final = 26 * JSON_PATH_VISITS_MAX
+"""Enough for the longest list of aggregates, so that an infinity in it is reported before its length."""
 
 
 def parse(text: str) -> Json:
@@ -67,7 +70,7 @@ def write(document: Json) -> str:
 
     Raises EvaluationError for NaN and infinities, and for a document too deep or too large to be parsed again.
     """
-    text = _text(document)
+    text = _Serialiser().text(document)
     for character, escape in _HTML_ESCAPES.items():
         text = text.replace(character, escape)
     if _depth(bounded(text)) > JSON_DEPTH_MAX:
@@ -154,17 +157,33 @@ def _same(a: Json, b: Json, exact: bool) -> bool:
             return type(a) is type(b) and a == b
 
 
-def _text(document: Json) -> str:
-    if isinstance(document, str):
-        return _quoted(document)
-    if isinstance(document, dict):
-        return f"{{{','.join([f'{_quoted(name)}:{_text(member)}' for name, member in document.items()])}}}"
-    if isinstance(document, list):
-        return f"[{','.join([_text(element) for element in document])}]"
-    if isinstance(document, float):
-        _require_finite(document)
-        return double_text(document)
-    return "null" if document is None else str(document).lower()
+class _Serialiser:
+    """Serialises a document. A JSONPath can repeat a large part many times, so it stops once the text is too long."""
+
+    __slots__ = ("_left",)
+
+    def __init__(self) -> None:
+        self._left = _WRITTEN_CHARACTERS_MAX
+
+    def text(self, document: Json) -> str:
+        left = self._left
+        if type(document) is int:
+            made = str(document)
+        elif isinstance(document, str):
+            made = _quoted(document)
+        elif isinstance(document, dict):
+            made = f"{{{','.join([f'{_quoted(name)}:{self.text(member)}' for name, member in document.items()])}}}"
+        elif isinstance(document, list):
+            made = f"[{','.join(map(self.text, document))}]"
+        elif isinstance(document, float):
+            _require_finite(document)
+            made = double_text(document)
+        else:
+            made = "null" if document is None else str(document).lower()
+        self._left = left - len(made) - 1
+        if self._left < 0:
+            raise EvaluationError(f"The result is longer than {VALUE_BYTES_MAX} bytes")
+        return made
 
 
 def _require_finite(number: float) -> None:
@@ -180,7 +199,7 @@ def _depth(text: str) -> int:
 
 
 def _integer(digits: str) -> int | float:
-    if len(digits) <= len(str(INT_MIN)) and INT_MIN <= (number := int(digits)) <= INT_MAX:
+    if len(digits) <= _INT_CHARACTERS_MAX and INT_MIN <= (number := int(digits)) <= INT_MAX:
         return number
     return _fraction(digits)
 
@@ -205,7 +224,7 @@ def _refuse_constant(name: str) -> Any:
 
 def _refuse_lone_surrogates(document: Json) -> None:
     try:
-        _text(document).encode("utf-8")
+        json.dumps(document, ensure_ascii=False).encode("utf-8")
     except UnicodeEncodeError as error:
         raise ValueError("half of a surrogate pair is not text") from error
 

@@ -9,6 +9,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import JsonIndex
 from konik.statemachine.limits import INDEX_TEXT_CHARACTERS_MAX, INDEX_TEXT_DIGEST_CHARACTERS
 from konik.statemachine.names import INPUT
+from konik.statemachine.values import work
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.text import json_text
@@ -25,7 +26,7 @@ def index_texts(
 
     The key is the variable's name. For a part of a JSON value, it is followed by `_$.path`.
     """
-    paths = [index.field_path for index in json_indexes]
+    paths = {index.field_path for index in json_indexes}
     if name == INPUT or not (searchable or paths):
         return []
     of = kind(value)
@@ -37,6 +38,22 @@ def index_texts(
     if of == JSON_ARR:
         return _unique(_list_entries(name, json_text.document(value)))
     return []
+
+
+def indexing_work(value: VariableValue) -> int:
+    """Returns the work of `index_texts` for a JSON value, without building the paths, which can be very long."""
+    if kind(value) not in (JSON_OBJ, JSON_ARR):
+        return 0
+    per_leaf = work.PER_INDEX_ENTRY if kind(value) == JSON_ARR else work.PER_PART
+    units, pending = 0, [(json_text.document(value), 0)]
+    while pending:
+        document, path_length = pending.pop()
+        if isinstance(document, dict):
+            pending += ((member, path_length + len(name)) for name, member in document.items())
+        elif isinstance(document, list):
+            pending += ((element, path_length) for element in document)
+        units += path_length // work.COPIED_BYTES_PER_UNIT + (1 if isinstance(document, dict | list) else per_leaf)
+    return units
 
 
 def index_text(value: VariableValue) -> str:

@@ -15,6 +15,9 @@ class KnownStructDefs:
     def __init__(self, **versions: list[str]) -> None:
         self._versions = versions
 
+    def spend(self, units: int) -> None:
+        pass
+
     def struct_def(self, id: StructDefId) -> StructDef | None:
         versions = self._versions.get(id.name, [])
         version = len(versions) - 1 if id.version == -1 else id.version

@@ -6,7 +6,7 @@ from google.protobuf.message_factory import GetMessageClass
 from konik.api.pb.enums_pb2 import TASK_OUTPUT_SERDE_ERROR, TASK_PENDING, TASK_RUNNING, TASK_SUCCESS
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
-from konik.api.pb.task_requests_pb2 import ReportTaskRun
+from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, ReportTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.worker_pb2 import WorkRequest
 from konik.statemachine import admission
@@ -79,7 +79,7 @@ def test_a_string_is_measured_in_bytes():
     ("value", "count", "message"),
     [
         ({"str": "x" * 1_000_000}, 9, "the RunWfRequest has 9,000,135 bytes; the limit is 8,388,608"),
-        ({"json_arr": f"[{'0,' * 400_000}0]"}, 3, "has 1,200,003 JSON elements; the limit is 1,047,000"),
+        ({"json_arr": f"[{'0,' * 400_000}0]"}, 3, "has 1,200,003 JSON elements; the limit is 600,000"),
         ({"array": {"items": [{}] * 200_000}}, 2, "has 400,004 or more messages and list items; the limit is 301,000"),
     ],
     ids=["bytes", "JSON", "items"],
@@ -99,13 +99,14 @@ def test_nesting_has_a_limit():
     assert "nests more than 100 messages" in refusal(id).message
 
 
-def test_small_requests_and_the_values_of_medium_ones_are_not_walked(monkeypatch):
-    walked = []
-    monkeypatch.setattr(VariableValue, "ListFields", lambda value: walked.append(value) or [])
-    read(RunWfRequest(variables={"a": VariableValue(str="x" * 200_000)}))
-    assert not walked
-    read(RunWfRequest(variables={"a": VariableValue(str="x" * 400_000)}))
-    assert walked
+def test_a_map_cannot_hide_behind_another_member_of_its_oneof():
+    hidden = VariableValue(struct={"struct": {"fields": {str(number): {} for number in range(20_001)}}})
+    raw = b"".join(PutCheckpointRequest(value=each).SerializeToString() for each in (hidden, VariableValue(int=1)))
+    with pytest.raises(Rejection, match="InlineStruct.fields has 20,001 items"):
+        admission.read(PutCheckpointRequest, raw)
+
+
+def test_small_requests_are_not_walked(monkeypatch):
     monkeypatch.delattr(admission, "_check")
     read(RunWfRequest(variables={"a": VariableValue(str="x" * 900)}))
     admission.canonical_report(ReportTaskRun(output=VariableValue(str="x" * 900)))

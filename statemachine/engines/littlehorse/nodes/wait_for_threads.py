@@ -13,7 +13,7 @@ from konik.statemachine.runs.failures import NodeFailure, recorded
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL
-from konik.statemachine.values import types
+from konik.statemachine.values import types, work
 from konik.statemachine.values.casts import coerce
 from konik.statemachine.values.containers import items
 from konik.statemachine.values.errors import EvaluationError
@@ -42,6 +42,7 @@ def _numbers(at: At) -> list[int]:
         values = items(evaluate(node.thread_list, scope))
     else:
         values = [evaluate(thread.thread_run_number, scope) for thread in node.threads.threads]
+    scope.spend(len(values) * work.PER_STEP)
     numbers = []
     for value in values:
         if is_null(value):
@@ -67,6 +68,7 @@ def _check(at: At, number: int) -> None:
 
 def _proceed(at: At) -> bool:
     entries = list(at.node_run.wait_for_threads.threads)
+    at.run.context.spend(len(entries))
     # Skip queued threads without loading them: there can be many, and none has changed.
     queued = frozenset(at.run.wf_run.thread_run_queue)
     started = [entry for entry in entries if entry.waiting_status in _OPEN and entry.thread_run_number not in queued]

@@ -47,6 +47,9 @@ class Given:
     def node_output(self, node_name: str) -> VariableValue:
         raise AssertionError(node_name)
 
+    def spend(self, units: int) -> None:
+        pass
+
     def struct_def(self, id: StructDefId) -> None:
         raise AssertionError(id)
 

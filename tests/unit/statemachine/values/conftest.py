@@ -31,6 +31,9 @@ class DictScope:
             raise EvaluationError(f"Specified node {node_name} has no output")
         return self.outputs[node_name]
 
+    def spend(self, units: int) -> None:
+        pass
+
     def struct_def(self, id: StructDefId) -> StructDef | None:
         return STRUCT_DEFS.struct_def(id)
 

@@ -1,0 +1,68 @@
+"""Estimates the work of handling values outside programs. One unit is about a microsecond.
+
+Each size has its own limit, but sizes multiply: thousands of mutations can each parse a megabyte of JSON, in hundreds
+of steps. A transaction therefore counts its work, up to `limits.WORK_PER_TRANSACTION_MAX`. Programs have fuel instead.
+
+Every number in this file is replicated behaviour: changing one needs a new state machine version.
+"""
+
+from typing import Final, Protocol
+
+from konik.api.pb.values_pb2 import VariableValue
+
+PER_STEP: Final = 60
+"""Starting a NodeRun."""
+PER_OBJECT: Final = 80
+"""Creating a stored object, with its index entries, apart from its size."""
+PER_PART: Final = 5
+"""Evaluating an assignment, or converting an item of an array, a map or a struct."""
+PER_VISIT: Final = 4
+"""A JSONPath's visit of a member or an element."""
+PER_WRITTEN_ELEMENT: Final = 3
+"""Serialising an element of JSON. Parsing one is 1."""
+PER_INDEX_ENTRY: Final = 25
+PER_OVERSIZED_RESULT: Final = 3_000_000
+"""Serialising JSON until it turns out to be too long."""
+
+COPIED_BYTES_PER_UNIT: Final = 64
+STORED_BYTES_PER_UNIT: Final = 16
+"""This also bounds the memory that a transaction holds."""
+WALKED_BYTES_PER_UNIT: Final = 2
+"""Of protobuf messages that are visited one by one."""
+
+
+class WorkExceeded(Exception):
+    """A transaction has exceeded its limit, and is rolled back. It is no Rejection, so that no workflow handles it."""
+
+
+class WorkMeter(Protocol):
+    """Counts the work of one transaction or query."""
+
+    def spend(self, units: int) -> None:
+        """Raises WorkExceeded."""
+
+
+def json_elements(text: str) -> int:
+    """Returns an upper bound of the members and items in JSON, without parsing it."""
+    return text.count(",") + text.count("[") + text.count("{")
+
+
+def of_passing(value: VariableValue) -> int:
+    """The work of copying a value. For JSON it includes parsing, which most of its uses need."""
+    match case := value.WhichOneof("value"):
+        case "json_obj" | "json_arr":
+            text = getattr(value, case)
+            return len(text) // COPIED_BYTES_PER_UNIT + json_elements(text)
+        case "int" | "double" | "bool" | None:
+            return 0
+    return value.ByteSize() // COPIED_BYTES_PER_UNIT
+
+
+def of_walking(value: VariableValue) -> int:
+    """The further work of comparing, changing or serialising all parts of a value."""
+    match case := value.WhichOneof("value"):
+        case "json_obj" | "json_arr":
+            return json_elements(getattr(value, case)) * PER_WRITTEN_ELEMENT
+        case "array" | "map" | "struct":
+            return value.ByteSize() // WALKED_BYTES_PER_UNIT
+    return 0

@@ -1,0 +1,242 @@
+"""A cluster with one of everything, and requests that it accepts, for every method."""
+
+from functools import cache
+
+from konik.api.pb.incidents_pb2 import IncidentList
+from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.pb.queries_pb2 import UserTaskRunIdList
+from konik.statemachine.registry import METHODS, Kind
+from tests.engine.python import specs
+from tests.engine.workshop import Cluster
+
+INT, STR, JSON_OBJ, JSON_ARR = ({"primitive_type": name} for name in ("INT", "STR", "JSON_OBJ", "JSON_ARR"))
+POINT = {"struct_def_id": {"name": "point", "version": -1}}
+SCHEMA = {"fields": {"x": {"field_type": INT, "default_value": {"int": 0}}}}
+ARRAY = {"array": {"items": [{"int": 1}], "element_type": INT}}
+MAP = {"map": {"entries": [{"key": {"int": 0}, "value": {"int": 1}}], "map_type": {"key_type": INT, "value_type": INT}}}
+STRUCT = {"struct": {**POINT, "struct": {"fields": {"x": {"value": {"int": 1}}}}}}
+
+VARIABLES = {
+    "array": ({"inline_array_def": {"array_type": INT}}, ARRAY),
+    "bytes": ({"primitive_type": "BYTES"}, {"bytes": b"b"}),
+    "document": (JSON_OBJ, {"json_obj": '{"a":[1]}'}),
+    "list": (JSON_ARR, {"json_arr": "[1]"}),
+    "map": ({"inline_map_def": MAP["map"]["map_type"]}, MAP),
+    "n": (INT, {"int": 1}),
+    "point": (POINT, STRUCT),
+    "text": (STR, {"str": "1"}),
+}
+"""The type and the default of each variable of `builder`."""
+
+RUN, PYTHON_RUN, SCHEDULE = {"id": "run"}, {"id": "python-run"}, {"id": "schedule"}
+ZONE = {"name": "zone", "version": "1", "transitions": [5], "offsets": [0, 60]}
+ACLS = {"acls": [{"resources": ["ACL_TASK"], "allowed_actions": ["READ"], "prefix": "p"}]}
+
+
+def request(method, **fields):
+    return METHODS[method].request(**fields)
+
+
+def literal(**value):
+    return {"literal_value": value}
+
+
+def variable(name, **more):
+    return {"variable_name": name, **more}
+
+
+def declared(name, type_def, default=None, **more):
+    return {"var_def": {"name": name, "type_def": type_def, "default_value": default}, **more}
+
+
+def assignment(name, value):
+    return {"lhs_name": name, "operation": "ASSIGN", "rhs_assignment": value}
+
+
+def mutating(*mutations):
+    return {"nop": {}, "outgoing_edges": [{"variable_mutations": mutations}]}
+
+
+def thread(*nodes, **more):
+    """Each node leads to the next one."""
+    made = {}
+    for number, node in enumerate([{"entrypoint": {}}, *nodes]):
+        (edge,) = node.get("outgoing_edges", [{}])
+        made[f"{number}-node"] = {**node, "outgoing_edges": [{"sink_node_name": f"{number + 1}-node", **edge}]}
+    return {"nodes": made | {f"{len(made)}-node": {"exit": {}}}, **more}
+
+
+def builder(*nodes, name="new", threads=None, variables=()):
+    own = [declared(key, *each, searchable=True, access_level="PRIVATE_VAR") for key, each in VARIABLES.items()]
+    main = thread(*nodes, variable_defs=[*own, *variables])
+    return PutWfSpecRequest(name=name, entrypoint_thread_name="main", thread_specs={"main": main, **(threads or {})})
+
+
+ONE = literal(int=1)
+TASK = {"task": {"task_def_id": {"name": "work"}, "variables": [ONE]}}
+FORM = {"user_task": {"user_task_def_name": "form", "user_group": literal(str="staff")}}
+WAIT = {"external_event": {"external_event_def_id": {"name": "paid"}}}
+CHILD = {"child": thread(variable_defs=[declared("given", INT), declared("INPUT", INT)])}
+
+
+def _builder_specs():
+    handler = {"handler_spec_name": "child", "specific_failure": "lost"}
+    start = {"thread_spec_name": "child", "variables": {"given": ONE}}
+    reminder = {"task": {**TASK, "mutations": [assignment("n", ONE)]}, "delay_seconds": ONE}
+    waits = {"threads": {"threads": [{"thread_run_number": ONE}]}, "per_thread_failure_handlers": [handler]}
+    path = {"path": [{"key": "a"}]}
+    indexed = declared("indexed", JSON_OBJ, {"json_obj": '{"a":1}'}, json_indexes=[{"field_path": "$.a"}])
+    for name, (_, default) in VARIABLES.items():
+        yield builder(mutating(assignment(name, {"literal_value": default})))
+    yield builder(mutating(assignment("n", variable("document", json_path="$.a[0]"))), variables=[indexed])
+    yield builder(mutating({**assignment("document", ONE), "lhs_json_path": "$.b"}))
+    yield builder(mutating(assignment("list", variable("document", lh_path=path))))
+    yield builder(mutating(assignment("text", {"format_string": {"format": literal(str="{0}"), "args": [ONE]}})))
+    yield builder(mutating(assignment("map", {"map_builder": {"entries": [{"key": ONE, "value": ONE}]}})))
+    point = {"struct_builder": {**POINT, "value": {"fields": {"x": {"simple_value": ONE}}}}}
+    yield builder(mutating(assignment("point", point)))
+    yield builder({**TASK, "failure_handlers": [handler]}, threads=CHILD)
+    yield builder({"user_task": {**FORM["user_task"], "actions": [reminder]}})
+    yield builder({"start_thread": start}, {"wait_for_threads": waits}, threads=CHILD)
+    yield builder({"start_multiple_threads": {**start, "iterable": variable("list")}}, threads=CHILD)
+    yield builder({"run_child_wf": {"wf_spec_name": "wf", "inputs": {"n": ONE}}})
+    spec = builder(WAIT, threads={"handler": thread()})
+    spec.thread_specs["main"].interrupt_defs.add(external_event_def_id={"name": "moved"}, handler_spec_name="handler")
+    yield spec
+
+
+def python(*main, name="new", **more):
+    return specs.Spec(list(main), name=name, **more).request()
+
+
+def _python_spec():
+    task = specs.task("work", 1, {"non_retryable": ["ValueError"]}, catch={"ValueError": "node-1"})
+    spec = python(specs.branches("side"), task, threads={"side": []}, inputs=("order",))
+    spec.input_index.fields.add(path="order.id", keys=["id"])
+    spec.sources.add(name="new", file="flow.py", text="def new(): ...")
+    return spec
+
+
+def _definitions():
+    yield "PutStructDef", {"name": "point", "struct_def": SCHEMA}
+    yield "PutTaskDef", {"name": "work", "input_vars": [{"name": "n", "type_def": INT}]}
+    yield "PutUserTaskDef", {"name": "form", "fields": [{"name": "answer", "type": "STR"}]}
+    yield "PutExternalEventDef", {"name": "paid", "correlated_event_config": {}}
+    yield "PutWorkflowEventDef", {"name": "told"}
+
+
+@cache
+def world():
+    """Returns the cluster, and a list of methods with requests. Do not change either."""
+    cluster = Cluster()
+
+    def call(method, response=None, **fields):
+        return cluster.call(method, request(method, **fields), response)
+
+    for method, fields in _definitions():
+        call(method, **fields)
+        call(method, **fields | {"name": "unused"})
+    cluster.put_event_def("moved")
+    cluster.put_event_def("ask")
+    for name, node in [("wf", TASK), ("forms", FORM), ("waiting", WAIT), ("unused", WAIT)]:
+        cluster.call("PutWfSpec", builder(node, name=name))
+    spec = python(specs.task("work", 1), name="python", handler="side", threads={"side": []})
+    spec.thread_specs["main"].interrupt_defs.add(
+        external_event_def_id={"name": "ask"}, handler_spec_name="side", replies=True
+    )
+    cluster.call("PutWfSpec", spec)
+    cluster.start("failed", "python")
+    cluster.fail_task("work")
+    for id, name in [("python-run", "python"), ("run", "wf"), ("form", "forms"), ("waiter", "waiting")]:
+        cluster.start(id, name)
+    tasks = [cluster.poll("work").task_run_id for _ in range(2)]
+    cluster.call("PutWfSpec", builder(WAIT, WAIT, name="waiting"))
+    way = {"main": {"new_thread_name": "main", "node_migrations": {"1-node": {"new_node_name": "2-node"}}}}
+    plan = {"name": "plan", "old_wfSpec": {"name": "waiting"}, "revision": 1, "thread_migrations": way}
+    call("PutWorkflowMigrationPlan", **plan)
+    schedule = {"wf_spec_name": "waiting", "cron_expression": "* * * * *", "options": {"time_zone": ZONE}}
+    call("ScheduleWf", **schedule, **SCHEDULE)
+    period = {"earliest_start": {"seconds": 1}, "latest_start": {"seconds": 2}, "wf_run_status": "ERROR"}
+    call("CreateBulkJob", id="job", bulk_delete_wf_run={"wf_spec_name": "unused", **period})
+    call("PutPrincipal", id="ada", global_acls=ACLS)
+    call("PutTenant", id="acme")
+    call("PutQuota", tenant={"id": "acme"}, write_requests_per_second=5)
+    cluster.wait(1)
+    search = request("SearchUserTaskRun", user_task_def_name="form")
+    form = {
+        "user_task_run_id": cluster.get("SearchUserTaskRun", search, UserTaskRunIdList).results[0],
+        "user_id": "ada",
+    }
+    call("PutUserTaskRunComment", **form, comment="first")
+    incident = cluster.get("ListIncidents", request("ListIncidents"), IncidentList).results[0]
+
+    values = {name: default for name, (_, default) in VARIABLES.items()}
+    paid, answers = {"external_event_def_id": {"name": "paid"}}, {"results": {"answer": {"str": "yes"}}}
+    steps = {"main": {"new_thread_spec_name": "main", "node_migrations": way["main"]["node_migrations"]}}
+    new_values = {"main": {"var_assignment_by_var_name": {"n": ONE}}}
+    examples = [(method, fields | {"name": "new"}) for method, fields in _definitions()]
+    examples += [
+        (f"Delete{kind}", {"id": {"name": "unused"}})
+        for kind in ("StructDef", "TaskDef", "UserTaskDef", "ExternalEventDef", "WorkflowEventDef", "WfSpec")
+    ]
+    examples += [(f"{verb}Schedule", SCHEDULE) for verb in ("Pause", "Resume", "Trigger")]
+    examples += [(f"{verb}WfRun", {"wf_run_id": PYTHON_RUN}) for verb in ("Stop", "Resume", "Abort", "Terminate")]
+    examples += [("RunWf", {"wf_spec_name": "wf", "variables": {name: each}}) for name, each in values.items()]
+    examples += [
+        ("RunWf", {"wf_spec_name": "python", "variables": {"n": {"int": 1}}, "event_def_id": {"name": "moved"}}),
+        ("ScheduleWf", {**schedule, "id": "new", "variables": {"n": {"int": 1}}}),
+        ("BackfillSchedule", {"id": SCHEDULE, "start": {"seconds": 1}}),
+        ("CancelBackfill", SCHEDULE),
+        ("RefreshTimeZone", {"id": SCHEDULE, "time_zone": ZONE}),
+        ("DeleteScheduledWfRun", {"id": SCHEDULE}),
+        ("DeleteWfRun", {"id": RUN}),
+        ("RescueThreadRun", {"wf_run_id": {"id": "failed"}}),
+        ("ResolveIncident", {"wf_spec_name": "python", "id": incident.id, "action": "ABORT"}),
+        ("ReportTask", {"task_run_id": tasks[1], "status": "TASK_SUCCESS"}),
+        ("ReportTask", {"task_run_id": tasks[0], "status": "TASK_FAILED", "error": {"message": "m", "text": "t"}}),
+        ("ReportTask", {"task_run_id": tasks[0], "status": "TASK_EXCEPTION", "exception": {"name": "lost"}}),
+        ("PutCheckpoint", {"task_run_id": tasks[1]}),
+        ("RegisterTaskWorker", {"task_worker_id": "worker", "task_def_id": {"name": "work"}}),
+        ("PutExternalEvent", {"wf_run_id": {"id": "waiter"}, **paid}),
+        ("PutCorrelatedEvent", {"key": "key", **paid}),
+        ("DeleteCorrelatedEvent", {"id": {"key": "key", **paid}}),
+        ("PutRequest", {"wf_run_id": PYTHON_RUN, "external_event_def_id": {"name": "ask"}}),
+        ("AssignUserTaskRun", form),
+        ("CompleteUserTaskRun", form | answers),
+        ("SaveUserTaskRunProgress", form | answers),
+        ("CancelUserTaskRun", {"user_task_run_id": form["user_task_run_id"]}),
+        ("PutUserTaskRunComment", form | {"comment": "second"}),
+        ("EditUserTaskRunComment", form | {"comment": "edited", "user_comment_id": 1}),
+        ("DeleteUserTaskRunComment", form | {"user_comment_id": 1}),
+        ("PutWorkflowMigrationPlan", plan | {"name": "new"}),
+        ("DeleteWorkflowMigrationPlan", {"id": {"name": "plan"}}),
+        (
+            "ApplyWorkflowMigrationPlan",
+            {"id": {"name": "plan"}, "wfRun_id": {"id": "waiter"}, "migration_vars_by_thread": new_values},
+        ),
+        (
+            "MigrateWfSpec",
+            {"old_wf_spec": {"name": "waiting"}, "migration": {"new_revision": 1, "thread_spec_migrations": steps}},
+        ),
+        ("CreateBulkJob", {"bulk_delete_wf_run": {"wf_spec_name": "wf", **period}}),
+        ("DeleteBulkJob", {"id": {"id": "job"}}),
+        ("PutPrincipal", {"id": "new", "per_tenant_acls": {"acme": ACLS}}),
+        ("DeletePrincipal", {"id": {"id": "ada"}}),
+        ("PutTenant", {"id": "new"}),
+        ("PutQuota", {"tenant": {"id": "acme"}, "write_requests_per_second": 9}),
+        ("DeleteQuota", {"id": {"tenant": {"id": "acme"}}}),
+        ("SearchWfRun", {"wf_spec_name": "wf", "variable_filters": [{"var_name": "text", "value": {"str": "1"}}]}),
+        ("SearchVariable", {"wf_spec_name": "wf", "var_name": "text", "value": {"str": "1"}}),
+        ("ValidateStructDefEvolution", {"struct_def_id": {"name": "point"}, "struct_def": SCHEMA}),
+    ]
+    made = [(method, request(method, **fields)) for method, fields in examples]
+    made += [("PutWfSpec", spec) for spec in (*_builder_specs(), _python_spec())]
+    made += [(name, _plain_query(method)) for name, method in METHODS.items() if method.kind is Kind.QUERY]
+    return cluster, made
+
+
+def _plain_query(method):
+    """Names the workflow, the task or the run, wherever the query has a field for one."""
+    known = {"wf_spec_name": "wf", "task_def_name": "work", "wf_run_id": RUN, "wf_spec_id": {"name": "wf"}}
+    fields = method.request.DESCRIPTOR.fields_by_name
+    return method.request(**{name: each for name, each in known.items() if name in fields})
