@@ -8,6 +8,7 @@ import json
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from konik.sdk.client.machine_version import PROGRAMS, with_language
 from konik.sdk.values.narrowing import is_list
 
 _BRACKETS = {"list": "[]", "tuple": "()", "set": "{}", "dict": "{}", "generator": "()"}
@@ -15,7 +16,7 @@ _BRACKETS = {"list": "[]", "tuple": "()", "set": "{}", "dict": "{}", "generator"
 
 def module_lines(text: str) -> Iterator[str]:
     """The classes and functions of `WfSpec.module`."""
-    module = json.loads(text)
+    module = json.loads(with_language(text, PROGRAMS))  # The language version is no function of the workflow.
     for id, entry in module["classes"].items():
         details = {key: value for key, value in entry.items() if value and key not in ("name", "kind", "fields")}
         yield f"class {id}: {entry['kind']} {json.dumps(details, ensure_ascii=False)}"
@@ -106,7 +107,7 @@ def expression(code: Any) -> str:
             return _call(name, arguments, keywords)
         case ["method", owner, name, arguments, keywords]:
             return _call(f"{expression(owner)}.{name}", arguments, keywords)
-        case ["new", kind, fields]:
+        case ["new", kind, fields] | ["restore", kind, fields, _]:
             return _call(kind, [], fields)
         case ["exception", kind, arguments]:
             return _call(kind, arguments, {})

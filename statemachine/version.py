@@ -80,6 +80,21 @@ A WfSpec without a module may have a fingerprint, with which a rollback marks it
 """
 WORK_LIMITS: Final = Change(3)
 """The work of a transaction outside programs has a limit, and an entry defers what follows much work."""
+LANGUAGE_VERSIONS: Final = Change(3)
+"""A module can state its language version. See `programs/language.py`."""
+
+# Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
+
+FAILURES_BY_NAME: Final = Change(3)
+"""A business error also has the module's class of its name, whatever class has raised it."""
+UNCHECKED_ANNOTATIONS: Final = Change(3)
+"""A field or item keeps None in spite of its type, and in the result of a task also a bool or a number."""
+RESTORED_RECORDS: Final = Change(3)
+"""The expression `restore` makes a record that the compiler has already validated."""
+ROOT_MODEL_DUMP: Final = Change(3)
+"""`model_dump` of a root model gives its root."""
+FROMHEX_POSITION: Final = Change(3)
+"""The error of `bytes.fromhex` names the position of the wrong digit."""
 
 
 class UnknownVersion(Exception):

@@ -1,7 +1,11 @@
-"""Checks that a cluster supports a feature. An older cluster would silently drop the fields that it does not know."""
+"""What a cluster's version supports: its features, and the language versions of its workflows.
 
-from typing import TYPE_CHECKING
-from weakref import WeakSet
+An older cluster would silently drop the fields that it does not know, so clients check first.
+"""
+
+import json
+from typing import TYPE_CHECKING, Final
+from weakref import WeakKeyDictionary
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -11,38 +15,72 @@ from konik.sdk.errors import Unimplemented, WorkflowError
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
 
-PROGRAMS = 2
-"""The version of the state machine that runs programs."""
+PROGRAMS: Final = 2
+"""The first version of the state machine that runs programs, and the language version of a module that states none."""
+
+LANGUAGE: Final = 3
+"""The newest language version. A language version has the number of the state machine that introduced it."""
+
+_RELEASES: Final = {2: "0.2.0", 3: "0.3.0"}
+
+_FUNCTION, _STATEMENT = "%language", "language version (needs Konik 0.3.0)"
+"""How a module states its language version. `statemachine/programs/language.py` has the reasons."""
 
 _ACTIVATION_WAIT_S, _POLL_S = 10.0, 0.05
 """The leader raises the version shortly after a cluster starts, or after its last node is upgraded."""
 
-_CURRENT: "WeakSet[ApiClient]" = WeakSet()
-"""The clients whose cluster has passed the check. A cluster's version never decreases, so they need not ask again."""
+_ACTIVE: "WeakKeyDictionary[ApiClient, int]" = WeakKeyDictionary()
+"""The version that each client has last seen. A cluster's version never decreases."""
 
 
-async def require_programs(client: "ApiClient", workflow: str) -> None:
-    """Raises WorkflowError if the cluster is too old for the workflow."""
-    await require_version(client, f"the workflow {workflow}", ", or write the workflow with the builder")
-
-
-async def require_version(client: "ApiClient", feature: str, alternative: str = "") -> None:
+async def require_version(client: "ApiClient", feature: str, alternative: str = "", *, needed: int = PROGRAMS) -> None:
     """Raises WorkflowError if the cluster is too old for the feature, which the message names as its subject."""
     deadline = client.clock.monotonic() + _ACTIVATION_WAIT_S
-    while client not in _CURRENT:
+    needs = f"{feature} needs Konik {_RELEASES[needed]} or later"
+    while _ACTIVE.get(client, 0) < needed:
         try:
-            version = await client.call("GetMachineVersion", Empty(), MachineVersion)
+            version = await _ask(client)
         except Unimplemented:
             raise WorkflowError(
-                f"{feature} needs Konik 0.2.0 or later, and the server is older, or is LittleHorse. "
-                f"Upgrade the cluster{alternative}"
+                f"{needs}, and the server is older, or is LittleHorse. Upgrade the cluster{alternative}"
             ) from None
-        if version.active >= PROGRAMS:
-            _CURRENT.add(client)
+        if version.active >= needed:
             return
-        if client.clock.monotonic() >= deadline:
+        if version.supported < needed or client.clock.monotonic() >= deadline:
             raise WorkflowError(
-                f"{feature} needs Konik 0.2.0 or later on every node, and the cluster still runs version "
-                f"{version.active} of the state machine. Finish the upgrade; `konik status` shows the nodes"
+                f"{needs} on every node, and the cluster still runs version {version.active} of the state machine. "
+                "Finish the upgrade; `konik status` shows the nodes"
             )
         await client.clock.sleep(_POLL_S)
+
+
+async def active_language(client: "ApiClient") -> int:
+    """Returns the newest language version that both this SDK and a cluster with programs have."""
+    if _ACTIVE.get(client, 0) < LANGUAGE:
+        await _ask(client)
+    return min(_ACTIVE[client], LANGUAGE)
+
+
+async def _ask(client: "ApiClient") -> MachineVersion:
+    version = await client.call("GetMachineVersion", Empty(), MachineVersion)
+    _ACTIVE[client] = max(version.active, _ACTIVE.get(client, 0))
+    return version
+
+
+def language_of(module: str) -> int:
+    """Returns the language version of `WfSpec.module`."""
+    match json.loads(module or "{}").get("functions", {}).get(_FUNCTION):
+        case {"body": [[kind, int(language)]]} if kind == _STATEMENT:
+            return language
+        case _:
+            return PROGRAMS
+
+
+def with_language(module: str, language: int) -> str:
+    """Returns the module with another language version. For the first one, the text is that of release 0.2.0."""
+    document = json.loads(module)
+    functions = document.setdefault("functions", {})
+    functions.pop(_FUNCTION, None)
+    if language != PROGRAMS:
+        functions[_FUNCTION] = {"parameters": [], "body": [[_STATEMENT, language]]}
+    return json.dumps(document, separators=(",", ":"))

@@ -3,6 +3,11 @@
 Functions and methods map to the keywords that they accept, or to None if they accept any.
 """
 
+from collections.abc import Iterator
+from typing import Any
+
+from konik.sdk.values.narrowing import is_dict, is_list
+
 DEPTH_MAX = 60
 """How deeply statements, expressions and targets may nest in one program or function, counted together."""
 
@@ -67,3 +72,30 @@ TYPES = frozenset(
     tuple uuid.UUID collections.abc.Mapping collections.abc.Sequence
     """.split()
 )
+
+_RESTORED = "an object of a class with validators"
+
+SINCE = {
+    "bytes.fromhex()": 3,
+    "dict.fromkeys()": 3,
+    _RESTORED: 3,
+}
+"""The features that need more than the first language version, as `features_of` spells them."""
+
+
+def features_of(code: Any) -> Iterator[str]:
+    """Names what the JSON of a program uses: `function()`, `.method()`, `.attribute` and `function(keyword=)`."""
+    parts: list[Any] = list(code.values()) if is_dict(code) else code if is_list(code) else []
+    match parts:
+        case ["call", str(name), _, keywords] if is_dict(keywords):
+            yield from (f"{name}()", *(f"{name}({each}=)" for each in keywords))
+        case ["method", _, str(name), _, keywords] if is_dict(keywords):
+            yield from (f".{name}()", *(f".{name}({each}=)" for each in keywords))
+        case ["attribute", _, str(name)]:
+            yield f".{name}"
+        case ["restore", str(), fields, bool()] if is_dict(fields):
+            yield _RESTORED
+        case _:
+            pass
+    for part in parts:
+        yield from features_of(part)

@@ -16,6 +16,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
+from konik.sdk.client.machine_version import LANGUAGE, with_language
 from konik.sdk.compiler import catalog, graph, ir
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns
 from konik.sdk.compiler.constructs.concurrency import exit_step
@@ -31,6 +32,7 @@ from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
 from konik.sdk.values.conversion import to_value
+from konik.sdk.values.schema import round_trip_problem
 from konik.sdk.values.typedefs import structs_in, type_definition
 
 ENTRYPOINT = "entrypoint"
@@ -54,6 +56,11 @@ class Compiled:
     """The source line of each step as a traceback writes it, by the name of its node."""
     variables: Mapping[str, Any]
     """The declared or inferred annotation of each variable of the workflow's body, if it is known."""
+    needs: Mapping[str, int]
+    """The features that the first language version lacks, each with the version that has it.
+
+    `request` has the newest language version. Its programs are valid in every version that has these features.
+    """
 
 
 def compiled(
@@ -73,6 +80,7 @@ def compiled(
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
     request.sources.extend(source_texts([source, *found.sources], found.declarations, request))
+    request.module = with_language(request.module, LANGUAGE)  # Last, so that its number discloses no constant.
     return Compiled(
         request,
         structs=structs_in([*found.annotations, *(each for task in found.tasks.values() for each in task.types)]),
@@ -82,6 +90,7 @@ def compiled(
         forms=list(found.forms.values()),
         children=list(found.children.values()),
         places=assembler.places,
+        needs=assembler.needs,
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
     )
 
@@ -96,7 +105,7 @@ def _translate(source: Source, deadline: timedelta | None) -> tuple[Translator, 
     to.threads.append(thread)
     inputs = {scope.variable(name): each for name, each in inspect.signature(source.function).parameters.items()}
     for variable in inputs:
-        to.require_round_trip(hints[variable.name], parameter_at(tree, variable.name))
+        to.check_round_trip(hints[variable.name], parameter_at(tree, variable.name))
         to.describe(hints[variable.name], parameter_at(tree, variable.name))  # adds its classes to the module
         names.declare(variable, hints[variable.name], to)
         to.definitions.annotations.append(variable.type)
@@ -109,7 +118,7 @@ def _translate(source: Source, deadline: timedelta | None) -> tuple[Translator, 
             to.emit(body)
     exit = exit_step(to)
     if result is not None:
-        to.require_round_trip(returns, getattr(tree, "returns", tree))
+        to.check_round_trip(returns, getattr(tree, "returns", tree))
         to.argument(exit, exit.node.exit.return_content, result, to.describe(returns, getattr(tree, "returns", tree)))
     compensation.guard(thread, exit, to)
     return to, inputs
@@ -137,6 +146,7 @@ STATEMENT_CHARACTERS_MAX = 300
 class Assembler:
     def __init__(self, to: Translator, inputs: dict[Variable, inspect.Parameter]) -> None:
         self.places: dict[str, str] = {}
+        self.needs: dict[str, int] = {}
         self._to, self._inputs = to, inputs
         self._tree = to.context.calls[0].tree
         self._used = defaultdict[Thread, set[str]](set)
@@ -174,7 +184,8 @@ class Assembler:
         definition.name = variable.name
         if parameter is None:
             with suppress(TaskSignatureError):  # the type of a local is only a hint for readers
-                definition.type_def.primitive_type = type_definition(unwrapped(variable.type) or dict).primitive_type
+                if round_trip_problem(hint := unwrapped(variable.type) or dict) is None:
+                    definition.type_def.primitive_type = type_definition(hint).primitive_type
         else:
             declared.required = parameter.default is parameter.empty
             try:
@@ -225,4 +236,6 @@ class Assembler:
                 f"this workflow's code and constants exceed {catalog.LENGTH_MAX:,} characters. Load the data in a @task"
             )
             raise self._to.refuse(self._tree, message)
+        used = catalog.features_of(json.loads(text))
+        self.needs |= {each: catalog.SINCE[each] for each in used if each in catalog.SINCE}
         return text

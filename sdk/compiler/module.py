@@ -18,8 +18,11 @@ from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language.primitives import Failure
 from konik.sdk.names import dashed
 from konik.sdk.values import schema
+from konik.sdk.values.codec.classes import RecordShape
+from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.conversion import to_value
-from konik.sdk.values.records import is_record, record_of
+from konik.sdk.values.records import STRUCTS, is_record, library_of, record_of
 
 
 class NotData(Exception):
@@ -93,7 +96,8 @@ class Module:
     def _encoded(self, value: object, problem: str) -> Code:
         """A value that programs cannot build, such as one of a `convert` class, is stored as it would travel."""
         try:
-            schema.require_round_trip(type(value))
+            if schema.round_trip_problem(type(value)) is not None:
+                raise NotData(problem)
             return ["constant", to_value(value).SerializeToString(deterministic=True).hex(), self.describe(type(value))]
         except (TaskSignatureError, ValueConversionError):
             raise NotData(problem) from None
@@ -105,14 +109,28 @@ class Module:
         if isinstance(value, enum.Enum):
             return ["member", self.class_id(kind), value.name]
         if is_record(kind):
-            fields = {name: self.constant(getattr(value, name)) for name in record_of(kind).fields}
-            return ["new", self.class_id(kind), fields]
+            return self._record(value)
         if type(value) is bytes:
             return ["bytes", value.hex()]
         if kind not in _CONSTRUCTORS:
             raise NotData(f"this {kind.__name__}")
         name = kind.__name__ if kind is range else f"{kind.__module__}.{kind.__name__}"
         return call(name, *map(self.constant, _CONSTRUCTORS[kind](value)))
+
+    def _record(self, value: object) -> Code:
+        """Its constructor has run, and neither a run nor a worker may change it by running that again."""
+        kind = type(value)
+        record, shape = record_of(kind), shape_of(kind, Dialect.JSON)
+        fields = {name: self.constant(getattr(value, name)) for name in record.fields}
+        id, is_model = self.class_id(kind), library_of(kind) == "pydantic"
+        assert isinstance(shape, RecordShape), "only such a class has an id"
+        if is_model and (getattr(value, "model_extra", None) or not all(each.is_decoded for each in shape.parts())):
+            raise NotData(f"this {kind.__name__}, which only pydantic can write")
+        has_place_for_mark = shape.form == "object" and kind not in STRUCTS
+        is_final = record.validator is not None and has_place_for_mark and shape.would_change(value)
+        if is_final or (is_model and record.validator is not None):
+            return ["restore", id, fields, is_final]
+        return ["new", id, fields]
 
     def is_data(self, value: object) -> bool:
         """Whether a run can hold the value."""

@@ -1,7 +1,9 @@
 """What an expression or a name of the source stands for while it is compiled, and Python's scopes of names."""
 
 from collections import Counter
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from typing import Any
 
 from konik.sdk.compiler.ir import Code, Thread, Variable
 from konik.sdk.compiler.source import Definition, Source
@@ -22,6 +24,8 @@ class Computed:
     code: Code
     type: Annotation = None
     """None if the compiler does not know it."""
+    make: Callable[[], object] | None = field(default=None, compare=False)
+    """Makes the value at compile time, if it is computed from constants alone. A constructor may need that."""
 
 
 Operand = Known | Computed
@@ -30,6 +34,14 @@ NONE = Known(None)
 
 def is_none(operand: Operand) -> bool:
     return isinstance(operand, Known) and operand.value is None
+
+
+def maker_of(operands: Iterable[Operand], build: Callable[[list[Any]], object]) -> Callable[[], object] | None:
+    """The `make` of a value that is built from these operands. None if one of them depends on the run."""
+    parts = list(operands)
+    if not all(isinstance(each, Known) or each.make is not None for each in parts):
+        return None
+    return lambda: build([each.value if isinstance(each, Known) else each.make and each.make() for each in parts])
 
 
 def type_of(operand: Operand) -> Annotation:

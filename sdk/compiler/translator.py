@@ -339,11 +339,13 @@ class Translator:
         except TaskSignatureError as error:
             raise self.refuse(node, str(error)) from None
 
-    def require_round_trip(self, annotation: Annotation, node: ast.AST) -> None:
-        """Refuses a type whose values could enter or leave a run as other values."""
+    def check_round_trip(self, annotation: Annotation, node: ast.AST) -> None:
+        """Refuses a type whose values cannot enter or leave a run, and warns if they could change on the way."""
         try:
             if annotation is not None:
-                schema.require_round_trip(annotation)
+                schema.require_sendable(annotation)
+                line = getattr(node, "lineno", 1)
+                schema.warn_of_problem(annotation, self.workflow.__name__, self.context.scope.source.file, line)
         except TaskSignatureError as error:
             raise self.refuse(node, str(error)) from None
 
@@ -383,7 +385,9 @@ def _has_certain_type(operand: Operand) -> bool:
     match operand:
         case Computed(code=Variable(is_annotated=is_annotated)):
             return is_annotated
-        case Known() | Computed(code=ir.Sensitivity() | ["output" | "fstring" | "list" | "dict" | "new", *_]):
+        case (
+            Known() | Computed(code=ir.Sensitivity() | ["output" | "fstring" | "list" | "dict" | "new" | "restore", *_])
+        ):
             return True
         case _:
             return False

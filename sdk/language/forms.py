@@ -15,7 +15,7 @@ from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, walk
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import library_of, record_of
-from konik.sdk.values.schema import require_round_trip
+from konik.sdk.values.schema import require_sendable
 from konik.sdk.values.typedefs import type_definition
 
 if TYPE_CHECKING:
@@ -30,9 +30,9 @@ def form_name(form: type) -> str:
 def form_definition(form: type) -> PutUserTaskDefRequest:
     """The request that registers a form. A field without a default is required.
 
-    Raises TaskSignatureError for a field whose value the cluster cannot hold or would change.
+    Raises TaskSignatureError for a field whose value the cluster cannot hold.
     """
-    require_round_trip(form)
+    require_sendable(form)
     if library_of(form) == "pydantic" and any(shape.kind is bytes for shape in walk(shape_of(form, Dialect.JSON))):
         raise TaskSignatureError(f"the form {form.__name__} has bytes, which pydantic reads as text; use a dataclass")
     request = PutUserTaskDefRequest(name=form_name(form))

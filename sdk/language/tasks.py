@@ -23,7 +23,7 @@ from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name
 from konik.sdk.options import takes_options
 from konik.sdk.values.conversion import from_value
-from konik.sdk.values.schema import UnresolvedAnnotation, is_masked
+from konik.sdk.values.schema import UnresolvedAnnotation, is_masked, warn_of_problem
 from konik.sdk.values.typedefs import remarks, type_definition
 
 if typing.TYPE_CHECKING:
@@ -110,6 +110,15 @@ class Task(Generic[Function]):
         """The annotation of the result."""
         with suppress(UnresolvedAnnotation):  # A class may name one that is defined later. `definition` checks again.
             self.definition()
+            self._warn_of_problems()
+
+    def _warn_of_problems(self) -> None:
+        code = getattr(inspect.unwrap(self.function), "__code__", None)
+        file, line = (code.co_filename, code.co_firstlineno) if code else (self.name, 1)
+        for parameter in self.parameters:
+            if not parameter.is_context:
+                warn_of_problem(parameter.annotation, f"{self.function.__name__}({parameter.name})", file, line)
+        warn_of_problem(self.returns, f"the result of {self.function.__name__}", file, line)
 
     @property
     def __call__(self) -> Function:

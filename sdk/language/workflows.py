@@ -14,7 +14,6 @@ from zoneinfo import ZoneInfo
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
-from konik.sdk.client.machine_version import require_programs
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
 from konik.sdk.client.starts import IfExists, WithOptions, set_id, start_run
@@ -111,13 +110,12 @@ class WorkflowFunction(Callee, Generic[P, R]):
 
         New code becomes the current version. Code that the cluster already has changes nothing, so a process can call
         this at every start without reverting a deploy or a rollback. Raises AlreadyExists for an incompatible change
-        of a task, and WorkflowError for workflows that call each other.
+        of a task, and WorkflowError for workflows that call each other or that the cluster is too old for.
         """
         # Imported late, because it imports gRPC.
         from konik.sdk.client.deployment.registration import register_workflows
 
         every = [each.compiled for each in with_children(self)]
-        await require_programs(client, self.name)
         return (await register_workflows(client, every))[-1]
 
     def request(self, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest:

@@ -7,7 +7,8 @@ import builtins
 import dis
 import enum
 import types
-from collections.abc import Callable, Generator, Iterator
+import warnings
+from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -18,8 +19,10 @@ from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.values.codec.choices import Enumeration, has_missing_hook, is_portable
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.containers import AbstractArray, FixedTuple
 from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson, type_name, walk
+from konik.sdk.values.codec.wrappers import Wrapper
 from konik.sdk.values.records import MISSING, STRUCTS, Field, is_record, library_of, record_of
 
 ClassId = Callable[[type], str]
@@ -30,17 +33,53 @@ class UnresolvedAnnotation(TaskSignatureError):
     """An annotation names something that is not defined, or not yet."""
 
 
-def require_round_trip(annotation: Any) -> None:
-    """Raises TaskSignatureError, with the reason, if a value of this type could arrive as another value."""
+def require_sendable(annotation: Any) -> None:
+    """Raises TaskSignatureError, with the reason, if no value of this type can be sent, or if it is a Sequence.
+
+    `round_trip_problem` finds the lesser faults. Release 71a44a8 accepted those, so they only cause a warning.
+    """
     with _reading(annotation):
-        holders: dict[Shape, str] = {}
-        for shape in walk(shape_of(annotation, Dialect.VARIABLE)):
-            place = holders.get(shape, "")
-            if (problem := shape.problem()) is not None:
-                raise TaskSignatureError(place + problem)
-            holders |= dict.fromkeys(shape.parts(), place)
-            if isinstance(shape, RecordShape):
-                holders |= {slot.shape: f"{shape.name}.{slot.field.name}: " for slot in shape.slots.values()}
+        root = shape_of(annotation, Dialect.VARIABLE)
+        list(walk(root))  # Resolves every annotation.
+        problem = _first_problem(root, _members, lambda shape: isinstance(shape, AbstractArray))
+        problem = problem or _first_problem(root, _required_parts, lambda shape: not shape.is_sendable)
+    if problem is not None:
+        raise TaskSignatureError(problem)
+
+
+def _members(shape: Shape) -> Iterable[Shape]:
+    return shape.parts() if shape.form in ("union", "wrapper") else ()
+
+
+def _required_parts(shape: Shape) -> Iterable[Shape]:
+    """The parts that every value has. A collection can be empty, and a union has other members."""
+    return shape.parts() if isinstance(shape, RecordShape | FixedTuple | Wrapper) else ()
+
+
+def round_trip_problem(annotation: Any) -> str | None:
+    """The reason why a value of this type could arrive as another value, or not at all. None if there is none."""
+    with _reading(annotation):
+        return _first_problem(shape_of(annotation, Dialect.VARIABLE), lambda shape: shape.parts(), lambda shape: True)
+
+
+def warn_of_problem(annotation: Any, subject: str, file: str, line: int) -> None:
+    """Issues a warning at the user's line if the type has a `round_trip_problem`."""
+    if (problem := round_trip_problem(annotation)) is not None:
+        warnings.warn_explicit(f"{subject}: {problem}", UserWarning, file, line)
+
+
+def _first_problem(
+    root: Shape, enter: Callable[[Shape], Iterable[Shape]], counts: Callable[[Shape], bool]
+) -> str | None:
+    holders: dict[Shape, str] = {}
+    for shape in walk(root, enter):
+        place = holders.get(shape, "")
+        if counts(shape) and (problem := shape.problem()) is not None:
+            return place + problem
+        holders |= dict.fromkeys(shape.parts(), place)
+        if isinstance(shape, RecordShape):
+            holders |= {slot.shape: f"{shape.name}.{slot.field.name}: " for slot in shape.slots.values()}
+    return None
 
 
 def is_masked(annotation: Any) -> bool:
@@ -65,7 +104,7 @@ def _parts_and_subclasses(shape: Shape) -> Iterator[Shape]:
 def describe(annotation: Any, class_id: ClassId) -> TypeJson:
     """The type JSON of an annotation. A type that programs cannot open is described as opaque.
 
-    It refuses only annotations that cannot be read, with TaskSignatureError. Call `require_round_trip` for the types of
+    It refuses only annotations that cannot be read, with TaskSignatureError. Call `require_sendable` for the types of
     values that enter or leave a run.
     """
     with _reading(annotation):
@@ -204,7 +243,12 @@ def constant_default(field: Field) -> object:
     """The default of a field, or MISSING if it has none or its factory may give another value each time."""
     if field.factory is None:
         return field.default
-    return field.factory() if _is_constant(field.factory, ()) else MISSING
+    return field.factory() if has_constant_default(field) else MISSING
+
+
+def has_constant_default(field: Field) -> bool:
+    """Whether the field's factory gives an equal value each time."""
+    return _is_constant(field.factory, ())
 
 
 def _is_constant(factory: Any, enclosing: tuple[Any, ...]) -> bool:

@@ -20,7 +20,7 @@ from konik.sdk.values.codec.shape import Dialect, Shape, walk
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.conversion import within_struct
 from konik.sdk.values.records import MISSING, STRUCTS, record_of
-from konik.sdk.values.schema import is_masked, require_round_trip
+from konik.sdk.values.schema import is_masked, require_sendable
 
 __all__ = ["Var", "bare", "may_be_none", "remarks", "struct_definition", "structs_in", "type_definition"]
 
@@ -44,10 +44,10 @@ _PRIMITIVES = {
 def type_definition(annotation: Any) -> TypeDefinition:
     """The TypeDefinition of an annotation. A masked part masks the whole value, unless a StructDef masks that part.
 
-    Raises TaskSignatureError if there is none, or if a value of the type could arrive as another value.
+    Raises TaskSignatureError if there is none, or if no value of the type can be sent.
     """
     found = _definition(_carrier(shape_of(annotation, Dialect.VARIABLE), annotation))
-    require_round_trip(annotation)
+    require_sendable(annotation)
     found.masked = _needs_mask(annotation)
     return found
 

@@ -7,7 +7,7 @@ can be compiled.
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.names import require_name
 from konik.statemachine.plan.checks.python import check_input_index, check_python, refuse_extensions
 from konik.statemachine.plan.checks.threads import (
@@ -50,8 +50,14 @@ def normalised(request: PutWfSpecRequest, definitions: Definitions, *, allows_fi
     return spec
 
 
-def check(request: PutWfSpecRequest, definitions: Definitions, *, allows_fingerprint: bool = False) -> WfSpec:
-    """Returns the WfSpec to store. Raises INVALID_ARGUMENT.
+def check(
+    request: PutWfSpecRequest,
+    definitions: Definitions,
+    *,
+    allows_fingerprint: bool = False,
+    active: int = version.KNOWN,
+) -> WfSpec:
+    """Returns the WfSpec to store. `active` is the version of the state machine. Raises INVALID_ARGUMENT.
 
     The version, frozen variables and creation time are not set yet, because they depend on the previous version.
     """
@@ -59,7 +65,7 @@ def check(request: PutWfSpecRequest, definitions: Definitions, *, allows_fingerp
     parent = _parent(spec, definitions)
     if spec.module:
         with within("PutWfSpecRequest is invalid"):
-            check_python(spec, definitions)
+            check_python(spec, definitions, active)
             check_input_index(spec)
         return spec
     check_variables(spec, parent)

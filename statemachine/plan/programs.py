@@ -3,6 +3,7 @@
 from functools import cached_property
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.statemachine import version
 from konik.statemachine.plan.dataflow import Dataflow
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
@@ -12,15 +13,16 @@ from konik.statemachine.programs.module import Expression, Module, Program, link
 class Programs:
     """Links each program on first use and keeps it. Linking raises InvalidProgram, but not for a registered WfSpec."""
 
-    def __init__(self, spec: WfSpec) -> None:
+    def __init__(self, spec: WfSpec, active: int = version.KNOWN) -> None:
         self._spec = spec
+        self._active = active
         self._elements = 0
         self._statements: dict[str, Program] = {}
         self._expressions: dict[str, Expression] = {}
 
     @cached_property
     def module(self) -> Module:
-        return link_module(self._counted(self._spec.module))
+        return link_module(self._counted(self._spec.module), self._active)
 
     @cached_property
     def owned(self) -> dict[str, frozenset[str]]:

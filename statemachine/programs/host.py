@@ -28,6 +28,9 @@ class Host(Storage, Protocol):
     def output(self, thread: int) -> VariableValue | None:
         """Returns the output of the step that the thread has just left, or an interrupt handler's event content."""
 
+    def is_result(self, thread: int) -> bool:
+        """Returns whether that output is the result of a task or child workflow, and not a value from a client."""
+
     def caught(self, thread: int) -> Failure | None:
         """Returns the failure by which the thread reached its current node."""
 

@@ -1,12 +1,13 @@
 """Fuel and the other limits of programs.
 
-Every number in this file is replicated behaviour: changing one needs a new state machine version.
+Every number in this file is replicated behaviour: changing one needs a new language version (`language.py`).
 """
 
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import unsupported
 from konik.statemachine.programs.objects import HeapObject
 
@@ -51,9 +52,11 @@ class LimitExceeded(Exception):
 class Meter:
     """Counts the fuel and the stack of a session. Work is charged before it is done."""
 
-    __slots__ = ("fuel", "granted", "has_hashed_records", "stack")
+    __slots__ = ("fuel", "granted", "has_hashed_records", "language", "stack")
 
-    def __init__(self, fuel: int = FUEL_MAX) -> None:
+    def __init__(self, fuel: int = FUEL_MAX, language: int = version.KNOWN) -> None:
+        self.language = language
+        """The language version of the running program."""
         self.fuel = fuel
         """What is left. Negative once the fuel has run out."""
         self.granted = fuel

@@ -3,9 +3,13 @@
 Linking checks everything about the JSON, which a tenant wrote. Its time is linear in the length of the text.
 """
 
+from collections.abc import Iterable
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import Any, cast
 
+from konik.statemachine import version
+from konik.statemachine.programs import language
 from konik.statemachine.programs.classes import ExceptionClass, RecordClass, link_classes
 from konik.statemachine.programs.codec import Codec, WireType
 from konik.statemachine.programs.documents import expect, expect_name, expect_names, parse
@@ -40,12 +44,14 @@ class Expression:
 class Module:
     """Immutable, so all runs of a WfSpec can share it."""
 
-    def __init__(self, document: Any) -> None:
+    def __init__(self, document: Any, active: int) -> None:
+        stated, document = language.split(document, active)
         classes = link_classes(expect(dict, document, "the module").get("classes", {}))
         codec = Codec(classes, _call_default_factory)
         entries = expect(dict, document.get("functions", {}), "the functions")
         variables = expect(dict, document.get("variables", {}), "the variables")
         self.definitions = Definitions(
+            language=stated,
             classes=classes,
             codec=codec,
             functions={expect_name(name): _declare(name, entry) for name, entry in entries.items()},
@@ -97,9 +103,16 @@ class Module:
         declared = self.definitions.codec.link(node[2])
         return Expression(code, measure.frames, frozenset(linking.names), measure.cost, declared)
 
-    def failure_classes(self, name: str) -> tuple[str, ...] | None:
-        """Returns the ancestry of the exception class for this business error, or None if the module has none."""
-        return next((cls.ancestry for cls, _ in self.definitions.exceptions.values() if cls.failure == name), None)
+    def failure_classes(self, name: str, reported: Iterable[str]) -> tuple[str, ...]:
+        """Returns the classes of a business error: the reported ones, and the module's for its name."""
+        known = tuple(reported)
+        if known and not version.FAILURES_BY_NAME.is_in(self.definitions.language):
+            return known
+        named = next((cls.ancestry for cls, _ in self.definitions.exceptions.values() if cls.failure == name), ())
+        if not known or not named or named[0] in known:
+            return known or named
+        own = takewhile(lambda each: each not in named, known)
+        return tuple(dict.fromkeys((*own, *named, *known)))
 
 
 def _call_default_factory(function_id: str, meter: Meter) -> Value:
@@ -112,5 +125,6 @@ def _declare(function_id: str, entry: Any) -> Function:
     return Function(function_id, parameters)
 
 
-def link_module(text: str) -> Module:
-    return Module(parse(text))
+def link_module(text: str, active: int = version.KNOWN) -> Module:
+    """`active` is the version of the state machine. A stored module needs none, because it has passed that check."""
+    return Module(parse(text), active)

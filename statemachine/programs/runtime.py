@@ -38,6 +38,7 @@ class Function:
 class Definitions:
     """The linked parts of a module."""
 
+    language: int
     classes: Classes
     codec: Codec
     functions: dict[str, Function]
@@ -77,7 +78,7 @@ class Runtime(Meter):
     """The frame of the running program. Functions take their thread from it."""
 
     def __init__(self, definitions: Definitions, host: Host) -> None:
-        super().__init__()
+        super().__init__(language=definitions.language)
         self.definitions = definitions
         self.host = host
         self.logs: list[LogLine] = []

@@ -80,13 +80,26 @@ def technical(name: str, message: str, classes: Iterable[str] = (), text: str | 
 def business(
     plan: Plan, name: str, message: str, content: VariableValue | None, classes: Iterable[str] = ()
 ) -> Failure:
-    """A step has raised a named failure. Without `classes`, the module's class for that name provides them."""
-    known = tuple(classes) or plan.programs.module.failure_classes(name) or ()
+    """A step has raised a named failure. `classes` are those that its worker has reported, if any."""
+    known = plan.programs.module.failure_classes(name, classes)
     added = ("Failure", "TaskException") if known and name not in TECHNICAL_FAILURES else ("TaskException",)
     failure = _make(name, message, _merged(known, *added), f"{name}: {message}" if message else name)
     if content is not None:
         failure.content.CopyFrom(content)
     return failure
+
+
+def of_child(plan: Plan, failure: Failure) -> Failure:
+    """A child workflow has failed. Its parent may have a class for a business error that the child knew by name."""
+    if "TaskException" not in failure.classes:
+        return failure
+    classes = plan.programs.module.failure_classes(failure.failure_name, failure.classes)
+    if classes == tuple(failure.classes):
+        return failure
+    named = Failure()
+    named.CopyFrom(failure)
+    named.classes[:] = classes
+    return named
 
 
 def task_timeout(task: str) -> Failure:

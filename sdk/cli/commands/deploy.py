@@ -23,7 +23,7 @@ from konik.sdk.client.deployment import effects, plans
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
 from konik.sdk.client.deployment.registration import nodes_of, task_calls, version_text
 from konik.sdk.client.deployment.tasks import TaskChange
-from konik.sdk.client.machine_version import require_version
+from konik.sdk.client.machine_version import language_of, require_version
 from konik.sdk.drawing import drawing
 from konik.sdk.errors import PermissionDenied
 
@@ -171,6 +171,9 @@ async def _show_workflow(client: Client, change: WorkflowChange, plan: DeployPla
     typer.secho(f"{change.name} changes from {version_text(change.current.id)}", bold=True)
     _show_lines(lines := workflow_difference(change.current, change.request))
     notes = _restored_children(change) if plan is None else _changed_callees(change, plan)
+    before, after = language_of(change.current.module), language_of(change.request.module)
+    if before != after and change.current.module and change.request.module:
+        notes.append(f"Its language version changes from {before} to {after}. The changelog lists the differences.")
     if not lines and not notes:
         notes.append("Its source is the same. A form, a helper's value or the version of Konik differs.")
     with suppress(PermissionDenied):

@@ -1,5 +1,6 @@
 """Deploys and rollbacks. Each is planned first, so that it can be shown, and refused before anything has changed."""
 
+import copy
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
@@ -14,13 +15,14 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment import effects, shared_types
 from konik.sdk.client.deployment.registration import (
     fingerprints,
+    language_for,
     latest_version,
     register_workflows,
     version_text,
     versions,
 )
 from konik.sdk.client.deployment.tasks import TaskChange, task_change
-from konik.sdk.client.machine_version import require_programs, require_version
+from konik.sdk.client.machine_version import language_of, require_version, with_language
 from konik.sdk.client.schedules import list_schedules
 from konik.sdk.errors import DeployError
 from konik.sdk.language.workflows import WorkflowFunction, with_children
@@ -87,14 +89,16 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         raise DeployError("there is nothing to deploy; name at least one workflow")
     if twice := [name for name in names if names.count(name) > 1]:
         raise DeployError(f"two workflows are named {twice[0]}. Give one another name: @workflow(name='…')")
-    await require_programs(client, names[-1])
     compiled = [each.compiled for each in every]
+    language = await language_for(client, compiled)
     refuse(await shared_types.conflicts(client, compiled), force=False)
     marks, changes = fingerprints(compiled), list[WorkflowChange]()
     for each in every:
         current = await latest_version(client, each.name)
-        is_changed = current is None or current.fingerprint != marks[each.name]
-        changes.append(await _change(client, each.compile(), current, is_changed, each.function))
+        request = copy.deepcopy(each.compile())
+        request.module, request.fingerprint = with_language(request.module, language), marks[each.name]
+        is_changed = current is None or not _has_same_code(current, request)
+        changes.append(await _change(client, request, current, is_changed, each.function))
     tasks = {task.function: task for each in every for task in each.compiled.tasks}.values()
     changed_tasks = [change for task in tasks if (change := await task_change(client, task))]
     return DeployPlan(every, changes, changed_tasks, await shared_types.retyped_events(client, compiled))
@@ -117,7 +121,7 @@ async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> 
     if current.fingerprint and not restored.fingerprint and await _protects_deploys(client):
         # Without one, the cluster would take the copy for the restart of an old process, and ignore it.
         restored.fingerprint = f"copy-of-{version_text(target)}"
-    is_changed = target != latest and not (current.fingerprint and current.fingerprint == restored.fingerprint)
+    is_changed = target != latest and not _has_same_code(current, restored)
     change = await _change(client, _request_of(restored), current, is_changed, None)
     return target, replace(change, unrestored_events=shared_types.unrestored_events(restored, current))
 
@@ -147,6 +151,11 @@ async def undeploy(client: ApiClient, name: str, version: str | None = None, *, 
 def refuse(refusals: Sequence[str], force: bool) -> None:
     if refusals and not force:
         raise DeployError("\n".join(refusals))
+
+
+def _has_same_code(one: WfSpec, other: WfSpec | PutWfSpecRequest) -> bool:
+    is_same_source = bool(one.fingerprint) and one.fingerprint == other.fingerprint
+    return is_same_source and language_of(one.module) == language_of(other.module)
 
 
 async def _change(

@@ -2,6 +2,9 @@
 
 Each version of a workflow has a fingerprint of its code. A process that registers its workflows at every start thereby
 finds its own version again, and does not make it the current one a second time.
+
+A new version gets the newest language version that the cluster has. The fingerprint leaves that out, so an upgrade of
+the cluster or of the SDK changes no workflow. Only a deploy moves unchanged code to a newer language version.
 """
 
 import logging
@@ -21,6 +24,7 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.sdk.client.deployment.signatures import Signature, digest
 from konik.sdk.client.deployment.tasks import register_call, register_task
+from konik.sdk.client.machine_version import PROGRAMS, active_language, language_of, require_version, with_language
 from konik.sdk.client.searches import every_page
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.language.tasks import Task
@@ -35,6 +39,8 @@ class CompiledWorkflow(Protocol):
 
     @property
     def request(self) -> PutWfSpecRequest: ...
+    @property
+    def needs(self) -> Mapping[str, int]: ...
     @property
     def structs(self) -> Sequence[type]: ...
     @property
@@ -55,6 +61,7 @@ async def register_workflows(
     Code that the cluster already has becomes the current version again only if `is_deploy`. `force` allows
     incompatible changes of tasks.
     """
+    language = await language_for(client, workflows)
     marks, specs = fingerprints(workflows), dict[str, WfSpec]()
     for workflow in workflows:
         name = workflow.request.name
@@ -67,11 +74,27 @@ async def register_workflows(
             )
             specs[name] = known
             continue
+        if known is not None and language_of(known.module) < language:
+            log.warning(
+                "%s %s keeps language version %d. `konik deploy` moves its new runs to language version %d",
+                *(name, version_text(known.id), language_of(known.module), language),
+            )
         revisions = await _register_definitions(client, workflow, is_known=known is not None, force=force)
         request = _pinned(workflow.request, revisions, specs)
+        request.module = with_language(request.module, language)
         request.fingerprint, request.unless_known = marks[name], not is_deploy
         specs[name] = await client.put_wf_spec(request)
     return list(specs.values())
+
+
+async def language_for(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> int:
+    """Returns the language version to register with. Raises WorkflowError if a workflow needs a newer one."""
+    for workflow in reversed(workflows):  # The last one is the one that the caller has named.
+        subject = f"the workflow {workflow.request.name}"
+        await require_version(client, subject, ", or write the workflow with the builder")
+        for feature, needed in workflow.needs.items():
+            await require_version(client, f"{feature} in {subject}", needed=needed)
+    return await active_language(client)
 
 
 async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) -> list[int]:
@@ -123,6 +146,7 @@ def fingerprints(workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
     for workflow in workflows:
         request = PutWfSpecRequest()
         request.CopyFrom(workflow.request)
+        request.module = with_language(request.module, PROGRAMS)
         request.ClearField("sources")
         for node in nodes_of(request):
             node.ClearField("places")

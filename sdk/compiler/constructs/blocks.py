@@ -96,7 +96,7 @@ def _interrupt(node: ast.FunctionDef | ast.AsyncFunctionDef, event_node: ast.exp
         names.declare(scope.variable(parameters[0]), event.content, to)
         to.assign(scope.variable(parameters[0]), to.code(tasks.output(event.content, node, to), node))
         if reply is not NoneType:
-            to.require_round_trip(reply, event_node)
+            to.check_round_trip(reply, event_node)
             to.definitions.annotations.append(reply)
             thread.result = ir.Variable(f"%reply-{thread.name}", thread), to.describe(reply, event_node)
         result = thread.result and thread.result[0]

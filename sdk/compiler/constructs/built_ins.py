@@ -1,6 +1,7 @@
 """Calls that the evaluator runs itself: built-ins, pure parts of the standard library, logging, and methods."""
 
 import ast
+import builtins
 import logging
 import pkgutil
 import sys
@@ -14,7 +15,7 @@ from konik.sdk.compiler.constructs import comprehensions
 from konik.sdk.compiler.constructs.arguments import arguments_of, keywords_of
 from konik.sdk.compiler.constructs.names import iterable_code
 from konik.sdk.compiler.ir import Code
-from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, type_of
+from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, maker_of, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import MemberUse, Translator, expression
 from konik.sdk.compiler.types import Annotation, class_of, element_of, generic, item_of
@@ -25,6 +26,7 @@ MUTATORS = frozenset(
     difference_update intersection_update symmetric_difference_update
     """.split()
 )
+_CONVERSIONS = frozenset({"decimal.Decimal", "float", "int", "len", "str"})
 _STAYS_LAZY = frozenset({"enumerate", "filter", "iter", "map", "zip"})
 _STOPS_AT: dict[str, Callable[[Code], Code] | None] = {
     "any": lambda item: item,
@@ -42,7 +44,8 @@ _TEXT_METHODS = frozenset({"format", "isoformat", "join", "lower", "strftime", "
 
 @cache
 def _names(modules: frozenset[str]) -> dict[Any, str]:
-    paths = {name: name if "." in name else f"builtins.{name}" for name in catalog.FUNCTIONS}
+    is_built_in = {name: hasattr(builtins, name.partition(".")[0]) for name in catalog.FUNCTIONS}
+    paths = {name: f"builtins.{name}" if is_built_in[name] else name for name in catalog.FUNCTIONS}
     return {pkgutil.resolve_name(path): name for name, path in paths.items() if path.partition(".")[0] in modules}
 
 
@@ -61,7 +64,9 @@ def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> O
     _, operands, positional, named = _arguments(name, node, [], to)
     if name == "random.shuffle" and positional:
         to.mutate(positional[0], None, node)
-    return Computed(["call", name, positional, named], _result_type(name, function, operands))
+    is_plain = name in _CONVERSIONS and not named and not any(isinstance(each, ast.Starred) for each in node.args)
+    make = maker_of(operands, lambda given: function(*given)) if is_plain else None
+    return Computed(["call", name, positional, named], _result_type(name, function, operands), make)
 
 
 def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand:

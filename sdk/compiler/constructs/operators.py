@@ -13,7 +13,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.classes import class_code
 from konik.sdk.compiler.constructs.names import iterable_code, target
 from konik.sdk.compiler.ir import Code
-from konik.sdk.compiler.operands import NONE, Closure, Computed, Known, Operand, type_of
+from konik.sdk.compiler.operands import NONE, Closure, Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import Annotation, class_of, common, element_of, generic
 
@@ -23,6 +23,10 @@ Deferred = Callable[[], Operand]
 BINARY: dict[type[ast.AST], str] = {
     **{ast.Add: "+", ast.Sub: "-", ast.Mult: "*", ast.Div: "/", ast.FloorDiv: "//", ast.Mod: "%", ast.Pow: "**"},
     **{ast.LShift: "<<", ast.RShift: ">>", ast.BitAnd: "&", ast.BitOr: "|", ast.BitXor: "^"},
+}
+_METHODS = {
+    **{"+": "add", "-": "sub", "*": "mul", "/": "truediv", "//": "floordiv", "%": "mod", "**": "pow"},
+    **{"<<": "lshift", ">>": "rshift", "&": "and", "|": "or", "^": "xor"},
 }
 _UNARY: dict[type[ast.AST], str] = {ast.USub: "-", ast.UAdd: "+", ast.Invert: "~", ast.Not: "not"}
 _COMPARISONS: dict[type[ast.AST], str] = {
@@ -64,13 +68,16 @@ def _(node: ast.List | ast.Tuple | ast.Set, to: Translator) -> Operand:
     codes = [["star", iterable_code(item, node, to)] if is_star else to.code(item, node) for item, is_star in pairs]
     hints = [element_of(type_of(item)) if is_star else type_of(item) for item, is_star in pairs]
     is_fixed = kind is tuple and hints and not any(stars)
-    return Computed([kind.__name__, *codes], generic(kind, *hints) if is_fixed else generic(kind, common(hints)))
+    annotation = generic(kind, *hints) if is_fixed else generic(kind, common(hints))
+    return Computed([kind.__name__, *codes], annotation, None if any(stars) else maker_of(items, kind))
 
 
 @expression.register
 def _(node: ast.Dict, to: Translator) -> Operand:
     parts = [part for key, value in zip(node.keys, node.values, strict=True) for part in (key, value) if part]
-    found = iter(to.operands(parts))
+    operands = to.operands(parts)
+    make = maker_of(operands, lambda each: dict(zip(each[::2], each[1::2], strict=True))) if all(node.keys) else None
+    found = iter(operands)
     entries: list[Code] = []
     key_types: list[Annotation] = []
     value_types: list[Annotation] = []
@@ -79,13 +86,14 @@ def _(node: ast.Dict, to: Translator) -> Operand:
         entries.append([to.code(first, node) if key else ["star", to.code(first, node)], to.code(second, node)])
         key_types.append(type_of(first) if key else None)
         value_types.append(type_of(second) if key else None)
-    return Computed(["dict", *entries], generic(dict, common(key_types), common(value_types)))
+    return Computed(["dict", *entries], generic(dict, common(key_types), common(value_types)), make)
 
 
 @expression.register
 def _(node: ast.JoinedStr, to: Translator) -> Operand:
     fields = [each for each in node.values if isinstance(each, ast.FormattedValue)]
-    found = iter(to.operands([part for each in fields for part in (each.value, each.format_spec) if part]))
+    operands = to.operands([part for each in fields for part in (each.value, each.format_spec) if part])
+    found = iter(operands)
     parts: list[Code] = []
     for each in node.values:
         if isinstance(each, ast.FormattedValue):
@@ -94,7 +102,18 @@ def _(node: ast.JoinedStr, to: Translator) -> Operand:
             parts.append(["field", _printable(value, each, to), conversion, to.code(spec, each)])
         else:
             parts.append(to.value(each))
-    return Computed(["fstring", *parts], str)
+    return Computed(["fstring", *parts], str, maker_of(operands, partial(_formatted, node)))
+
+
+def _formatted(node: ast.JoinedStr, operands: list[Any]) -> str:
+    found, text = iter(operands), ""
+    for each in node.values:
+        if isinstance(each, ast.FormattedValue):
+            conversion = "" if each.conversion == -1 else f"!{chr(each.conversion)}"
+            text += f"{{0{conversion}:{{1}}}}".format(next(found), next(found) if each.format_spec else "")
+        else:
+            text += ast.literal_eval(each)
+    return text
 
 
 def _printable(operand: Operand, node: ast.FormattedValue, to: Translator) -> Code:
@@ -119,7 +138,8 @@ def _(node: ast.BinOp, to: Translator) -> Operand:
                 return Known(first | right.value)  # a union of classes
     symbol = binary_symbol(node.op, node, to)
     code = ["binary", symbol, to.code(left, node.left), to.code(right, node.right)]
-    return Computed(code, result_type(symbol, type_of(left), type_of(right)))
+    make = maker_of([left, right], lambda operands: getattr(operator, f"__{_METHODS[symbol]}__")(*operands))
+    return Computed(code, result_type(symbol, type_of(left), type_of(right)), make)
 
 
 def binary_symbol(op: ast.operator, node: ast.AST, to: Translator) -> str:

@@ -4,17 +4,23 @@ import ast
 import enum
 import inspect
 from collections.abc import Callable
+from datetime import date, time, timedelta
+from decimal import Decimal
 from functools import partial
 from typing import Any
+from uuid import UUID
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.functions import call_function
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import own_members
-from konik.sdk.compiler.operands import Computed, Known, Operand
+from konik.sdk.compiler.operands import Computed, Known, Operand, maker_of
 from konik.sdk.compiler.translator import Translator
-from konik.sdk.values.records import MISSING, Field, library_of, record_of
+from konik.sdk.errors import WorkflowError
+from konik.sdk.values.narrowing import class_of, is_dict
+from konik.sdk.values.records import MISSING, Field, is_record, library_of, record_of
+from konik.sdk.values.schema import has_constant_default
 
 _POST_INIT = ("__post_init__", "__attrs_post_init__")
 _CUSTOM_CONSTRUCTION = frozenset({"__init__", "__new__", "__attrs_pre_init__", "model_post_init"})
@@ -34,9 +40,16 @@ def lookup(kind: enum.EnumType, arguments: Arguments, node: ast.AST, to: Transla
 
 def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     record, members = record_of(kind), dict(own_members(kind))
+    make = _maker(kind, arguments)
     if record.validator not in (None, *_POST_INIT) or members.keys() & _CUSTOM_CONSTRUCTION:
-        return _validated(kind, arguments, node, to)
+        problem = f"{kind.__name__}() runs {record.validator or 'its own constructor'}, which a workflow cannot run"
+        return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
+    if (argument := _init_var(kind)) is not None:
+        problem = f"{kind.__name__}.{argument} is an InitVar, which is not supported"
+        return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     given = _given(kind, arguments, node, to)
+    if make is not None and library_of(kind) == "pydantic" and _needs_pydantic(make, given):
+        return _built_now(make, kind, to.refuse(node, f"only a @task can build this {kind.__name__}"), node, to)
     for name, operand in given.items():
         if library_of(kind) != "pydantic":  # pydantic converts
             to.check_type(operand, record.fields[name].type, node, f"{kind.__name__}.{name}")
@@ -55,13 +68,26 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     for name in members.keys() & _POST_INIT:
         instance = to.local(kind)
         hook = partial(_run, members[name], Computed(instance, kind), node, to)
-        first += [to.let(instance, made), to.pure(node, hook, f"{name} has steps. Call them in the workflow")]
+        uses, steps = len(to.members), to.steps
+        try:
+            first += [to.let(instance, made), to.pure(node, hook, f"{name} has steps. Call them in the workflow")]
+        except WorkflowError as refusal:
+            del to.members[uses:]
+            return _built_now(make if to.steps == steps else None, kind, refusal, node, to)
         made = instance
-    return Computed(ir.last_of(*first, made), kind)
+    return Computed(ir.last_of(*first, made), kind, make)
 
 
 def _run(hook: Any, instance: Operand, node: ast.AST, to: Translator) -> Code:
     return to.code(call_function(hook, Arguments([instance], {}), node, to), node)
+
+
+def _init_var(kind: type) -> str | None:
+    """Names an argument of the constructor that is no field."""
+    if library_of(kind) == "pydantic":
+        return None
+    arguments = {each.argument for each in record_of(kind).fields.values() if each.is_given}
+    return min(inspect.signature(kind).parameters.keys() - arguments, default=None)
 
 
 def _given(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> dict[str, Operand]:
@@ -71,8 +97,6 @@ def _given(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> d
         return _given_to_model(kind, fields, arguments, node, to)
     signature = inspect.signature(kind)
     by_argument = {each.argument: each.name for each in fields}
-    if others := sorted(signature.parameters.keys() - by_argument.keys()):
-        raise to.refuse(node, f"{kind.__name__}.{others[0]} is an InitVar, which is not supported. Build it in a @task")
     bound = bind(signature, arguments, node, to)
     passed = signature.bind(*arguments.positional, **arguments.keywords).arguments
     return {by_argument[name]: each for name, each in bound.items() if name in passed}
@@ -102,13 +126,56 @@ def _default(field: Field, node: ast.AST, to: Translator) -> Code:
     return None if field.default is MISSING else to.code(Known(field.default), node)  # __post_init__ sets the former
 
 
-def _validated(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
-    """A class with validators can be built now, if the result is the same for every run."""
-    factories = {each.factory for each in record_of(kind).fields.values() if each.argument not in arguments.keywords}
-    if factories <= {None, list, dict, set} and all(isinstance(each, Known) for each in arguments):
-        return Computed(list(to.code(fold(kind, arguments, node, to), node)), kind)  # a new object, not the module's
-    hook = record_of(kind).validator or "its own constructor"
-    raise to.refuse(node, f"{kind.__name__}() runs {hook}, which a workflow cannot run. Build it in a @task")
+# Building a record at compile time
+
+
+def _maker(kind: type, arguments: Arguments) -> Callable[[], object] | None:
+    """Calls the class, if its arguments and the defaults that it uses are the same in every run."""
+    count, names, fields = len(arguments.positional), list(arguments.keywords), record_of(kind).fields.values()
+    passed = {*names, *[each.argument for each in fields if each.is_given][:count]}
+    if not all(each.factory is None or each.argument in passed or has_constant_default(each) for each in fields):
+        return None
+    return maker_of(arguments, lambda given: kind(*given[:count], **dict(zip(names, given[count:], strict=True))))
+
+
+def _built_now(
+    make: Callable[[], object] | None, kind: type, refusal: WorkflowError, node: ast.AST, to: Translator
+) -> Computed:
+    """Runs a constructor that a run cannot, or raises the refusal if its result may differ between runs."""
+    if make is None:
+        raise refusal
+    code, again = (to.code(fold(make, Arguments([], {}), node, to), node) for _ in range(2))
+    if code != again:  # It reads a clock, for example.
+        raise refusal
+    return Computed(list(code), kind, make)  # a new object, not the module's
+
+
+def _needs_pydantic(make: Callable[[], object], given: dict[str, Operand]) -> bool:
+    """Whether pydantic converts an argument in a way that runs do not know."""
+    arguments = maker_of(given.values(), lambda values: dict(zip(given, values, strict=True)))
+    assert arguments is not None, "the model has a maker, so its arguments have one"
+    try:
+        return not _is_common_conversion(arguments(), make())
+    except Exception:
+        return False  # the run raises it, if it gets here
+
+
+def _is_common_conversion(given: Any, made: Any) -> bool:
+    """An estimate of what `statemachine/programs/codec/models.py` converts."""
+    kind = class_of(made)
+    if is_dict(given) and is_record(kind):
+        record = record_of(kind)
+        is_plain = library_of(kind) == "pydantic" and record.validator is None and given.keys() <= record.fields.keys()
+        return is_plain and all(_is_common_conversion(item, getattr(made, name)) for name, item in given.items())
+    if is_dict(given) and is_dict(made):
+        return all(map(_is_common_conversion, given.values(), made.values()))
+    if class_of(given) in (list, tuple) and kind in (list, tuple):
+        return all(map(_is_common_conversion, given, made))
+    if kind is class_of(given) or kind.__name__ in ("SecretStr", "SecretBytes"):
+        return True
+    if issubclass(kind, date | time | timedelta | UUID):
+        return isinstance(given, str)
+    return kind in (bool, int, float, Decimal, str, bytes, list, tuple, set, frozenset) or issubclass(kind, enum.Enum)
 
 
 def fold(function: Callable[..., Any], arguments: Arguments, node: ast.AST, to: Translator) -> Known:

@@ -94,7 +94,7 @@ def wait_until(node: ast.Call, to: Translator) -> Operand:
 
 
 def _content_type(content: Annotation, node: ast.AST, to: Translator) -> ReturnType:
-    to.require_round_trip(content, node)
+    to.check_round_trip(content, node)
     to.definitions.annotations.append(content)
     try:
         return ReturnType(return_type=type_definition(content))
@@ -165,6 +165,7 @@ def ask(node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(node, "ask() takes the class of a form, such as a dataclass: ask(Approval, group='finance')")
     if is_none(given["user"]) and is_none(given["group"]):
         raise to.refuse(node, "ask() needs somebody to ask. Pass user=, group= or both")
+    to.check_round_trip(form, node)
     try:
         definition = form_definition(form)
     except TaskSignatureError as error:

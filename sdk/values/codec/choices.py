@@ -50,7 +50,7 @@ class Enumeration(Shape):
 
     @cached_property
     def _by_text(self) -> dict[str, enum.Enum]:
-        return {str(member.value): member for member in self.values}
+        return {str(member.value): member for member in reversed(self.values)}  # The first of equal texts wins.
 
     def dump(self, value: enum.Enum) -> Document:
         return self.compile(Any, self.dialect).write(value.value) if self.is_raw else str(value.value)
@@ -75,7 +75,8 @@ class Enumeration(Shape):
         return int(raw) if is_numbered and isinstance(raw, str) and raw.removeprefix("-").isdecimal() else raw
 
     def describe(self, describer: Describer) -> TypeJson:
-        return ["enum", describer.class_id(self.kind)] if is_portable(self.kind) else opaque(self)
+        is_readable = is_portable(self.kind) and len(self._by_text) == len(self.values)
+        return ["enum", describer.class_id(self.kind)] if is_readable else opaque(self)
 
     def problem(self) -> str | None:
         if len(self._by_text) < len(self.values):

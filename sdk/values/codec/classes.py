@@ -4,6 +4,7 @@ import dataclasses
 import inspect
 import sys
 import typing
+import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
@@ -88,9 +89,13 @@ class RecordShape(Shape):
             subclass = self.compile(kind, self.dialect)
             # The signature names only the base class, so nothing has checked the subclass.
             if isinstance(subclass, RecordShape) and subclass.first_problem is not None:
-                raise ValueConversionError(f"{subclass.name} cannot be sent: {subclass.first_problem}")
+                warnings.warn(f"{subclass.name} may not arrive as it is sent: {subclass.first_problem}", stacklevel=1)
             return {CLASS_KEY: kind.__qualname__, **document}
         return document
+
+    @property
+    def is_sendable(self) -> bool:  # type: ignore[override]
+        return len(self.slots) == len(record_of(self.kind).fields)
 
     @cached_property
     def first_problem(self) -> str | None:
@@ -98,7 +103,7 @@ class RecordShape(Shape):
 
     def dump(self, value: Any) -> Document:
         document = self._dump_fields(value)
-        if not self._has_validator or _IS_PROBING.get() or not self._would_change(value):
+        if not self._has_validator or _IS_PROBING.get() or not self.would_change(value):
             return document
         if self.form != "object" or self.is_native:
             hook = record_of(self.kind).validator
@@ -111,7 +116,7 @@ class RecordShape(Shape):
     def _has_validator(self) -> bool:
         return record_of(self.kind).validator is not None
 
-    def _would_change(self, value: Any) -> bool:
+    def would_change(self, value: Any) -> bool:
         """Whether making the value again from its own fields gives other fields."""
         shape = self.compile(self.annotation, Dialect.JSON) if self.is_native else self
         assert isinstance(shape, RecordShape)

@@ -120,9 +120,9 @@ class Delegated(Shape):
 
     is_decoded = False
 
-    def __init__(self, name: str, declared: Shape, problem: str | None) -> None:
+    def __init__(self, name: str, declared: Shape, problem: str | None, *, is_sendable: bool = True) -> None:
         super().__init__(declared.kind, declared.dialect, declared.compile)
-        self._name, self._problem = name, problem
+        self._name, self._problem, self.is_sendable = name, problem, is_sendable
         self.is_masked = any(shape.is_masked for shape in walk(declared, _parts_outside_models))
 
     def dump(self, value: Any) -> Document:
@@ -166,7 +166,9 @@ class ModelShape(RecordShape):
         if any(isinstance(shape, Converted) and shape.is_masked for shape in inside):
             problem = f"pydantic would hide the secret beside {foreign.name}; give the secret a field of its own"
             return Delegated(declared.name, declared, problem)
-        return Delegated(declared.name, declared, None if _has_json_form(annotation) else foreign.problem())
+        if _has_json_form(annotation):
+            return Delegated(declared.name, declared, None)
+        return Delegated(declared.name, declared, foreign.problem(), is_sendable=foreign is not declared)
 
     def _has_serializer(self, field: Field, inside: list[Shape]) -> bool:
         if self.kind.model_fields[field.name].exclude or any(isinstance(each, Converted) for each in inside):

@@ -57,6 +57,8 @@ class Shape(ABC):
     values: Sequence[Any] = ()
     """All its values, if the form is `choice`."""
     is_masked = False
+    is_sendable = True
+    """False if `problem` concerns every value."""
     is_decoded = True
     """Whether `read` gives the value. Otherwise pydantic makes the value from what `read` gives."""
 

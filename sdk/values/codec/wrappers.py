@@ -123,7 +123,9 @@ class Converted(Shape):
 
 
 class Unsupported(Shape):
-    """A type without a wire format. Signatures refuse it, but a value of a supported class can still be written."""
+    """A type without a wire format. A value of a supported class can still be written in its place."""
+
+    is_sendable = False
 
     def __init__(self, kind: Any, dialect: Dialect, compile: Compiler, parts: Sequence[Shape] = ()) -> None:
         super().__init__(kind, dialect, compile)

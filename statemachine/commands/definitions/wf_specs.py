@@ -42,7 +42,7 @@ def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
     # Before the check, because the old code may not fit the child workflows that were deployed since.
     if protects_deploys and (earlier := registered_before(context, request)) is not None:
         return earlier
-    spec = check(request, definitions, allows_fingerprint=protects_deploys)
+    spec = check(request, definitions, allows_fingerprint=protects_deploys, active=version.active(context.txn))
     known = fingerprint_key(context, request.name, request.fingerprint) if request.unless_known else None
     key = known or latest_key(context, request.name)
     latest = None if key is None else context.load(WF_SPECS, key)

@@ -39,6 +39,9 @@ class ReadOnlyHost:
     def output(self, thread: int) -> VariableValue | None:
         return None
 
+    def is_result(self, thread: int) -> bool:
+        return False
+
     def caught(self, thread: int) -> Failure | None:
         return None
 
@@ -92,6 +95,10 @@ class RunHost(ReadOnlyHost):
 
     def output(self, thread: int) -> VariableValue | None:
         return self.step_output
+
+    def is_result(self, thread: int) -> bool:
+        step = self._run.find_node_run(thread, self._run.thread(thread).current_node_position)
+        return step is not None and (step.HasField("task") or step.HasField("wait_for_child_wf"))
 
     def caught(self, thread: int) -> Failure | None:
         return self.failure

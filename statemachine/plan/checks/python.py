@@ -27,11 +27,11 @@ from konik.statemachine.values.walk import walk
 _ASSIGNMENT_FIELDS: Final = frozenset(("program", "literal_value", "masked"))
 
 
-def check_python(spec: WfSpec, definitions: Definitions) -> None:
+def check_python(spec: WfSpec, definitions: Definitions, active: int) -> None:
     """Raises INVALID_ARGUMENT, naming the place."""
     if (kept := spec.retention_policy.steps_kept) and kept < limits.STEPS_KEPT_MIN:
         raise invalid(f"steps_kept must be 0, or at least {limits.STEPS_KEPT_MIN}, but is {kept}")
-    programs = Programs(spec)
+    programs = Programs(spec, active)
     with _linking("The module"):
         programs.statements("")
     for scope in scopes(spec, definitions, RULES):

@@ -8,7 +8,7 @@ from konik.statemachine.programs.classes import EnumClass, EnumMember
 from konik.statemachine.programs.codec.messages import Document, compact, parse
 from konik.statemachine.programs.codec.records import RecordType
 from konik.statemachine.programs.codec.scalars import NullType
-from konik.statemachine.programs.codec.wire_type import JSON, LIBRARY, Dialect, WireType, attempt
+from konik.statemachine.programs.codec.wire_type import EXACT, JSON, LAX, LIBRARY, Dialect, Tolerance, WireType, attempt
 from konik.statemachine.programs.errors import Raised, type_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
@@ -27,9 +27,9 @@ class EnumType(WireType):
         """Whether Python code decides what an unknown value means. Such a value stays opaque."""
         self._by_text = {str(member.value): member for member in cls.members.values()}
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(8)
-        raw = self.untyped.read(document, meter, dialect, exact)
+        raw = self.untyped.read(document, meter, dialect, tolerance)
         if raw is not None and type(raw) not in (str, int, float, bool):
             raise self.misfit(document, meter)
         member = self._by_text.get(str(raw))
@@ -37,10 +37,12 @@ class EnumType(WireType):
             is_digits = self.cls.flag and type(raw) is str and _DIGITS.fullmatch(raw)
             member = self.cls.find(int(raw) if is_digits else raw)
         if member is None:
-            if self.has_missing_hook and not exact:
+            if self.has_missing_hook and tolerance != EXACT:
                 return Opaque(meter, self.name, compact(document, meter))
             raise self.malformed(meter)
-        if exact and (type(written := self.dump(member, meter, dialect)) is not type(document) or written != document):
+        if tolerance == EXACT and (
+            type(written := self.dump(member, meter, dialect)) is not type(document) or written != document
+        ):
             raise self.misfit(document, meter)
         return member
 
@@ -52,7 +54,7 @@ class EnumType(WireType):
     def dump(self, value: EnumMember | Opaque, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(6)
         if isinstance(value, Opaque):
-            raw = self.untyped.read(parse(loaded(value.text), meter), meter, JSON, False)
+            raw = self.untyped.read(parse(loaded(value.text), meter), meter, JSON, LAX)
         else:
             raw = value.value
         is_raw = dialect in LIBRARY or (dialect == JSON and self.cls.mixin is not None)
@@ -77,9 +79,9 @@ class LiteralType(WireType):
         """Tells whether a value of the base type is among the listed ones."""
         return compact(self.base.write(value, meter, JSON), meter) in self._texts
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.enter()
-        value = self.base.read(document, meter, dialect, exact)
+        value = self.base.read(document, meter, dialect, tolerance)
         if not self.has(value, meter):
             raise self.malformed(meter)
         meter.leave()
@@ -106,31 +108,42 @@ class UnionType(WireType):
         self.members = [member for member in members if not isinstance(member, NullType)]
         self.is_optional = len(self.members) < len(members)
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(3)
         if document is None and self.is_optional:
             return None
         if len(self.members) == 1:
             meter.enter(1)
-            value = self.members[0].read(document, meter, dialect, exact)
+            value = self.members[0].read(document, meter, dialect, tolerance)
             meter.leave(1)
             return value
         meter.enter(1)
-        for exactly in (True,) if exact else (True, False):
-            for member in self.members if exactly else self._ranked(document, meter):
-                value = attempt(meter, member.read, document, meter, dialect, exactly)
+        for level in (EXACT,) if tolerance == EXACT else (EXACT, LAX):
+            for member in self.members if level == EXACT else self._ranked(document, meter):
+                value = attempt(meter, member.read, document, meter, dialect, level)
                 if not isinstance(value, Raised):
                     meter.leave(1)
                     return value
+        if tolerance > LAX and (values := self._tolerated(document, meter, dialect, tolerance)):
+            if len(values) > 1:
+                raise type_error("a field or item does not fit its type, so the value could be of several classes")
+            meter.leave(1)
+            return values[0]
         raise type_error(f"the value fits none of {', '.join([member.name for member in self.members[:10]])}")
+
+    def _tolerated(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> list[Value]:
+        """Returns the values of the best matching members that read the document with this tolerance."""
+        by_distance: dict[tuple[int, int], list[Value]] = {}
+        for member in self.members:
+            if not isinstance(value := attempt(meter, member.read, document, meter, dialect, tolerance), Raised):
+                by_distance.setdefault(_distance(member, document, meter), []).append(value)
+        return by_distance[min(by_distance)] if by_distance else []
 
     def _ranked(self, document: Document, meter: Meter) -> list[WireType]:
         meter.spend(8 * len(self.members))
         if type(document) is not dict:
             return self.members
-        return sorted(
-            self.members, key=lambda of: of.distance(document, meter) if isinstance(of, RecordType) else (0, 0)
-        )
+        return sorted(self.members, key=lambda of: _distance(of, document, meter))
 
     def owns(self, value: Value) -> bool:
         return True
@@ -145,7 +158,7 @@ class UnionType(WireType):
             document = found[0].write(value, meter, dialect)
         else:
             document = self.untyped.write(value, meter, dialect)
-            self.read(document, meter, dialect, False)  # Raises if it fits no member.
+            self.read_whole(document, meter, dialect)  # Raises if it fits no member.
         meter.leave(2)
         return document
 
@@ -156,16 +169,20 @@ class UnionType(WireType):
         return [member for member in owners if len(member.cls.bases) == depth]
 
 
+def _distance(of: WireType, document: Document, meter: Meter) -> tuple[int, int]:
+    return of.distance(document, meter) if isinstance(of, RecordType) and type(document) is dict else (0, 0)
+
+
 class BackReference(WireType):
     """Stands for an enclosing type, inside a recursive one."""
 
     name = "recursive type"
     target: WireType
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(2)
         meter.enter(1)
-        value = self.target.read(document, meter, dialect, exact)
+        value = self.target.read(document, meter, dialect, tolerance)
         meter.leave(1)
         return value
 

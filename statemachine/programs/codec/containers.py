@@ -3,8 +3,9 @@
 from collections.abc import Hashable
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.codec.messages import Document, StructDocument, compact
-from konik.statemachine.programs.codec.wire_type import INNER, STRUCT, Dialect, WireType, attempt
+from konik.statemachine.programs.codec.wire_type import EXACT, INNER, LAX, STRUCT, Dialect, Tolerance, WireType, attempt
 from konik.statemachine.programs.errors import Raised, type_error, value_error
 from konik.statemachine.programs.mappings import AnySet, Dict, FrozenSet, Set
 from konik.statemachine.programs.meter import Meter, check_size
@@ -23,13 +24,13 @@ class ArrayType(WireType):
         super().__init__(untyped)
         self.kind, self.item, self.name = kind, item, kind.python_name
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not list:
             raise self.misfit(document, meter)
         check_size(len(document))
         meter.enter()
-        read, inner = self.item.read, INNER[dialect]
-        items = [read(item, meter, inner, exact) for item in document]
+        read, inner = self.item.read if tolerance <= LAX else self.item.read_part, INNER[dialect]
+        items = [read(item, meter, inner, tolerance) for item in document]
         meter.leave()
         return self.kind(meter, items)
 
@@ -64,13 +65,14 @@ class FixedTupleType(WireType):
         super().__init__(untyped)
         self.items = items
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not list:
             raise self.misfit(document, meter)
         if len(document) != len(self.items):
             raise value_error(f"a tuple of {len(self.items)} is expected, not one of {len(document)}")
         meter.enter()
-        items = [of.read(item, meter, INNER[dialect], exact) for of, item in zip(self.items, document, strict=True)]
+        readers = [of.read if tolerance <= LAX else of.read_part for of in self.items]
+        items = [read(item, meter, INNER[dialect], tolerance) for read, item in zip(readers, document, strict=True)]
         meter.leave()
         return Tuple(meter, items)
 
@@ -97,23 +99,23 @@ class DictType(WireType):
     def item_type(self, key: Document) -> WireType:
         return self.item
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not dict:
             raise self.misfit(document, meter)
         meter.enter()
         made, inner = self._kind(meter), INNER[dialect]
         for key, item in document.items():
-            made.put(
-                meter, self._read_key(key, meter, inner, exact), self.item_type(key).read(item, meter, inner, exact)
-            )
+            of = self.item_type(key)
+            read = of.read if tolerance <= LAX else of.read_part
+            made.put(meter, self._read_key(key, meter, inner, tolerance), read(item, meter, inner, tolerance))
         meter.leave()
         return made
 
-    def _read_key(self, key: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def _read_key(self, key: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if self.key.name in ("str", "any") or type(key) is not str:
-            return self.key.read(key, meter, dialect, exact)
+            return self.key.read(key, meter, dialect, tolerance)
         if self.key.name != "int":
-            value = attempt(meter, self.key.read, key, meter, dialect, True)
+            value = attempt(meter, self.key.read, key, meter, dialect, EXACT)
             if not isinstance(value, Raised):
                 return value
         meter.spend(20 + 3 * len(key))
@@ -121,8 +123,8 @@ class DictType(WireType):
             parsed = json_text.parse(key) if key else key
         except ValueError:
             parsed = key
-        value = attempt(meter, self.key.read, parsed, meter, dialect, exact)
-        return self.key.read(key, meter, dialect, exact) if isinstance(value, Raised) else value
+        value = attempt(meter, self.key.read, parsed, meter, dialect, tolerance)
+        return self.key.read(key, meter, dialect, tolerance) if isinstance(value, Raised) else value
 
     def owns(self, value: Value) -> bool:
         return isinstance(value, Dict)
@@ -132,6 +134,8 @@ class DictType(WireType):
         meter.enter()
         document, inner = {}, INNER[dialect]
         for key, item in value.pairs(meter):
+            if key is None and version.UNCHECKED_ANNOTATIONS.is_in(meter.language):
+                self.key.read(None, meter, inner, LAX)  # Raises if the key would arrive as the string "null".
             written = self.key.write(key, meter, inner)
             is_native = inner == STRUCT and isinstance(written, Hashable) and type(written) is not StructDocument
             if type(written) is not str and not is_native:
@@ -153,9 +157,9 @@ class TypedDictType(DictType):
     def item_type(self, key: Document) -> WireType:
         return self.fields.get(key, self.untyped)
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
-        if exact and type(document) is dict:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        if tolerance == EXACT and type(document) is dict:
             meter.spend(len(self.required) + len(document))
             if not (all(key in document for key in self.required) and document.keys() <= self.fields.keys()):
                 raise self.misfit(document, meter)
-        return super().read(document, meter, dialect, exact)
+        return super().read(document, meter, dialect, tolerance)

@@ -18,7 +18,7 @@ from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.records import RecordType, within
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
-from konik.statemachine.programs.codec.wire_type import PYDANTIC, Dialect, WireType, attempt
+from konik.statemachine.programs.codec.wire_type import LAX, PYDANTIC, Dialect, Tolerance, WireType, attempt
 from konik.statemachine.programs.errors import Raised, raised, unsupported
 from konik.statemachine.programs.mappings import AnySet, Dict, HashTable
 from konik.statemachine.programs.meter import Meter
@@ -63,9 +63,9 @@ class CheckedType(WireType):
         super().__init__(untyped)
         self.inner, self.name, self.constraints, self.strict = inner, inner.name, constraints, strict
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.enter(1)
-        value = self.inner.read(document, meter, dialect, exact)
+        value = self.inner.read(document, meter, dialect, tolerance)
         if type(value) is not Opaque:  # The worker that receives it checks it.
             self.check(value, meter)
         meter.leave(1)
@@ -75,7 +75,7 @@ class CheckedType(WireType):
         meter.enter(2)
         for relation, of, document in self.constraints if value is not None else ():
             meter.spend(30)
-            bound, measured = of.read(document, meter, PYDANTIC, False), plain(meter, value)
+            bound, measured = of.read(document, meter, PYDANTIC, LAX), plain(meter, value)
             if relation.endswith("_length") and isinstance(measured, str | bytes | Sequence | HashTable):
                 measured = len(measured)
             if not _are_comparable(measured, bound):

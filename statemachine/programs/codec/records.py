@@ -7,7 +7,18 @@ from typing import Final
 from konik.statemachine.programs.classes import RecordClass
 from konik.statemachine.programs.codec.containers import CONTAINER_COST
 from konik.statemachine.programs.codec.messages import Document, StructDocument, compact, parse
-from konik.statemachine.programs.codec.wire_type import JSON, MSGSPEC, NATIVE, PYDANTIC, STRUCT, Dialect, WireType
+from konik.statemachine.programs.codec.wire_type import (
+    EXACT,
+    JSON,
+    LAX,
+    MSGSPEC,
+    NATIVE,
+    PYDANTIC,
+    STRUCT,
+    Dialect,
+    Tolerance,
+    WireType,
+)
 from konik.statemachine.programs.errors import Raised, type_error, unsupported, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
@@ -83,21 +94,21 @@ class RecordType(WireType):
             return STRUCT if self.format.struct is not None else self._own_dialect or JSON
         return self._own_dialect or dialect
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         fields = self.format.fields
         meter.spend(CONTAINER_COST + 2 * len(fields))
         if self.format.is_root:
             document = dict.fromkeys(fields, document)
         elif self.cls.library == "namedtuple" and type(document) is list:
-            if exact and len(document) != len(fields):
+            if tolerance == EXACT and len(document) != len(fields):
                 raise self.misfit(document, meter)
             document = dict(zip(fields, document, strict=False))
-        elif type(document) is not dict or (exact and self.cls.library == "namedtuple"):
+        elif type(document) is not dict or (tolerance == EXACT and self.cls.library == "namedtuple"):
             raise self.misfit(document, meter)
         elif CLASS_KEY in document:
-            return self._read_subclass(document, meter, dialect, exact)
+            return self._read_subclass(document, meter, dialect, tolerance)
         is_other_class = any(document.get(key, tag) != tag for key, tag in self.format.tag.items())
-        if is_other_class or (exact and self.distance(document, meter) != (0, 0)):
+        if is_other_class or (tolerance == EXACT and self.distance(document, meter) != (0, 0)):
             raise type_error(f"{self.name} is expected, and this dict has other fields")
         meter.enter()
         values, inner, found = {}, self._inner(dialect), 0
@@ -107,7 +118,8 @@ class RecordType(WireType):
                     values[each.name] = self.default(each, meter)
                     continue
                 item = document[key] if key in document else document[each.name]
-                values[each.name] = self.types.get(each.name, each.type).read(item, meter, inner, exact)
+                of = self.types.get(each.name, each.type)
+                values[each.name] = (of.read if tolerance <= LAX else of.read_part)(item, meter, inner, tolerance)
                 found += 1
         except Raised as refusal:
             raise within(refusal, f"{self.name}.{each.name}", meter) from None
@@ -115,7 +127,9 @@ class RecordType(WireType):
         meter.leave()
         return Record(meter, self.cls, values, extra)
 
-    def _read_subclass(self, document: dict[str, Document], meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def _read_subclass(
+        self, document: dict[str, Document], meter: Meter, dialect: Dialect, tolerance: Tolerance
+    ) -> Value:
         meter.spend(len(document))
         rest = dict(document)
         tag = rest.pop(CLASS_KEY)
@@ -124,7 +138,7 @@ class RecordType(WireType):
                 f"the value has a subclass of {self.name} that the workflow does not know; deploy it again"
             )
         meter.enter(2)
-        value = self._subclasses[tag].read(rest, meter, dialect, exact)
+        value = self._subclasses[tag].read(rest, meter, dialect, tolerance)
         meter.leave(2)
         return value
 
@@ -133,7 +147,7 @@ class RecordType(WireType):
             return missing.factory(meter)
         if missing.default is NO_DEFAULT:
             raise type_error("the field is missing, and has no default that a workflow can compute")
-        return self.types.get(missing.name, missing.type).read(missing.default, meter, self._own_dialect or JSON, False)
+        return self.types.get(missing.name, missing.type).read(missing.default, meter, self._own_dialect or JSON, LAX)
 
     def added_field(self, name: str, extra: str, meter: Meter) -> Value:
         """A worker that already had the field may have sent it, as one of the unknown keys in `extra`."""
@@ -142,7 +156,7 @@ class RecordType(WireType):
         sent = parse(extra, meter) if extra else {}
         try:
             if type(sent) is dict and added.key in sent:
-                return added.type.read(sent[added.key], meter, self._own_dialect or JSON, False)
+                return added.type.read(sent[added.key], meter, self._own_dialect or JSON, LAX)
             return self.default(added, meter)
         except Raised:
             raise unsupported(f"computing the new field {self.name}.{name} of a stored object") from None
@@ -165,7 +179,7 @@ class RecordType(WireType):
 
     def _copy(self, document: Document, meter: Meter) -> Document:
         """Returns the document as plain JSON data, and charges for its size."""
-        return self.untyped.write(self.untyped.read(document, meter, JSON, False), meter, JSON)
+        return self.untyped.write(self.untyped.read(document, meter, JSON, LAX), meter, JSON)
 
     def owns(self, value: Value) -> bool:
         return type(value) is Record and (value.cls is self.cls or value.cls.id in self._tags)

@@ -12,7 +12,16 @@ from typing import ClassVar, Final
 
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.messages import Document, RunIdDocument
-from konik.statemachine.programs.codec.wire_type import LIBRARY, NATIVE, PYDANTIC, Dialect, WireType, escaped
+from konik.statemachine.programs.codec.wire_type import (
+    EXACT,
+    LIBRARY,
+    NATIVE,
+    PYDANTIC,
+    Dialect,
+    Tolerance,
+    WireType,
+    escaped,
+)
 from konik.statemachine.programs.errors import raised, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
@@ -46,7 +55,7 @@ class ScalarType(WireType):
     def owns(self, value: Value) -> bool:
         return type(value) is self.kind
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is self.kind:
             meter.spend(2)
             return document
@@ -55,7 +64,7 @@ class ScalarType(WireType):
             value = self.convert(document, meter, dialect)
         except (ValueError, OverflowError):
             raise self.malformed(meter) from None
-        if exact and not self.is_canonical(document, value, meter, dialect):
+        if tolerance == EXACT and not self.is_canonical(document, value, meter, dialect):
             raise self.misfit(document, meter)
         return value
 
@@ -105,7 +114,7 @@ class BoolType(PlainType):
 class StrType(PlainType):
     name, kind = "str", str
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not str:
             if type(document) is not RunIdDocument:
                 raise self.misfit(document, meter)
@@ -159,10 +168,10 @@ class FloatType(ScalarType):
 class BytesType(ScalarType):
     name, kind = "bytes", bytes
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is bytes:
             meter.spend_text(len(document))
-        return super().read(document, meter, dialect, exact)
+        return super().read(document, meter, dialect, tolerance)
 
     def dump(self, value: bytes, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(16 + len(value) // 3)

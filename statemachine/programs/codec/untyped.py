@@ -10,10 +10,12 @@ from konik.statemachine.programs.codec.messages import Document, RunIdDocument, 
 from konik.statemachine.programs.codec.scalars import INT64, SCALAR_TYPES
 from konik.statemachine.programs.codec.wire_type import (
     JSON,
+    LAX,
     LIBRARY,
     NATIVE,
     VARIABLE,
     Dialect,
+    Tolerance,
     WireType,
     attempt,
     escaped,
@@ -34,9 +36,9 @@ class OpaqueType(WireType):
         super().__init__(untyped)
         self.name, self.carrier = name, carrier
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.enter()
-        carried = self.carrier.read(document, meter, dialect, exact)
+        carried = self.carrier.read(document, meter, dialect, tolerance)
         value = None if carried is None else self.wrap(carried, meter)
         meter.leave()
         return value
@@ -49,7 +51,7 @@ class OpaqueType(WireType):
 
     def dump(self, value: Opaque | None, meter: Meter, dialect: Dialect) -> Document:
         meter.enter()
-        carried = None if value is None else self.carrier.read(parse(loaded(value.text), meter), meter, JSON, False)
+        carried = None if value is None else self.carrier.read_whole(parse(loaded(value.text), meter), meter, JSON)
         document = self.carrier.write(carried, meter, dialect)
         meter.leave()
         return document
@@ -79,16 +81,16 @@ class AnyType(WireType):
         self._by_class: dict[type, WireType] = {scalar.kind: scalar for scalar in self.scalars.values()}
         self._by_document = {**self._by_class, list: self._list, dict: self._dict, RunIdDocument: self.run_id}
 
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(1)
         kind = type(document)
         if kind is dict and len(document) == 1:
             for name in ("float", "int"):
                 if escaped(document, f"${name}") is not None:
-                    number = attempt(meter, self.scalars[name].read, document, meter, dialect, False)
+                    number = attempt(meter, self.scalars[name].read, document, meter, dialect, LAX)
                     if not isinstance(number, Raised):
                         return number
-        return self._by_document[kind].read(document, meter, dialect, exact)
+        return self._by_document[kind].read(document, meter, dialect, tolerance)
 
     def owns(self, value: Value) -> bool:
         return True

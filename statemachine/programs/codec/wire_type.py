@@ -5,6 +5,7 @@ from collections.abc import Callable
 from typing import Final, TypeAlias, TypeVar
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
 from konik.statemachine.programs.codec.messages import Document, RunIdDocument, as_received, document_of, message_of
 from konik.statemachine.programs.errors import Raised, type_error, value_error
 from konik.statemachine.programs.meter import Meter
@@ -31,6 +32,18 @@ LIBRARY: Final = (PYDANTIC, MSGSPEC)
 INNER: Final = (JSON, STRUCT, JSON, PYDANTIC, MSGSPEC)
 """The dialect of a collection's items, by the dialect of the collection."""
 
+Tolerance: TypeAlias = int
+"""Which documents a type reads. Each level includes the ones before it."""
+
+EXACT: Final = 0
+"""Only those that the type could have written."""
+LAX: Final = 1
+"""Also other spellings of its values, and records with missing or unknown fields."""
+NULLABLE: Final = 2
+"""Also None in any field or item, except in pydantic models. Only pydantic checks annotations in Python."""
+UNCHECKED: Final = 3
+"""Also None, bools and numbers in any field or item. JSON keeps their classes, but a string may have been a date."""
+
 ERROR_COST: Final = 50
 
 
@@ -43,18 +56,37 @@ class WireType(ABC):
         self.untyped = untyped
         """The type `any` of the same module."""
 
-    def decode(self, value: VariableValue, meter: Meter) -> Value:
+    def decode(self, value: VariableValue, meter: Meter, tolerance: Tolerance = NULLABLE) -> Value:
         """Returns the program's value. NULL is None in every type. Raises TypeError or ValueError in the program."""
         document = document_of(value, meter)
-        return None if document is None else self.read(document, meter, VARIABLE, False)
+        return None if document is None else self.read_whole(document, meter, VARIABLE, tolerance)
+
+    def read_whole(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance = NULLABLE) -> Value:
+        """Like `read`, but a document that fits its type does not pay for the tolerance."""
+        if not version.UNCHECKED_ANNOTATIONS.is_in(meter.language):
+            return self.read(document, meter, dialect, LAX)
+        value = attempt(meter, self.read, document, meter, dialect, LAX)
+        return self.read(document, meter, dialect, tolerance) if isinstance(value, Raised) else value
+
+    def read_part(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        """Reads a field or an item with a tolerance above LAX."""
+        is_null = document is None and (tolerance == UNCHECKED or dialect != PYDANTIC)
+        if not is_null and not (tolerance == UNCHECKED and type(document) in (bool, int, float)):
+            return self.read(document, meter, dialect, tolerance)
+        value = attempt(meter, self.read, document, meter, dialect, LAX)
+        if not isinstance(value, Raised):
+            return value
+        if is_null or value.error.classes[0] == "TypeError":
+            return document
+        raise value  # It has the right class, but breaks a constraint or is no member.
 
     def encode(self, value: Value, meter: Meter) -> VariableValue:
         """Returns the VariableValue. None is NULL in every type. Raises TypeError or ValueError in the program."""
         return message_of(None if value is None else self.write(value, meter, VARIABLE), meter)
 
     @abstractmethod
-    def read(self, document: Document, meter: Meter, dialect: Dialect, exact: bool) -> Value:
-        """Returns the value of a document. With `exact`, only one that this type could have written fits."""
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        """Returns the value of a document."""
 
     @abstractmethod
     def owns(self, value: Value) -> bool:
@@ -70,10 +102,13 @@ class WireType(ABC):
         Python does not enforce annotations: the sum of no Decimals is the int 0. So a value of another class is
         accepted if its own document can be read as this type, which is what would happen between two workers.
         """
+        if value is None and version.UNCHECKED_ANNOTATIONS.is_in(meter.language):
+            meter.spend(6)
+            return None
         if not self.owns(value):
             meter.enter()
             document = self.untyped.write(plain(meter, value), meter, dialect)
-            value = self.read(as_received(document), meter, dialect, False)
+            value = self.read_whole(as_received(document), meter, dialect)
             meter.leave()
         return self.dump(value, meter, dialect)
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
 from konik.statemachine.programs.library.json_text import model_json
 from konik.statemachine.programs.library.tables import function, method
@@ -181,16 +182,24 @@ def _model_dump(
     if mode != "python" and (mode != "json" or truth(exclude_none)):
         raise unsupported("model_dump with this mode and these options")
 
-    def convert(record: Record) -> Dict:
+    def is_root(record: Record) -> bool:
+        return bool(record.cls.entry.get("root")) and version.ROOT_MODEL_DUMP.is_in(runtime.language)
+
+    if is_root(self) and (include is not None or exclude is not None):
+        raise unsupported("model_dump of a root model with include or exclude")
+
+    def convert(record: Record) -> Value:
         record.cls.refuse("model_dump")
         record.refuse_extra()
         if record.cls.library not in ("pydantic", "dataclass"):
             raise unsupported(f"model_dump of a model that contains a {record.cls.name}")
+        if is_root(record):
+            return _converted(runtime, record.get(next(iter(record.fields))), convert)
         kept = [(name, item) for name, item in record.all().items() if item is not None or not truth(exclude_none)]
         return Dict(runtime, [(name, _converted(runtime, item, convert)) for name, item in kept])
 
-    dump: Dict = convert(self) if mode == "python" else runtime.definitions.codec.dump_json(self, runtime)
-    for name in dump.keys(runtime):
+    dump = convert(self) if mode == "python" else runtime.definitions.codec.dump_json(self, runtime)
+    for name in () if is_root(self) else dump.keys(runtime):
         excluded = exclude is not None and contains(runtime, exclude, name)
         if excluded or (include is not None and not contains(runtime, include, name)):
             dump.remove(runtime, name)

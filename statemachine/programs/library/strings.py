@@ -3,6 +3,7 @@
 import re
 from typing import Final, TypeAlias
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
 from konik.statemachine.programs.library.tables import ABSENT, function, method
 from konik.statemachine.programs.meter import ITEM_COST, SCAN_PER_UNIT
@@ -20,6 +21,8 @@ Text: TypeAlias = Value
 _BOTH: Final = (str, bytes)
 _ENCODINGS: Final = {"utf8": "utf-8", "ascii": "ascii", "usascii": "ascii", "latin1": "latin-1", "iso88591": "latin-1"}
 _ERROR_HANDLERS: Final = ("strict", "ignore", "replace")
+_HEX_DIGITS: Final = re.compile(r"(?:\s*+[0-9a-fA-F]{2})*+\s*+[0-9a-fA-F]?", re.ASCII)
+_ASCII: Final = re.compile(r"[\x00-\x7f]*+")
 
 
 def _like(runtime: Runtime, self: Text, argument: Value) -> Text:
@@ -103,6 +106,18 @@ def _hex(runtime: Runtime, self: bytes, /) -> str:
 def _fromhex(runtime: Runtime, text: str, /) -> bytes:
     runtime.spend_text(len(text))
     return bytes.fromhex(text)
+
+
+@function("bytes.fromhex", since=version.FROMHEX_POSITION)
+def _fromhex_with_position(runtime: Runtime, text: str, /) -> bytes:
+    runtime.spend_text(len(text))
+    try:
+        return bytes.fromhex(text)
+    except ValueError:
+        runtime.spend(len(text) // 4)
+        valid = (_HEX_DIGITS if text.isascii() else _ASCII).match(text)
+        assert valid is not None, "both patterns match the empty string"
+        raise value_error(f"non-hexadecimal number found in fromhex() arg at position {valid.end()}") from None
 
 
 @function("chr")

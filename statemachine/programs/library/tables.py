@@ -2,19 +2,26 @@
 
 An operation is a function whose first parameter is the runtime. Its other parameters are those of its Python original.
 Their annotations are checked before the call, so the host's functions only see arguments that every version accepts.
+
+Each language version has its own tables. An operation that is registered with `since` is missing from the earlier ones,
+or replaces, from that version on, one of the same name that stands above it.
 """
 
 import decimal
 import inspect
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import Any, Final, TypeVar, get_args
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, type_error, unsupported
+from konik.statemachine.programs.language import LANGUAGES
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.arithmetic import decimal_error
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.values import checked_decimal, checked_int, mismatch, plain, type_name
+from konik.statemachine.version import Change
 
 F = TypeVar("F", bound=Callable[..., Value])
 
@@ -100,35 +107,53 @@ def _classes(annotation: Any) -> tuple[type, ...]:
     return () if annotation is Any else get_args(annotation) or (annotation,)
 
 
-FUNCTIONS: Final[dict[str, Operation]] = {}
-METHODS: Final[dict[str, dict[type, Operation]]] = {}
-ATTRIBUTES: Final[dict[str, dict[type, Callable[[Runtime, Value], Value]]]] = {}
+@dataclass(slots=True)
+class Library:
+    """The operations of one language version."""
+
+    functions: dict[str, Operation] = field(default_factory=dict)
+    methods: dict[str, dict[type, Operation]] = field(default_factory=dict)
+    attributes: dict[str, dict[type, Callable[[Runtime, Value], Value]]] = field(default_factory=dict)
 
 
-def function(*names: str, invalid: str | None = None) -> Callable[[F], F]:
+LIBRARIES: Final = {language: Library() for language in LANGUAGES}
+
+
+def _libraries(since: Change) -> list[Library]:
+    return [library for language, library in LIBRARIES.items() if since.is_in(language)]
+
+
+def function(*names: str, invalid: str | None = None, since: Change = version.PYTHON_WORKFLOWS) -> Callable[[F], F]:
     """Registers a function. `invalid` is the text for a ValueError or OverflowError of the host."""
 
     def register(implementation: F) -> F:
         for name in names:
-            FUNCTIONS[name] = Operation(name.rpartition(".")[2], implementation, invalid)
+            operation = Operation(name.rpartition(".")[2], implementation, invalid)
+            for library in _libraries(since):
+                library.functions[name] = operation
         return implementation
 
     return register
 
 
-def method(name: str, *classes: type, invalid: str | None = None) -> Callable[[F], F]:
+def method(
+    name: str, *classes: type, invalid: str | None = None, since: Change = version.PYTHON_WORKFLOWS
+) -> Callable[[F], F]:
     """Registers a method for exactly these classes."""
 
     def register(implementation: F) -> F:
-        METHODS.setdefault(name, {}).update(dict.fromkeys(classes, Operation(name, implementation, invalid)))
+        operation = Operation(name, implementation, invalid)
+        for library in _libraries(since):
+            library.methods.setdefault(name, {}).update(dict.fromkeys(classes, operation))
         return implementation
 
     return register
 
 
-def attribute(name: str, *classes: type) -> Callable[[F], F]:
+def attribute(name: str, *classes: type, since: Change = version.PYTHON_WORKFLOWS) -> Callable[[F], F]:
     def register(getter: F) -> F:
-        ATTRIBUTES.setdefault(name, {}).update(dict.fromkeys(classes, getter))
+        for library in _libraries(since):
+            library.attributes.setdefault(name, {}).update(dict.fromkeys(classes, getter))
         return getter
 
     return register

@@ -4,11 +4,13 @@ import json
 from collections.abc import Callable
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs import failures
 from konik.statemachine.programs.classes import EnumClass, ExceptionClass, RecordClass, UserClass
+from konik.statemachine.programs.codec.records import FINAL_KEY
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import InvalidProgram, unsupported, value_error
-from konik.statemachine.programs.library.tables import FUNCTIONS
+from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.expressions import link_items
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node
 from konik.statemachine.programs.objects import Value
@@ -38,7 +40,7 @@ def _keywords(linking: Linking, node: Node) -> Callable[[Frame], dict[str, Value
 
 @form("call")
 def _call(linking: Linking, name: Node, argument_nodes: Node, keyword_nodes: Node) -> Code:
-    operation = FUNCTIONS.get(expect_name(name, "the name of a function"))
+    operation = LIBRARIES[linking.definitions.language].functions.get(expect_name(name, "the name of a function"))
     if operation is None:
         raise InvalidProgram(f"there is no built-in function {name}")
     arguments, keywords = _arguments(linking, argument_nodes), _keywords(linking, keyword_nodes)
@@ -103,6 +105,21 @@ def _new(linking: Linking, class_id: Node, field_nodes: Node) -> Code:
         return Record(frame.runtime, cls, {name: values[name] for name in cls.fields})
 
     return build
+
+
+@form("restore", since=version.RESTORED_RECORDS)
+def _restore(linking: Linking, class_id: Node, field_nodes: Node, is_final: Node) -> Code:
+    """A record whose constructor the compiler has run. `is_final` keeps that of a worker from changing it again."""
+    cls, fields = linking.user_class(RecordClass, class_id), _keywords(linking, field_nodes)
+    if field_nodes.keys() != cls.fields.keys():
+        raise InvalidProgram(f"a restored {cls.name} must be given exactly its fields")
+    extra = f'{{"{FINAL_KEY}":true}}' if expect(bool, is_final, "whether a record is final") else ""
+
+    def restore(frame: Frame) -> Value:
+        values = fields(frame)
+        return Record(frame.runtime, cls, {name: values[name] for name in cls.fields}, extra)
+
+    return restore
 
 
 @form("exception")

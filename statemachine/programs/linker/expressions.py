@@ -6,7 +6,9 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
 from konik.statemachine.programs import failures
+from konik.statemachine.programs.codec.wire_type import NULLABLE, UNCHECKED
 from konik.statemachine.programs.documents import expect, expect_name
 from konik.statemachine.programs.errors import InvalidProgram, Raised, raised
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node, starred
@@ -277,8 +279,11 @@ def _output(linking: Linking, described: Node) -> Code:
     linking.name_uses += 1
 
     def decode(frame: Frame) -> Value:
-        output = frame.runtime.host.output(frame.thread)
-        return None if output is None else declared.decode(output, frame.runtime)
+        host = frame.runtime.host
+        if (output := host.output(frame.thread)) is None:
+            return None
+        is_unchecked = version.UNCHECKED_ANNOTATIONS.is_in(frame.runtime.language) and host.is_result(frame.thread)
+        return declared.decode(output, frame.runtime, UNCHECKED if is_unchecked else NULLABLE)
 
     return decode
 

@@ -5,9 +5,11 @@ import math
 from collections.abc import Callable
 from typing import Any, Final, Generic, TypeAlias, TypeVar
 
+from konik.statemachine import version
 from konik.statemachine.programs.classes import UserClass
 from konik.statemachine.programs.documents import expect_name
 from konik.statemachine.programs.errors import InvalidProgram
+from konik.statemachine.programs.language import LANGUAGES
 from konik.statemachine.programs.meter import TEXT_PER_UNIT
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.runtime import Code, Definitions, Frame
@@ -32,14 +34,16 @@ class Forms(Generic[T]):
 
     def __init__(self, noun: str) -> None:
         self._noun = noun
-        self._linkers: dict[str, tuple[Callable[..., T], int, float]] = {}
+        self.linkers: dict[int, dict[str, tuple[Callable[..., T], int, float]]] = {each: {} for each in LANGUAGES}
+        """By language version and kind, each with the least and the most arguments that it takes."""
 
-    def form(self, name: str) -> Callable[[F], F]:
+    def form(self, name: str, since: version.Change = version.PYTHON_WORKFLOWS) -> Callable[[F], F]:
         def register(link: F) -> F:
             parameters = list(inspect.signature(link).parameters.values())[1:]
             fixed = [each for each in parameters if each.kind is not each.VAR_POSITIONAL]
             least = sum(each.default is each.empty for each in fixed)
-            self._linkers[name] = link, least, len(fixed) if fixed == parameters else math.inf
+            for language in filter(since.is_in, LANGUAGES):
+                self.linkers[language][name] = link, least, len(fixed) if fixed == parameters else math.inf
             return link
 
         return register
@@ -47,9 +51,10 @@ class Forms(Generic[T]):
     def link(self, linking: "Linking", node: Node) -> T:
         if type(node) is not list or not node or type(node[0]) is not str:
             raise InvalidProgram(f"{self._noun} must be a list that starts with its kind")
-        if node[0] not in self._linkers:
+        linkers = self.linkers[linking.definitions.language]
+        if node[0] not in linkers:
             raise InvalidProgram(f"{node[0][:40]!a} is not a kind of {self._noun.split()[1]}")
-        link, least, most = self._linkers[node[0]]
+        link, least, most = linkers[node[0]]
         if not least <= len(node) - 1 <= most:
             raise InvalidProgram(f"{self._noun} of the kind {node[0]} has the wrong number of elements")
         linking.descend()

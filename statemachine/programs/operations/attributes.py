@@ -11,7 +11,7 @@ from konik.statemachine.programs.classes import EnumClass, EnumMember, Exception
 from konik.statemachine.programs.errors import Error, Raised, raised, unsupported
 from konik.statemachine.programs.exception_arguments import arguments_of
 from konik.statemachine.programs.library.builtins import type_of
-from konik.statemachine.programs.library.tables import ATTRIBUTES, METHODS, attribute, method
+from konik.statemachine.programs.library.tables import LIBRARIES, attribute, method
 from konik.statemachine.programs.mappings import Counter, DefaultDict, Dict, FrozenSet, Set
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.runtime import Runtime
@@ -64,14 +64,16 @@ def is_instance(runtime: Runtime, value: Value, classes: tuple[type, ...], names
     return isinstance(value, classes)
 
 
-def _no_attribute(value: Value, name: str) -> Raised:
+def _no_attribute(runtime: Runtime, value: Value, name: str) -> Raised:
     """Python knows more attributes than the tables do, so AttributeError is only certain in two cases.
 
     These are None, and a built-in class that lacks a name which the tables have for another class.
     """
     require_open(value)
     has_own_class = isinstance(value, Record | EnumMember | Error | UserClass | BuiltInClass | Zone)
-    if not name.startswith("__") and (value is None or (not has_own_class and (name in METHODS or name in ATTRIBUTES))):
+    library = LIBRARIES[runtime.language]
+    is_listed = name in library.methods or name in library.attributes
+    if not name.startswith("__") and (value is None or (not has_own_class and is_listed)):
         return raised("AttributeError", f"'{type_name(value)}' object has no attribute '{name}'")
     return unsupported(f"{type_name(value)}.{name}")
 
@@ -83,22 +85,23 @@ def get_attribute(runtime: Runtime, value: Value, name: str) -> Value:
     cls = class_of(runtime, value)
     if cls is not None and name in cls.properties:
         return runtime.call(cls.properties[name], [value], {})
-    getter = ATTRIBUTES.get(name, {}).get(type(value))
+    library = LIBRARIES[runtime.language]
+    getter = library.attributes.get(name, {}).get(type(value))
     if getter is not None:
         return getter(runtime, value)
     if name == "__class__":
         return type_of(runtime, value)
     if type(value) is EnumClass and name in value.members:
         return value.members[name]
-    if (cls is not None and name in cls.methods) or type(plain(runtime, value)) in METHODS.get(name, ()):
+    if (cls is not None and name in cls.methods) or type(plain(runtime, value)) in library.methods.get(name, ()):
         raise unsupported(f"using the method {name} without calling it")
-    raise _no_attribute(value, name)
+    raise _no_attribute(runtime, value, name)
 
 
 def set_attribute(runtime: Runtime, target: Value, name: str, value: Value) -> None:
     runtime.spend(4)
     if target is None:
-        raise _no_attribute(target, name)
+        raise _no_attribute(runtime, target, name)
     if type(target) is not Record or name not in target.fields:
         raise unsupported(f"assigning to {type_name(target)}.{name}")
     cls = target.cls
@@ -117,7 +120,8 @@ def set_attribute(runtime: Runtime, target: Value, name: str, value: Value) -> N
 
 def find_method(runtime: Runtime, value: Value, name: str) -> BoundMethod:
     """Looks the method up, which Python does before it evaluates the arguments of a call."""
-    operations = METHODS.get(name, {})
+    library = LIBRARIES[runtime.language]
+    operations = library.methods.get(name, {})
     receiver = value
     cls = class_of(runtime, value)
     if cls is not None:
@@ -130,8 +134,8 @@ def find_method(runtime: Runtime, value: Value, name: str) -> BoundMethod:
             receiver = plain(runtime, value)
     if type(receiver) in operations:
         return lambda arguments, keywords: operations[type(receiver)](runtime, [receiver, *arguments], keywords)
-    if type(value) not in ATTRIBUTES.get(name, ()):
-        raise _no_attribute(value, name)
+    if type(value) not in library.attributes.get(name, ()):
+        raise _no_attribute(runtime, value, name)
 
     def not_callable(arguments: list[Value], keywords: dict[str, Value]) -> Value:
         raise raised("TypeError", f"'{type_name(get_attribute(runtime, value, name))}' object is not callable")

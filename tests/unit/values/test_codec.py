@@ -41,7 +41,7 @@ class Line:
         (date, "20260101", "ValueError", "not a valid date"),
         (list[datetime], ["2026-01-01T24:00:00Z"], "ValueError", "not a valid datetime"),
         (Decimal, "١", "ValueError", "not a valid Decimal"),
-        (list[int], [None], "TypeError", "int is expected, not NoneType"),
+        (list[int], [1.5], "TypeError", "int is expected, not float"),
         (list[int | date], ["hunter2"], "TypeError", "fits none of int, date"),
         (tuple[int, int], [1], "ValueError", "a tuple of 2"),
         (list[Line], [{"id": 1, "name": "a", "price": "hunter2"}], "ValueError", "Line.price: .*not a valid Decimal"),

@@ -2,6 +2,7 @@
 
 import enum
 import json
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
@@ -20,6 +21,7 @@ from pydantic.alias_generators import to_camel
 
 from konik.sdk import TaskSignatureError, ValueConversionError, from_value, to_value
 from konik.sdk.values.records import record_of
+from konik.sdk.values.schema import round_trip_problem
 from konik.sdk.values.typedefs import type_definition
 from tests.unit.values.trips import assert_arrives
 
@@ -298,19 +300,27 @@ def test_the_library_still_validates(kind, document, reason):
 class Handle: ...
 
 
+def model_of(annotation):
+    return pydantic.create_model("Model", __config__={"arbitrary_types_allowed": True}, field=(annotation, ...))
+
+
+@pytest.mark.parametrize("annotation", [Handle, Callable[[], None]])
+def test_a_field_that_cannot_be_sent_is_refused(annotation):
+    with pytest.raises(TaskSignatureError, match=r"Model\.field: no VariableType for .*(Handle|Callable)"):
+        type_definition(model_of(annotation))
+
+
 @pytest.mark.parametrize(
     ("annotation", "reason"),
     [
-        (Handle, "no VariableType for Handle"),
-        (Callable[[], None], "no VariableType"),
+        (Handle | None, "no VariableType"),
         (Path | SecretStr, "would hide the secret"),
         (datetime | str, "written alike"),
     ],
 )
-def test_a_field_that_would_arrive_changed_is_refused(annotation, reason):
-    model = pydantic.create_model("Model", __config__={"arbitrary_types_allowed": True}, field=(annotation, ...))
-    with pytest.raises(TaskSignatureError, match=rf"Model\.field: .*{reason}"):
-        type_definition(model)
+def test_a_field_that_could_arrive_changed_is_found(annotation, reason):
+    type_definition(model_of(annotation))
+    assert re.match(rf"Model\.field: .*{reason}", round_trip_problem(model_of(annotation)))
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ from hypothesis import strategies as st
 from typing_extensions import TypeAliasType, TypedDict
 
 from konik.sdk import TaskSignatureError
+from konik.sdk.values.schema import round_trip_problem
 from konik.sdk.values.typedefs import type_definition
 from tests.unit.values.trips import assert_arrives
 
@@ -115,6 +116,7 @@ def check(sample, data):
     annotation = list[sample.type]
     try:
         type_definition(annotation)
+        assume(round_trip_problem(annotation) is None)
         values = data.draw(st.lists(sample.values, min_size=1, max_size=3))
     except (TaskSignatureError, pydantic.ValidationError):
         assume(False)

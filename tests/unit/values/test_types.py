@@ -1,4 +1,4 @@
-"""A value arrives as it left, or the signature that names its type is refused."""
+"""A value arrives as it left, or the signature that names its type is refused or causes a warning."""
 
 import collections
 import enum
@@ -405,7 +405,7 @@ class Either:
     id: str | UUID
 
 
-REFUSED = [
+WARNED = [
     (Charge | Refund, "Charge and Refund are written alike.*kind: Literal"),
     (list[Charge | Refund], "Charge and Refund are written alike"),
     (Charge | dict[str, str], "written alike"),
@@ -422,20 +422,36 @@ REFUSED = [
     (dict[int, int] | dict[str, int], "written alike"),
     (dict[int | str, int], "keys of type .* cannot be told apart"),
     (dict[str | None, int], "cannot be told apart"),
-    (Street | Resident, "no single VariableType"),
-    (Job, r"Job\.run: no VariableType for .*Callable"),
     (list[Path], r"no VariableType for Path: .*convert\(\)"),
     (Box[Sequence[str]], r"declare list\[str\] or tuple\[str, ...\]"),
-    (Iterator[int], "no VariableType"),
     (collections.defaultdict[str, int], "without its default factory"),
     (Hashed, "cannot be made from its fields"),
     (Twins, "the same str"),
     (Handles, "differ between processes"),
 ]
+REFUSED = [
+    (Street | Resident, "no single VariableType"),
+    (Job, r"Job\.run: no VariableType for .*Callable"),
+    (tuple[int, Path], r"no VariableType for Path: .*convert\(\)"),
+    (Sequence[str] | None, r"declare list\[str\] or tuple\[str, ...\]"),
+    (Iterator[int], "no VariableType"),
+]
+
+
+@pytest.mark.parametrize(("annotation", "reason"), WARNED, ids=lambda each: each if isinstance(each, str) else "")
+def test_a_type_that_could_arrive_changed_causes_a_warning_when_the_task_is_defined(annotation, reason):
+    def takes(given: annotation) -> None: ...
+
+    def returns() -> annotation: ...
+
+    with pytest.warns(UserWarning, match=rf"takes\(given\): .*{reason}"):
+        task(takes)
+    with pytest.warns(UserWarning, match=f"the result of returns: .*{reason}"):
+        task(returns)
 
 
 @pytest.mark.parametrize(("annotation", "reason"), REFUSED, ids=lambda each: each if isinstance(each, str) else "")
-def test_a_type_that_would_arrive_changed_is_refused_when_the_task_is_defined(annotation, reason):
+def test_a_type_that_cannot_be_sent_is_refused_when_the_task_is_defined(annotation, reason):
     def takes(given: annotation) -> None: ...
 
     def returns() -> annotation: ...
@@ -446,12 +462,12 @@ def test_a_type_that_would_arrive_changed_is_refused_when_the_task_is_defined(an
         task(returns)
 
 
-def test_a_subclass_that_would_arrive_changed_is_not_sent():
+def test_a_subclass_that_could_arrive_changed_causes_a_warning_when_it_is_sent():
     @dataclass
     class Tagged(Later):
         tag: str | UUID
 
-    with pytest.raises(ValueConversionError, match="Tagged cannot be sent: str and UUID are written alike"):
+    with pytest.warns(UserWarning, match="Tagged may not arrive as it is sent: str and UUID are written alike"):
         to_value(Tagged(1, ID), Later)
 
 
@@ -503,6 +519,6 @@ def circular():
     ],
     ids=["circular", "equal keys", "struct", "timedelta", "datetime"],
 )
-def test_a_value_that_would_arrive_changed_is_not_sent(value, reason):
+def test_a_value_that_could_arrive_changed_causes_a_warning_when_it_is_sent(value, reason):
     with pytest.raises(ValueConversionError, match=reason):
         to_value(value)

@@ -13,7 +13,7 @@ import pytest
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import from_value, to_value
-from konik.sdk.values.schema import describe, describe_class
+from konik.sdk.values.schema import describe, describe_class, round_trip_problem
 from konik.sdk.values.typedefs import type_definition
 from konik.statemachine.programs.classes import link_classes
 from konik.statemachine.programs.codec import Codec
@@ -99,8 +99,9 @@ def details(value):
 
 
 def assert_arrives(annotation, value, *, same_bytes=True):
-    """A signature accepts the type, and the value reaches a worker unchanged, directly and through a program."""
+    """The type causes no warning, and the value reaches a worker unchanged, directly and through a program."""
     definition = type_definition(annotation)
+    assert round_trip_problem(annotation) is None
     sent = stored(to_value(value, annotation))
     if value is not None and definition.HasField("primitive_type"):
         assert kind(sent) == definition.primitive_type

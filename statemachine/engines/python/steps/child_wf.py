@@ -6,7 +6,7 @@ from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.steps.step import StepType
 from konik.statemachine.runs import indexed_inputs, wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.failures import NodeFailed, of_child
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.child_wf import RUN_CHILD_WF_NODE, WAIT_FOR_CHILD_WF_NODE
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
@@ -66,7 +66,7 @@ def _has_completed(at: At) -> bool:
         if at.node_run.HasField("cancellation") and child.threads[0].aborted:
             return False
         if child.wf_run.HasField("failure"):
-            raise NodeFailed(child.wf_run.failure)
+            raise NodeFailed(of_child(at.run.plan, child.wf_run.failure))
     return WAIT_FOR_CHILD_WF_NODE.proceed(at)
 
 

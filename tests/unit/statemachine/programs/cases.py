@@ -2,9 +2,9 @@
 
 from random import Random
 
-from konik.statemachine.programs.library.tables import ATTRIBUTES, FUNCTIONS, METHODS
 from konik.statemachine.programs.operations.arithmetic import OPERATORS
 from konik.statemachine.programs.operations.comparison import COMPARISONS
+from tests.unit.statemachine.programs.samples import ATTRIBUTES, FUNCTIONS, METHODS
 
 D, T = "decimal.Decimal", "datetime"
 FAMILIES = {

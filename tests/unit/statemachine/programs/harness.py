@@ -10,6 +10,7 @@ import json
 import uuid
 import warnings
 
+from konik.sdk.client.machine_version import LANGUAGE, with_language
 from konik.statemachine.programs import values
 from konik.statemachine.programs.classes import EnumMember, UserClass
 from konik.statemachine.programs.errors import Error
@@ -22,7 +23,7 @@ from tests.unit.statemachine.programs.lowering import lower
 from tests.unit.statemachine.programs.memory import Run
 from tests.unit.statemachine.programs.samples import CLASSES, NAMES, RECORDS
 
-MODULE_TEXT = json.dumps({"classes": CLASSES})
+MODULE_TEXT = with_language(json.dumps({"classes": CLASSES}), LANGUAGE)
 MODULE = link_module(MODULE_TEXT)
 OBSERVED = ("a", "b", "c", "r")
 

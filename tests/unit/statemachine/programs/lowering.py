@@ -5,8 +5,7 @@ A name that starts with an underscore or is bound by a lambda or comprehension i
 
 import ast
 
-from konik.statemachine.programs.library.tables import FUNCTIONS
-from tests.unit.statemachine.programs.samples import CLASSES
+from tests.unit.statemachine.programs.samples import CLASSES, FUNCTIONS
 
 SYMBOLS = dict(
     zip(

@@ -41,6 +41,9 @@ class MemoryHost:
     def output(self, thread):
         return self.step_output
 
+    def is_result(self, thread):
+        return True
+
     def caught(self, thread):
         return self.failure
 

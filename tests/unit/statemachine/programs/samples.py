@@ -16,6 +16,11 @@ import attrs
 import msgspec
 import pydantic
 
+from konik.statemachine.programs.library.tables import LIBRARIES
+from konik.statemachine.version import KNOWN
+
+FUNCTIONS, METHODS, ATTRIBUTES = (getattr(LIBRARIES[KNOWN], table) for table in ("functions", "methods", "attributes"))
+
 
 @dataclasses.dataclass
 class Item:

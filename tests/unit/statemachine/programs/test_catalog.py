@@ -3,12 +3,15 @@
 import re
 from pathlib import Path
 
+from konik.sdk.client.machine_version import LANGUAGE
 from konik.sdk.compiler import catalog
 from konik.statemachine.programs import meter
 from konik.statemachine.programs.classes import ISO_CALENDAR_DATE
-from konik.statemachine.programs.library.tables import ATTRIBUTES, FUNCTIONS, METHODS
+from konik.statemachine.programs.language import LANGUAGES
+from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.linking import DEPTH_MAX
 from konik.statemachine.programs.operations.attributes import TYPES
+from tests.unit.statemachine.programs.samples import ATTRIBUTES, FUNCTIONS, METHODS
 
 
 def keywords(operations):
@@ -17,10 +20,30 @@ def keywords(operations):
 
 
 def test_the_catalog_equals_the_tables():
-    assert catalog.FUNCTIONS == {name: operation.keywords for name, operation in FUNCTIONS.items()}
-    assert catalog.METHODS == {name: keywords(operations.values()) for name, operations in METHODS.items()}
-    assert catalog.ATTRIBUTES == {*ATTRIBUTES, *ISO_CALENDAR_DATE.fields, "__class__"}
+    library = LIBRARIES[LANGUAGE]
+    assert catalog.FUNCTIONS == {name: operation.keywords for name, operation in library.functions.items()}
+    assert catalog.METHODS == {name: keywords(operations.values()) for name, operations in library.methods.items()}
+    assert catalog.ATTRIBUTES == {*library.attributes, *ISO_CALENDAR_DATE.fields, "__class__"}
     assert catalog.TYPES == TYPES.keys()
+
+
+def features(library):
+    calls = {name: operation.keywords for name, operation in library.functions.items()}
+    calls |= {f".{name}": keywords(operations.values()) for name, operations in library.methods.items()}
+    with_keywords = {f"{name}({keyword}=)" for name, accepted in calls.items() for keyword in accepted or ()}
+    return {f"{name}()" for name in calls} | with_keywords | {f".{name}" for name in library.attributes}
+
+
+def test_the_catalog_knows_which_language_version_a_feature_needs():
+    for language in LANGUAGES[1:]:
+        added = features(LIBRARIES[language]) - features(LIBRARIES[language - 1])
+        # A keyword of a new function needs no row of its own.
+        assert {each for each in added if re.sub(r"\(\w+=", "(", each) not in added - {each}} <= catalog.SINCE.keys()
+        assert all(catalog.SINCE.get(each, language) == language for each in added)
+
+
+def test_the_sdk_compiles_for_the_newest_language_version():
+    assert LANGUAGE == LANGUAGES[-1]
 
 
 def test_the_catalog_has_the_limits():

@@ -9,7 +9,6 @@ import pytest
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.programs.errors import InvalidProgram
-from konik.statemachine.programs.library.tables import ATTRIBUTES, FUNCTIONS, METHODS
 from konik.statemachine.programs.linker.linking import DEPTH_MAX
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.session import ProgramFailed, Session
@@ -17,7 +16,7 @@ from tests.unit.statemachine.programs import cases
 from tests.unit.statemachine.programs.harness import MODULE
 from tests.unit.statemachine.programs.lowering import lower
 from tests.unit.statemachine.programs.memory import MemoryHost
-from tests.unit.statemachine.programs.samples import CLASSES
+from tests.unit.statemachine.programs.samples import ATTRIBUTES, CLASSES, FUNCTIONS, METHODS
 from tests.unit.statemachine.programs.test_limits import only_the_promised_stack
 from tests.unit.statemachine.programs.test_operations import EVERYDAY
 from tests.unit.statemachine.programs.test_statements import PROGRAMS

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from konik.statemachine.programs.library.tables import ATTRIBUTES, FUNCTIONS, METHODS
 from tests.unit.statemachine.programs import cases
 from tests.unit.statemachine.programs.harness import PythonRun, in_evaluator, in_python
+from tests.unit.statemachine.programs.samples import ATTRIBUTES, FUNCTIONS, METHODS
 
 LOUD = (("Unsupported", "BaseException"), ("LimitExceeded", "BaseException"))
 
