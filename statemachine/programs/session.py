@@ -35,7 +35,7 @@ class ProgramFailed(Exception):
         self.failure = failure
 
 
-class Change(NamedTuple):
+class Rebinding(NamedTuple):
     """A declared variable was rebound. `scalar` is false for a value that can change without being rebound."""
 
     thread: int
@@ -159,7 +159,7 @@ class Session:
         """Whether the run has ever used a record as a key of a dict or set."""
         return bool(self._runtime.heap.cells.header.record_keys) or self.meter.has_hashed_records
 
-    def commit(self) -> list[Change]:
+    def commit(self) -> list[Rebinding]:
         """Stores everything that programs have written. It cannot fail, because they have paid for it."""
         runtime, changes = self._runtime, []
         with decimal.localcontext(DECIMAL_CONTEXT):
@@ -172,7 +172,7 @@ class Session:
                 else:
                     runtime.heap.write_name(slot.thread, slot.name, slot.value)
                 if is_declared and slot.rebound:
-                    changes.append(Change(slot.thread, slot.name, not isinstance(slot.value, HeapObject)))
+                    changes.append(Rebinding(slot.thread, slot.name, not isinstance(slot.value, HeapObject)))
             runtime.commit()
         return changes
 

@@ -14,14 +14,14 @@ from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.engines.python.host import ReadOnlyHost
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.programs.session import Change, Session
+from konik.statemachine.programs.session import Rebinding, Session
 from konik.statemachine.runs import variable_waiters
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 
 
-def update(run: Run, session: Session, changes: Iterable[Change], thread: int) -> None:
+def update(run: Run, session: Session, changes: Iterable[Rebinding], thread: int) -> None:
     """Updates the stored Variables after a commit that changed the heap.
 
     An indexed collection can change without being rebound, so those of `thread` and its ancestors are always rendered.
