@@ -46,6 +46,12 @@ class Api:
         send = self._channel.unary_unary(path, *_codec(declared))
         return send(request or fields, timeout=seconds, metadata=metadata, wait_for_ready=True)
 
+    def cluster_time(self):
+        """Returns the time with which the node dates request ids, in seconds."""
+        path, declared = METHODS["Whoami"]
+        _, call = self._channel.unary_unary(path, *_codec(declared)).with_call({}, timeout=SECONDS_MAX)
+        return int(dict(call.trailing_metadata()).get("konik-time", 0)) / 1000
+
     def ask(self, method, request):
         """Returns the answer, or the status code of the refusal."""
         try:
