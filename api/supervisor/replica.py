@@ -13,13 +13,13 @@ from konik.cluster.clock import SystemClock
 from konik.cluster.config import Config
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
-from konik.cluster.node import Replica
 from konik.cluster.operations import replica as operations
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import duties, founding
 from konik.cluster.partitions.split.coordinator import Coordinator
 from konik.cluster.partitions.split.forker import Forker
+from konik.cluster.replica.replica import Replica
 from konik.cluster.tickets.channels import serve_tickets
 from konik.statemachine.topology.routing import DEFINITIONS, SINGLE
 

@@ -20,11 +20,11 @@ from konik.cluster.gateway import merging
 from konik.cluster.links.cluster_time import LAG_MS_MAX
 from konik.cluster.links.failover import INVITE_RETRY
 from konik.cluster.links.partitions import ClusterPartitions
-from konik.cluster.node import DRAIN_SECONDS_MAX, POLL_SECONDS
 from konik.cluster.partitions.interface import Partition
 from konik.cluster.partitions.local import START_POLL_SECONDS, LocalPartition
 from konik.cluster.partitions.quota_charges import QuotaCharges
 from konik.cluster.replica.frontend import DRAINING, HELD_CALL_BYTES, Call
+from konik.cluster.replica.replica import DRAIN_SECONDS_MAX, POLL_SECONDS
 from konik.cluster.tickets.sources import TaskSources
 from konik.statemachine.entry import ClientId, Result, refused
 from konik.statemachine.registry import METHODS, SURVEYS, traits_of

@@ -10,10 +10,10 @@ from typing import Any, NamedTuple
 
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Hello
-from konik.cluster.node import Replica
 from konik.cluster.peers import wire
 from konik.cluster.peers.admission import NotAMember, admit
 from konik.cluster.raft.membership import Membership, unpack
+from konik.cluster.replica.replica import Replica
 
 
 class Roster(NamedTuple):

@@ -7,11 +7,11 @@ from functools import partial
 from typing import Final
 
 from konik.cluster.callers.proposer import Done
-from konik.cluster.node import Replica
 from konik.cluster.partitions import quota_charges, streams
 from konik.cluster.partitions.interface import Operation, ReplicaStatus
 from konik.cluster.partitions.streams import Handler, Stream
 from konik.cluster.replica.frontend import DRAINING, Call, Frontend
+from konik.cluster.replica.replica import Replica
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.partitions import definitions
 from konik.statemachine.registry import traits_of

@@ -19,10 +19,10 @@ from konik.api.pb.splits_pb2 import Split
 from konik.cluster import release
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, no_leader
 from konik.cluster.consensus.disk import Snapshot
-from konik.cluster.node import Replica
 from konik.cluster.recovery import backup_file
 from konik.cluster.replica.frontend import Frontend
 from konik.cluster.replica.metrics import LAST_BACKUP
+from konik.cluster.replica.replica import Replica
 from konik.statemachine import meta, version
 from konik.statemachine.partitions import backups
 from konik.statemachine.rejection import Code, Rejection

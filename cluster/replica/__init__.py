@@ -1,1 +1,1 @@
-"""The upper parts of one replica: the routing of its events, its interface for callers, and its metrics."""
+"""One replica of one partition: its assembly from the layers below, and its interface for callers."""

@@ -18,7 +18,7 @@ import sys
 from importlib.metadata import entry_points, version
 from importlib.resources import files
 import konik.api.pb.service_pb2 as contract
-import konik.statemachine.machine, konik.cluster.node, konik.api.grpc.server, konik.sdk, konik.bench.commands
+import konik.statemachine.machine, konik.cluster.replica.replica, konik.api.grpc.server, konik.sdk, konik.bench.commands
 assert len(contract.DESCRIPTOR.services_by_name["LittleHorse"].methods) == 108
 commands = {point.name for point in entry_points(group="konik.commands")}
 assert {"server", "dev", "bench"} <= commands, commands

@@ -14,7 +14,7 @@ import yaml
 
 from konik.api.process import GRACE_SECONDS
 from konik.cluster.config import Config
-from konik.cluster.node import DRAIN_SECONDS_MAX, TRANSFER_SECONDS_MAX
+from konik.cluster.replica.replica import DRAIN_SECONDS_MAX, TRANSFER_SECONDS_MAX
 
 CHART = Path(__file__).parents[2] / "deploy" / "helm" / "konik"
 VERSIONS = ("1.32", "1.33", "1.34")

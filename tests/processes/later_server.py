@@ -9,8 +9,8 @@ from dataclasses import replace
 from typing import Any
 from unittest.mock import patch
 
-from konik.cluster import node
 from konik.cluster.consensus import network
+from konik.cluster.replica import replica
 from konik.sdk.cli.main import main
 from konik.statemachine import machine, release, version  # noqa: F401  # the machine registers all methods
 from konik.statemachine.registry import METHODS
@@ -31,6 +31,6 @@ def put_task_def(context: Any, request: Any) -> Any:
 if __name__ == "__main__":
     methods = {**METHODS, "PutTaskDef": replace(METHODS["PutTaskDef"], run=put_task_def)}
     patch.object(release, "THIS", release.Release(LATER, methods)).start()
-    patch.object(node, "PROTOCOL_VERSION", network.PROTOCOL_VERSION + 1).start()
+    patch.object(replica, "PROTOCOL_VERSION", network.PROTOCOL_VERSION + 1).start()
     sys.argv.insert(1, "server")
     main()

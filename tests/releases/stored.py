@@ -17,9 +17,9 @@ from konik.cluster.config import load
 from konik.cluster.format0.directory import migrate_directory
 from konik.cluster.gateway.router import Router
 from konik.cluster.links.partitions import ClusterPartitions
-from konik.cluster.node import Replica
 from konik.cluster.operations import replica as operations
 from konik.cluster.partitions.local import LocalPartition
+from konik.cluster.replica.replica import Replica
 from tests.processes.server_processes import Cluster
 from tests.releases.api import METHODS, SECONDS_MAX, Api
 from tests.releases.history import FORMAT_0, FORMAT_1

@@ -8,7 +8,7 @@ import pytest
 
 from konik.cluster.config import load
 from konik.cluster.data_directory import make_data_directory
-from konik.cluster.node import Replica
+from konik.cluster.replica.replica import Replica
 from konik.cluster.store.snapshot import IncomingSnapshot
 
 

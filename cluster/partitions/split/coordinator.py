@@ -15,8 +15,8 @@ from konik.api.pb.forks_pb2 import AdvanceSplit, BeginSplit, SplitRecord, SplitS
 from konik.api.pb.splits_pb2 import Split, SplitPartitionRequest
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
 from konik.cluster.futures import resolve
-from konik.cluster.node import Replica
 from konik.cluster.partitions.interface import Partitions
+from konik.cluster.replica.replica import Replica
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.rejection import Code
 from konik.statemachine.splits import plans

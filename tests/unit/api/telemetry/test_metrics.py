@@ -12,8 +12,8 @@ from konik.api.telemetry.metrics import FIGURES, Calls, NodeCollector, registry
 from konik.cluster.config import load
 from konik.cluster.data_directory import make_data_directory
 from konik.cluster.histogram import Histogram
-from konik.cluster.node import Replica
 from konik.cluster.replica.metrics import Measurements
+from konik.cluster.replica.replica import Replica
 from tests.unit.cluster.partitions import forking
 
 

@@ -10,8 +10,8 @@ from konik.api.pb.cluster_pb2 import AuditRequest
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.cluster.config import Config, load
 from konik.cluster.data_directory import make_data_directory
-from konik.cluster.node import Replica
 from konik.cluster.replica.frontend import Call, Frontend
+from konik.cluster.replica.replica import Replica
 from konik.statemachine.rejection import Code
 from konik.statemachine.security import audit
 

@@ -18,12 +18,12 @@ from konik.cluster.links.client import LinkedPartition
 from konik.cluster.links.endpoints import TcpEndpoint
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
-from konik.cluster.node import Replica
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.peers.tls import TlsFiles
 from konik.cluster.peers.wire import Wire
 from konik.cluster.replica.frontend import Call
+from konik.cluster.replica.replica import Replica
 from konik.statemachine.entry import DONE
 from konik.statemachine.rejection import Code
 from tests.processes.authority import Authority

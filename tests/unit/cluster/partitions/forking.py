@@ -23,11 +23,11 @@ from konik.cluster import entries
 from konik.cluster.config import Config, load
 from konik.cluster.config.address import Address
 from konik.cluster.data_directory import has_data_directory, make_data_directory
-from konik.cluster.node import Replica
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.split import directory, forker
 from konik.cluster.raft.membership import is_membership
 from konik.cluster.replica.frontend import Call, Frontend
+from konik.cluster.replica.replica import Replica
 from konik.cluster.store.image import Image
 from konik.statemachine.entry import Forked, Result
 from konik.statemachine.machine import Machine

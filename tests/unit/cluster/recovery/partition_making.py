@@ -13,12 +13,12 @@ from konik.api.pb.routing_pb2 import InitialisePartition
 from konik.cluster.config import Config
 from konik.cluster.config.address import Address
 from konik.cluster.data_directory import make_data_directory
-from konik.cluster.node import Replica
 from konik.cluster.operations import replica as operations
 from konik.cluster.operations.administration import Administration
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.replica.frontend import Call
+from konik.cluster.replica.replica import Replica
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing

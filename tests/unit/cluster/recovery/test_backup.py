@@ -19,11 +19,11 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster.callers.polls import PollStream
 from konik.cluster.config import Config
 from konik.cluster.data_directory import STATE_DIRECTORY, make_data_directory
-from konik.cluster.node import Replica
 from konik.cluster.recovery import backup as module
 from konik.cluster.recovery.backup import Backups
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.replica.frontend import Call, Frontend
+from konik.cluster.replica.replica import Replica
 from konik.cluster.store.image import Image
 from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store

@@ -9,7 +9,7 @@ import pytest
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster.config import Config, load
 from konik.cluster.data_directory import make_data_directory
-from konik.cluster.node import Replica
+from konik.cluster.replica.replica import Replica
 from konik.cluster.store.errors import CorruptState
 from konik.cluster.store.store import Store
 from konik.statemachine.storage import keys

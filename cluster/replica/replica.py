@@ -1,6 +1,6 @@
 """Assembles one replica from its files, sockets and event loop, and starts and stops it.
 
-The parts that do no I/O, which the simulation runs too, are assembled in `replica/services.py`.
+The parts that do no I/O, which the simulation runs too, are assembled in `services.py`.
 """
 
 import asyncio
