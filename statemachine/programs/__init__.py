@@ -1,1 +1,22 @@
-"""The deterministic, metered evaluator of step-free Python. `session.py` is the entry point."""
+"""The deterministic, metered evaluator of step-free Python.
+
+A program arrives as JSON. It is linked once, into closures, and a session runs them against the heap of one run. Each
+line below is a layer, which imports only the lines under it.
+
+    session.py class_changes.py   runs programs; decides whether a migration can keep a heap
+    module.py                     links the module of a WfSpec
+    linker/                       turns statements and expressions into closures
+    library/                      the built-in functions, methods and attributes of each language version
+    failures.py                   exceptions to and from the engine's failures
+    operations/                   what Python's syntax does with values: operators, subscripts, `str` and formatting
+    runtime.py                    the state of running code, through which an operation calls a program's function
+    storage/                      the heap: values as stored cells
+    codec/                        values to and from VariableValues
+    values/ strings/              the values themselves; string handling that is the same on every Python version
+    documents.py                  checks the JSON that programs arrive in
+    meter.py language.py          fuel and limits; the language version
+    errors.py                     exceptions inside programs
+    objects.py host.py            identity and references; what a session needs from the engine
+
+Code below `runtime.py` knows its session only as a `Meter`.
+"""

@@ -7,7 +7,7 @@ class was removed or renamed raises Unsupported when it is used.
 from collections.abc import Iterator
 from typing import Any, Final
 
-from konik.statemachine.programs.classes import Classes, EnumClass, RecordClass
+from konik.statemachine.programs.values.classes import Classes, EnumClass, RecordClass
 
 _CONTAINERS: Final = ("list", "set", "frozenset", "vartuple", "tuple", "dict", "counter")
 

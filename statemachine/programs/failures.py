@@ -4,13 +4,13 @@ from typing import Final
 
 from konik.api.pb.node_run_pb2 import Failure
 from konik.statemachine import limits
-from konik.statemachine.programs import exception_arguments
-from konik.statemachine.programs.classes import ExceptionClass
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, type_error, unsupported
 from konik.statemachine.programs.meter import OBJECT_COST, Meter
 from konik.statemachine.programs.objects import Value, loaded
+from konik.statemachine.programs.operations import exception_arguments
+from konik.statemachine.programs.operations.text import charged, to_str
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.strings.text import charged, to_str
+from konik.statemachine.programs.values.classes import ExceptionClass
 
 _CAUSES_MAX: Final = 8
 _CLASSES_MAX: Final = 64

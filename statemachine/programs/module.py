@@ -10,7 +10,6 @@ from typing import Any, cast
 
 from konik.statemachine import version
 from konik.statemachine.programs import language
-from konik.statemachine.programs.classes import ExceptionClass, RecordClass, link_classes
 from konik.statemachine.programs.codec import Codec, WireType
 from konik.statemachine.programs.documents import expect, expect_name, expect_names, parse
 from konik.statemachine.programs.errors import InvalidProgram
@@ -19,6 +18,7 @@ from konik.statemachine.programs.linker.statements import link_block
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.runtime import Code, Definitions, Function, Runtime
+from konik.statemachine.programs.values.classes import ExceptionClass, RecordClass, link_classes
 
 
 @dataclass(slots=True, frozen=True)

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any, TypeAlias
 
 Value: TypeAlias = Any
-"""A value of a program. `values.py` lists the classes."""
+"""A value of a program. `values/kinds.py` lists the classes."""
 
 
 class HeapObject:

@@ -7,13 +7,13 @@ from hashlib import blake2b
 from typing import Final, TypeAlias
 
 from konik.api.pb.node_run_pb2 import LogLine
-from konik.statemachine.programs.classes import Classes, ExceptionClass
 from konik.statemachine.programs.codec import Codec, WireType
 from konik.statemachine.programs.errors import Error, type_error
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import OBJECT_COST, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
+from konik.statemachine.programs.values.classes import Classes, ExceptionClass
 
 Code: TypeAlias = Callable[["Frame"], Value]
 """A linked expression, which returns its value, or linked statements (see `statements.py`)."""

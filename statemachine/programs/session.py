@@ -16,7 +16,7 @@ from konik.statemachine.programs.operations.comparison import truth
 from konik.statemachine.programs.runtime import Frame, Runtime
 from konik.statemachine.programs.storage.cells import name_key
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
-from konik.statemachine.programs.values import DECIMAL_CONTEXT
+from konik.statemachine.programs.values.kinds import DECIMAL_CONTEXT
 
 T = TypeVar("T")
 

@@ -1,4 +1,4 @@
-"""import-linter orders the packages. This covers the packages that import each other: their modules still must not."""
+"""import-linter compares siblings only, so it misses a cycle between a module and the `__init__.py` of its package."""
 
 from graphlib import TopologicalSorter
 

@@ -4,7 +4,6 @@ import json
 import re
 from typing import Final
 
-from konik.statemachine.programs.classes import EnumClass, EnumMember
 from konik.statemachine.programs.codec.messages import Document, compact, parse
 from konik.statemachine.programs.codec.records import RecordType
 from konik.statemachine.programs.codec.scalars import NullType
@@ -12,7 +11,8 @@ from konik.statemachine.programs.codec.wire_type import EXACT, JSON, LAX, LIBRAR
 from konik.statemachine.programs.errors import Raised, type_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
-from konik.statemachine.programs.values import Opaque
+from konik.statemachine.programs.values.classes import EnumClass, EnumMember
+from konik.statemachine.programs.values.kinds import Opaque
 
 _DIGITS: Final = re.compile(r"[0-9]{1,77}")
 

@@ -7,10 +7,10 @@ from konik.statemachine import version
 from konik.statemachine.programs.codec.messages import Document, StructDocument, compact
 from konik.statemachine.programs.codec.wire_type import EXACT, INNER, LAX, STRUCT, Dialect, Tolerance, WireType, attempt
 from konik.statemachine.programs.errors import Raised, type_error, value_error
-from konik.statemachine.programs.mappings import AnySet, Dict, FrozenSet, Set
 from konik.statemachine.programs.meter import Meter, check_size
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.values import List, Sequence, Tuple
+from konik.statemachine.programs.values.kinds import List, Sequence, Tuple
+from konik.statemachine.programs.values.mappings import AnySet, Dict, FrozenSet, Set
 from konik.statemachine.values.text import json_text
 
 CONTAINER_COST: Final = 10

@@ -18,7 +18,6 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
-from konik.statemachine.programs.classes import Classes, EnumClass, RecordClass
 from konik.statemachine.programs.codec import models
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
@@ -29,10 +28,11 @@ from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
 from konik.statemachine.programs.codec.wire_type import WireType
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import InvalidProgram
-from konik.statemachine.programs.mappings import Counter, FrozenSet, Set
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.values import List, Record, Tuple
+from konik.statemachine.programs.values.classes import Classes, EnumClass, RecordClass
+from konik.statemachine.programs.values.kinds import List, Record, Tuple
+from konik.statemachine.programs.values.mappings import Counter, FrozenSet, Set
 
 TYPE_DEPTH_MAX: Final = 40
 

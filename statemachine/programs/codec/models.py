@@ -11,7 +11,6 @@ from decimal import Decimal
 from types import NoneType
 from typing import Final, NamedTuple
 
-from konik.statemachine.programs.classes import EnumMember
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
 from konik.statemachine.programs.codec.messages import Document
@@ -20,10 +19,10 @@ from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
 from konik.statemachine.programs.codec.wire_type import LAX, PYDANTIC, Dialect, Tolerance, WireType, attempt
 from konik.statemachine.programs.errors import Raised, raised, unsupported
-from konik.statemachine.programs.mappings import AnySet, Dict, HashTable
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
-from konik.statemachine.programs.values import (
+from konik.statemachine.programs.values.classes import EnumMember
+from konik.statemachine.programs.values.kinds import (
     List,
     Opaque,
     Record,
@@ -34,6 +33,7 @@ from konik.statemachine.programs.values import (
     plain,
     type_name,
 )
+from konik.statemachine.programs.values.mappings import AnySet, Dict, HashTable
 
 RELATIONS: Final = {
     "gt": (operator.gt, "be greater than"),

@@ -4,7 +4,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
-from konik.statemachine.programs.classes import RecordClass
 from konik.statemachine.programs.codec.containers import CONTAINER_COST
 from konik.statemachine.programs.codec.messages import Document, StructDocument, compact, parse
 from konik.statemachine.programs.codec.wire_type import (
@@ -22,7 +21,8 @@ from konik.statemachine.programs.codec.wire_type import (
 from konik.statemachine.programs.errors import Raised, type_error, unsupported, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
-from konik.statemachine.programs.values import Record
+from konik.statemachine.programs.values.classes import RecordClass
+from konik.statemachine.programs.values.kinds import Record
 
 CLASS_KEY: Final = "$class"
 """Names the class of an instance of a subclass, where the type names only its base class."""

@@ -25,7 +25,7 @@ from konik.statemachine.programs.codec.wire_type import (
 from konik.statemachine.programs.errors import raised, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.values import Uuid, checked_decimal, checked_int
+from konik.statemachine.programs.values.kinds import Uuid, checked_decimal, checked_int
 
 INT64: Final = range(-(2**63), 2**63)
 

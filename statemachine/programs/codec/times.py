@@ -8,7 +8,7 @@ import re
 from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from typing import Final
 
-from konik.statemachine.programs.values import Zone
+from konik.statemachine.programs.values.kinds import Zone
 
 _DAY: Final = r"(\d{4})-(\d\d)-(\d\d)"
 _CLOCK: Final = r"(\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?"

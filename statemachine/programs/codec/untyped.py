@@ -3,7 +3,6 @@
 from datetime import datetime
 from typing import Final
 
-from konik.statemachine.programs.classes import EnumMember
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.containers import ArrayType, DictType
 from konik.statemachine.programs.codec.messages import Document, RunIdDocument, compact, parse
@@ -21,10 +20,11 @@ from konik.statemachine.programs.codec.wire_type import (
     escaped,
 )
 from konik.statemachine.programs.errors import Raised, unsupported
-from konik.statemachine.programs.mappings import Dict
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
-from konik.statemachine.programs.values import List, Opaque, Record, type_name
+from konik.statemachine.programs.values.classes import EnumMember
+from konik.statemachine.programs.values.kinds import List, Opaque, Record, type_name
+from konik.statemachine.programs.values.mappings import Dict
 
 RUN_ID: Final = "WfRunId"
 

@@ -10,7 +10,7 @@ from konik.statemachine.programs.codec.messages import Document, RunIdDocument, 
 from konik.statemachine.programs.errors import Raised, type_error, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.values import plain
+from konik.statemachine.programs.values.kinds import plain
 
 T = TypeVar("T")
 

@@ -1,6 +1,7 @@
 """The closed set of built-in functions, methods and attributes. Importing this package fills the tables."""
 
 from konik.statemachine.programs.library import (  # noqa: F401
+    attributes,
     builtins,
     containers,
     json_text,

@@ -3,35 +3,19 @@
 import math
 from collections.abc import Iterable
 
-from konik.statemachine.programs.classes import EnumMember
 from konik.statemachine.programs.errors import Error, raised, type_error, unsupported, value_error
 from konik.statemachine.programs.library.tables import ABSENT, function, host_attributes
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.operations import iteration
 from konik.statemachine.programs.operations.arithmetic import binary
 from konik.statemachine.programs.operations.comparison import ordered, truth
-from konik.statemachine.programs.operations.iteration import (
-    DONE,
-    Enumerate,
-    Iterator,
-    Lazy,
-    Zip,
-    each,
-    items_of,
-    iterator,
-)
+from konik.statemachine.programs.operations.formatting import format_value
 from konik.statemachine.programs.operations.sorting import sort
+from konik.statemachine.programs.operations.text import charged, to_ascii, to_repr
 from konik.statemachine.programs.runtime import Lambda, Runtime
-from konik.statemachine.programs.strings.formatting import format_value
-from konik.statemachine.programs.strings.text import charged, to_ascii, to_repr
-from konik.statemachine.programs.values import (
-    BuiltInClass,
-    List,
-    Record,
-    mismatch,
-    require_open,
-    type_name,
-)
+from konik.statemachine.programs.values import iteration
+from konik.statemachine.programs.values.classes import EnumMember
+from konik.statemachine.programs.values.iteration import DONE, Enumerate, Iterator, Lazy, Zip, each, items_of, iterator
+from konik.statemachine.programs.values.kinds import BuiltInClass, List, Record, mismatch, require_open, type_name
 
 
 @function("len")

@@ -5,7 +5,17 @@ from typing import Final
 from konik.statemachine.programs.errors import raised, value_error
 from konik.statemachine.programs.library.builtins import sorted_list, sum_items
 from konik.statemachine.programs.library.tables import ABSENT, function, method
-from konik.statemachine.programs.mappings import (
+from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.operations import containers as operations
+from konik.statemachine.programs.operations.arithmetic import binary
+from konik.statemachine.programs.operations.comparison import as_key, contains, is_subset, same_item
+from konik.statemachine.programs.operations.containers import remove_at
+from konik.statemachine.programs.operations.sorting import sort
+from konik.statemachine.programs.operations.text import to_repr
+from konik.statemachine.programs.runtime import Lambda, Runtime
+from konik.statemachine.programs.values.iteration import each, items_of, iterator, length
+from konik.statemachine.programs.values.kinds import List, Sequence, Tuple, mismatch, type_name
+from konik.statemachine.programs.values.mappings import (
     GAP,
     AnySet,
     Counter,
@@ -16,16 +26,6 @@ from konik.statemachine.programs.mappings import (
     HashTable,
     Set,
 )
-from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.operations import containers as operations
-from konik.statemachine.programs.operations.arithmetic import binary
-from konik.statemachine.programs.operations.comparison import as_key, contains, is_subset, same_item
-from konik.statemachine.programs.operations.containers import remove_at
-from konik.statemachine.programs.operations.iteration import each, items_of, iterator, length
-from konik.statemachine.programs.operations.sorting import sort
-from konik.statemachine.programs.runtime import Lambda, Runtime
-from konik.statemachine.programs.strings.text import to_repr
-from konik.statemachine.programs.values import List, Sequence, Tuple, mismatch, type_name
 
 _DICTS: Final = (Dict, Counter, DefaultDict)
 _SETS: Final = (Set, FrozenSet)

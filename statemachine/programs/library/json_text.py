@@ -6,15 +6,23 @@ from typing import Final
 from konik.statemachine.programs.documents import nesting
 from konik.statemachine.programs.errors import raised, unsupported, value_error
 from konik.statemachine.programs.library.tables import function
-from konik.statemachine.programs.mappings import Dict
 from konik.statemachine.programs.meter import INT_BITS_MAX, LEVEL_FRAMES
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.comparison import truth
-from konik.statemachine.programs.operations.iteration import items_of
 from konik.statemachine.programs.operations.sorting import sort
+from konik.statemachine.programs.operations.text import charged
 from konik.statemachine.programs.runtime import Lambda, Runtime
-from konik.statemachine.programs.strings.text import charged
-from konik.statemachine.programs.values import List, Sequence, checked_int, integer_limit, mismatch, plain, type_name
+from konik.statemachine.programs.values.iteration import items_of
+from konik.statemachine.programs.values.kinds import (
+    List,
+    Sequence,
+    checked_int,
+    integer_limit,
+    mismatch,
+    plain,
+    type_name,
+)
+from konik.statemachine.programs.values.mappings import Dict
 
 _SCALARS: Final = (type(None), bool, int, float)
 _EXPECTING_NAME: Final = "Expecting property name enclosed in double quotes"

@@ -14,12 +14,12 @@ from konik.statemachine.programs.meter import INT_BITS_MAX
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations import powers
 from konik.statemachine.programs.operations.arithmetic import binary
-from konik.statemachine.programs.operations.iteration import each
+from konik.statemachine.programs.operations.formatting import whole_number
+from konik.statemachine.programs.operations.text import charged, to_repr
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings import unicode
-from konik.statemachine.programs.strings.formatting import whole_number
-from konik.statemachine.programs.strings.text import charged, to_repr
-from konik.statemachine.programs.values import (
+from konik.statemachine.programs.values.iteration import each
+from konik.statemachine.programs.values.kinds import (
     Sequence,
     Tuple,
     Uuid,

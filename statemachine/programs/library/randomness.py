@@ -4,13 +4,13 @@ import re
 
 from konik.statemachine.programs.errors import raised, type_error, value_error
 from konik.statemachine.programs.library.tables import ABSENT, attribute, function
-from konik.statemachine.programs.mappings import HashTable
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.containers import get_item
-from konik.statemachine.programs.operations.iteration import length, range_length
+from konik.statemachine.programs.operations.text import charged
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.strings.text import charged
-from konik.statemachine.programs.values import List, Uuid
+from konik.statemachine.programs.values.iteration import length, range_length
+from konik.statemachine.programs.values.kinds import List, Uuid
+from konik.statemachine.programs.values.mappings import HashTable
 
 
 @function("uuid.uuid4")

@@ -7,12 +7,12 @@ from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
 from konik.statemachine.programs.library.json_text import model_json
 from konik.statemachine.programs.library.tables import function, method
-from konik.statemachine.programs.mappings import AnySet, Dict, Set
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.operations import containers as operations
 from konik.statemachine.programs.operations.comparison import contains, truth
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.values import List, Opaque, Record, Sequence, Tuple, mismatch, type_name
+from konik.statemachine.programs.values.kinds import List, Opaque, Record, Sequence, Tuple, mismatch, type_name
+from konik.statemachine.programs.values.mappings import AnySet, Dict, Set
 
 _POST_INIT: Final = ("__post_init__", "__attrs_post_init__")
 

@@ -9,11 +9,11 @@ from konik.statemachine.programs.library.tables import ABSENT, function, method
 from konik.statemachine.programs.meter import ITEM_COST, SCAN_PER_UNIT
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.comparison import search_cost, truth
-from konik.statemachine.programs.operations.iteration import each, is_iterable, items_of
+from konik.statemachine.programs.operations.text import charged, to_str
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings import unicode
-from konik.statemachine.programs.strings.text import charged, to_str
-from konik.statemachine.programs.values import List, Tuple, mismatch, plain, type_name
+from konik.statemachine.programs.values.iteration import each, is_iterable, items_of
+from konik.statemachine.programs.values.kinds import List, Tuple, mismatch, plain, type_name
 
 Text: TypeAlias = Value
 """A string or bytes. The arguments of a method have the class of its receiver."""

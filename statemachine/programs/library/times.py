@@ -4,15 +4,15 @@ from collections.abc import Callable
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from typing import Final, TypeAlias
 
-from konik.statemachine.programs.classes import ISO_CALENDAR_DATE
 from konik.statemachine.programs.errors import Raised, type_error, unsupported
 from konik.statemachine.programs.library.tables import ABSENT, function, host_attributes, method
 from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.operations.text import charged
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings import time_text
-from konik.statemachine.programs.strings.text import charged
 from konik.statemachine.programs.strings.time_text import checked_date, checked_time
-from konik.statemachine.programs.values import Record, Zone
+from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE
+from konik.statemachine.programs.values.kinds import Record, Zone
 
 Number: TypeAlias = int | float
 AnyZone: TypeAlias = timezone | Zone | None

@@ -6,19 +6,19 @@ from typing import Final
 
 from konik.statemachine import version
 from konik.statemachine.programs import failures
-from konik.statemachine.programs.classes import EnumClass, ExceptionClass, RecordClass, UserClass
 from konik.statemachine.programs.codec.records import FINAL_KEY
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import InvalidProgram, unsupported, value_error
+from konik.statemachine.programs.library.attributes import TYPES, find_method, is_instance
 from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.expressions import link_items
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.operations.attributes import TYPES, find_method, is_instance
 from konik.statemachine.programs.operations.comparison import find_member
+from konik.statemachine.programs.operations.text import to_repr
 from konik.statemachine.programs.runtime import Code, Frame, Lambda, LambdaCode
-from konik.statemachine.programs.strings.text import to_repr
-from konik.statemachine.programs.values import BuiltInClass, Record
+from konik.statemachine.programs.values.classes import EnumClass, ExceptionClass, RecordClass, UserClass
+from konik.statemachine.programs.values.kinds import BuiltInClass, Record
 
 form: Final = EXPRESSIONS.form
 

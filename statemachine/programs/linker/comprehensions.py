@@ -7,12 +7,12 @@ from konik.statemachine.programs.documents import expect
 from konik.statemachine.programs.errors import InvalidProgram, Raised, raised
 from konik.statemachine.programs.linker.expressions import pair
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node, Store
-from konik.statemachine.programs.mappings import Dict, Set
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.comparison import truth
-from konik.statemachine.programs.operations.iteration import DONE, Lazy, each
 from konik.statemachine.programs.runtime import Code, Frame
-from konik.statemachine.programs.values import List
+from konik.statemachine.programs.values.iteration import DONE, Lazy, each
+from konik.statemachine.programs.values.kinds import List
+from konik.statemachine.programs.values.mappings import Dict, Set
 
 
 @dataclass(slots=True)

@@ -11,19 +11,19 @@ from konik.statemachine.programs import failures
 from konik.statemachine.programs.codec.wire_type import NULLABLE, UNCHECKED
 from konik.statemachine.programs.documents import expect, expect_name
 from konik.statemachine.programs.errors import InvalidProgram, Raised, raised
+from konik.statemachine.programs.library.attributes import get_attribute
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node, starred
-from konik.statemachine.programs.mappings import Dict, Set
 from konik.statemachine.programs.meter import INT_BITS_MAX, TEXT_PER_UNIT
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.arithmetic import OPERATORS, UNARY_OPERATORS, binary, unary
-from konik.statemachine.programs.operations.attributes import get_attribute
 from konik.statemachine.programs.operations.comparison import COMPARISONS, truth
 from konik.statemachine.programs.operations.containers import get_item
-from konik.statemachine.programs.operations.iteration import items_of
+from konik.statemachine.programs.operations.formatting import CONVERSIONS, format_value
 from konik.statemachine.programs.runtime import Code, Frame
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
-from konik.statemachine.programs.strings.formatting import CONVERSIONS, format_value
-from konik.statemachine.programs.values import List, Tuple, integer_limit, mismatch, type_name
+from konik.statemachine.programs.values.iteration import items_of
+from konik.statemachine.programs.values.kinds import List, Tuple, integer_limit, mismatch, type_name
+from konik.statemachine.programs.values.mappings import Dict, Set
 
 form: Final = EXPRESSIONS.form
 

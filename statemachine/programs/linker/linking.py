@@ -6,13 +6,13 @@ from collections.abc import Callable
 from typing import Any, Final, Generic, TypeAlias, TypeVar
 
 from konik.statemachine import version
-from konik.statemachine.programs.classes import UserClass
 from konik.statemachine.programs.documents import expect_name
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.language import LANGUAGES
 from konik.statemachine.programs.meter import TEXT_PER_UNIT
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.runtime import Code, Definitions, Frame
+from konik.statemachine.programs.values.classes import UserClass
 
 T = TypeVar("T")
 C = TypeVar("C", bound=UserClass)

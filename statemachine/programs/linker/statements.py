@@ -11,19 +11,19 @@ from konik.api.pb.node_run_pb2 import LogLine
 from konik.statemachine.programs import failures
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import Error, InvalidProgram, Raised, type_error, unsupported, value_error
+from konik.statemachine.programs.library.attributes import set_attribute
 from konik.statemachine.programs.library.builtins import advance
 from konik.statemachine.programs.linker.expressions import link_index
 from konik.statemachine.programs.linker.linking import STATEMENTS, TARGETS, Linking, Node, Store, starred
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.operations.attributes import set_attribute
 from konik.statemachine.programs.operations.comparison import truth
 from konik.statemachine.programs.operations.containers import delete_item, set_item
-from konik.statemachine.programs.operations.iteration import DONE, each, is_iterable, items_of
+from konik.statemachine.programs.operations.text import to_str
 from konik.statemachine.programs.runtime import Code, Frame
 from konik.statemachine.programs.storage.heap import UNBOUND
-from konik.statemachine.programs.strings.text import to_str
-from konik.statemachine.programs.values import List, Sequence, mismatch, type_name
+from konik.statemachine.programs.values.iteration import DONE, each, is_iterable, items_of
+from konik.statemachine.programs.values.kinds import List, Sequence, mismatch, type_name
 
 form: Final = STATEMENTS.form
 

@@ -7,16 +7,15 @@ from datetime import date, datetime, timedelta
 from decimal import Decimal
 from typing import Final
 
-from konik.statemachine.programs.classes import EnumClass, EnumMember
 from konik.statemachine.programs.errors import Raised, raised, type_error, unsupported, value_error
-from konik.statemachine.programs.mappings import AnySet, Counter, Dict, DictView, Set
 from konik.statemachine.programs.meter import INT_BITS_MAX
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations import containers, powers
 from konik.statemachine.programs.operations.comparison import NUMBERS, is_set_like, on_one_clock
+from konik.statemachine.programs.operations.formatting import percent
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.strings.formatting import percent
-from konik.statemachine.programs.values import (
+from konik.statemachine.programs.values.classes import EnumClass, EnumMember
+from konik.statemachine.programs.values.kinds import (
     List,
     Sequence,
     Zone,
@@ -27,6 +26,7 @@ from konik.statemachine.programs.values import (
     plain,
     type_name,
 )
+from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, DictView, Set
 
 OPERATORS: Final[dict[str, Callable[[Value, Value], Value]]] = {
     "+": operator.add,

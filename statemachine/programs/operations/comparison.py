@@ -7,13 +7,12 @@ from decimal import Decimal
 from types import NoneType
 from typing import Final, TypeAlias
 
-from konik.statemachine.programs.classes import EnumClass, EnumMember, UserClass
 from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
-from konik.statemachine.programs.mappings import GAP, AnySet, Counter, Dict, DictView, FrozenSet, HashTable, Set
 from konik.statemachine.programs.meter import SCAN_PER_UNIT, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
-from konik.statemachine.programs.operations.iteration import each, is_iterable, items_of, length
-from konik.statemachine.programs.values import (
+from konik.statemachine.programs.values.classes import EnumClass, EnumMember, UserClass
+from konik.statemachine.programs.values.iteration import each, is_iterable, items_of, length
+from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
     Record,
     Sequence,
@@ -25,6 +24,7 @@ from konik.statemachine.programs.values import (
     require_open,
     type_name,
 )
+from konik.statemachine.programs.values.mappings import GAP, AnySet, Counter, Dict, DictView, FrozenSet, HashTable, Set
 
 Comparison: TypeAlias = Callable[[Meter, Value, Value], bool]
 

@@ -2,15 +2,14 @@
 
 from typing import Final
 
-from konik.statemachine.programs.classes import EnumClass
 from konik.statemachine.programs.errors import raised, unsupported, value_error
-from konik.statemachine.programs.mappings import GAP, AnySet, Counter, DefaultDict, Dict, FrozenSet, Set, key_token
 from konik.statemachine.programs.meter import Meter, check_size
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.comparison import contains, is_set_like
-from konik.statemachine.programs.operations.iteration import Iterator, each, is_iterable, items_of, range_length
 from konik.statemachine.programs.runtime import Lambda, Runtime
-from konik.statemachine.programs.values import (
+from konik.statemachine.programs.values.classes import EnumClass
+from konik.statemachine.programs.values.iteration import Iterator, each, is_iterable, items_of, range_length
+from konik.statemachine.programs.values.kinds import (
     List,
     Sequence,
     checked_int,
@@ -18,6 +17,16 @@ from konik.statemachine.programs.values import (
     plain,
     require_open,
     type_name,
+)
+from konik.statemachine.programs.values.mappings import (
+    GAP,
+    AnySet,
+    Counter,
+    DefaultDict,
+    Dict,
+    FrozenSet,
+    Set,
+    key_token,
 )
 
 _NOUNS: Final[dict[type, str]] = {str: "string", bytes: "byte", range: "range object"}

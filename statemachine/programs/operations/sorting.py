@@ -7,7 +7,7 @@ from konik.statemachine.programs.errors import unsupported
 from konik.statemachine.programs.meter import SCAN_PER_UNIT, Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.comparison import NUMBERS, deciding_pair, is_set_like, ordered
-from konik.statemachine.programs.values import Tuple
+from konik.statemachine.programs.values.kinds import Tuple
 
 
 def sort(meter: Meter, items: list[Value], keys: list[Value], reverse: bool) -> list[Value]:

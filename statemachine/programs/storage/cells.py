@@ -11,7 +11,7 @@ from typing import Any, Final, TypeAlias
 
 from konik.statemachine.programs.host import Storage
 from konik.statemachine.programs.meter import HEAP_BYTES_MAX, Meter
-from konik.statemachine.programs.storage.pages import page_numbers
+from konik.statemachine.programs.values.pages import page_numbers
 
 HEAD: Final = ""
 PAGE: Final = "p"

@@ -10,18 +10,27 @@ from functools import partial
 from types import NoneType
 from typing import Any, Final
 
-from konik.statemachine.programs.classes import ISO_CALENDAR_DATE, RecordClass
 from konik.statemachine.programs.codec import Codec
 from konik.statemachine.programs.errors import Error
 from konik.statemachine.programs.host import Storage
-from konik.statemachine.programs.mappings import GAP, Counter, DefaultDict, Dict, DictView, FrozenSet, HashTable, Set
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import HeapObject, Reference, Value, loaded
-from konik.statemachine.programs.operations.iteration import Cursor, Enumerate, TableCursor, Zip
 from konik.statemachine.programs.storage.cells import BUCKET, PAGE, Cells, name_key, object_key, parts
-from konik.statemachine.programs.storage.pages import BUCKET_KEYS, PAGE_ITEMS, PagedIndex, PagedList, bucket_number
 from konik.statemachine.programs.storage.scalars import scalar, scalar_text
-from konik.statemachine.programs.values import Expired, List, Opaque, Record, Sequence, Tuple
+from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE, RecordClass
+from konik.statemachine.programs.values.iteration import Cursor, Enumerate, TableCursor, Zip
+from konik.statemachine.programs.values.kinds import Expired, List, Opaque, Record, Sequence, Tuple
+from konik.statemachine.programs.values.mappings import (
+    GAP,
+    Counter,
+    DefaultDict,
+    Dict,
+    DictView,
+    FrozenSet,
+    HashTable,
+    Set,
+)
+from konik.statemachine.programs.values.pages import BUCKET_KEYS, PAGE_ITEMS, PagedIndex, PagedList, bucket_number
 
 UNBOUND: Final = GAP
 UNREAD: Final = object()

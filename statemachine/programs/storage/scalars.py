@@ -5,9 +5,9 @@ from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from typing import Final
 
-from konik.statemachine.programs.classes import Classes, EnumClass, EnumMember, UserClass
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.values import BuiltInClass, Expired, Uuid, Zone, type_name
+from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, UserClass
+from konik.statemachine.programs.values.kinds import BuiltInClass, Expired, Uuid, Zone, type_name
 
 _MICROSECOND: Final = timedelta(microseconds=1)
 

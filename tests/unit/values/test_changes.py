@@ -16,7 +16,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import ValueConversionError, Var, from_value, struct, to_value
 from konik.sdk.language.forms import form_results
 from konik.statemachine.programs.codec import Codec
-from konik.statemachine.programs.values import Opaque
+from konik.statemachine.programs.values.kinds import Opaque
 from konik.statemachine.values.text import json_text
 from tests.unit.values.trips import Program, fails
 

@@ -14,11 +14,11 @@ import pytest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import from_value, struct, to_value
-from konik.statemachine.programs.classes import link_classes
 from konik.statemachine.programs.codec import Codec
 from konik.statemachine.programs.errors import InvalidProgram, Raised
 from konik.statemachine.programs.meter import FUEL_MAX, STACK_MAX, LimitExceeded, Meter
-from konik.statemachine.programs.values import List
+from konik.statemachine.programs.values.classes import link_classes
+from konik.statemachine.programs.values.kinds import List
 from tests.unit.values import test_libraries, test_types
 from tests.unit.values.trips import Program, fails, stored
 

@@ -15,10 +15,10 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import from_value, to_value
 from konik.sdk.values.schema import describe, describe_class, round_trip_problem
 from konik.sdk.values.typedefs import type_definition
-from konik.statemachine.programs.classes import link_classes
 from konik.statemachine.programs.codec import Codec
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import Meter
+from konik.statemachine.programs.values.classes import link_classes
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import kind
 

@@ -11,14 +11,14 @@ import uuid
 import warnings
 
 from konik.sdk.client.machine_version import LANGUAGE, with_language
-from konik.statemachine.programs import values
-from konik.statemachine.programs.classes import EnumMember, UserClass
 from konik.statemachine.programs.errors import Error
-from konik.statemachine.programs.mappings import AnySet, Dict, DictView
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.objects import HeapObject, loaded
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
+from konik.statemachine.programs.values.classes import EnumMember, UserClass
+from konik.statemachine.programs.values.kinds import BuiltInClass, Expired, List, Record, Sequence, Uuid
+from konik.statemachine.programs.values.mappings import AnySet, Dict, DictView
 from tests.unit.statemachine.programs.lowering import lower
 from tests.unit.statemachine.programs.memory import Run
 from tests.unit.statemachine.programs.samples import CLASSES, NAMES, RECORDS
@@ -61,8 +61,8 @@ def to_python(meter, value):
     def of(item):
         return to_python(meter, loaded(item))
 
-    if isinstance(value, values.Sequence):
-        return (list if type(value) is values.List else tuple)(map(of, value.all()))
+    if isinstance(value, Sequence):
+        return (list if type(value) is List else tuple)(map(of, value.all()))
     if isinstance(value, AnySet):
         return (set if value.python_name == "set" else frozenset)(map(of, value.keys(meter)))
     if isinstance(value, Dict):
@@ -71,20 +71,20 @@ def to_python(meter, value):
         return kinds.get(value.python_name, functools.partial(collections.defaultdict, None))(items)
     if isinstance(value, DictView):
         return getattr(of(value.table), value.part)()
-    if isinstance(value, values.Record):
+    if isinstance(value, Record):
         fields = {name: of(item) for name, item in value.fields.items()}
         if value.cls.name not in NAMES:
             return tuple(fields.values())
         return getattr(NAMES[value.cls.name], "model_construct", NAMES[value.cls.name])(**fields)
     if isinstance(value, EnumMember):
         return NAMES[value.cls.name](value.value)
-    if isinstance(value, values.Uuid):
+    if isinstance(value, Uuid):
         return uuid.UUID(int=value.number)
     if isinstance(value, Error):
         return type(value.classes[0], (Exception,), {})(*map(of, value.arguments))
-    if isinstance(value, values.BuiltInClass | UserClass):
+    if isinstance(value, BuiltInClass | UserClass):
         return type(value.name, (), {})
-    return iter(()) if isinstance(value, HeapObject | values.Expired) else value
+    return iter(()) if isinstance(value, HeapObject | Expired) else value
 
 
 def described(value):

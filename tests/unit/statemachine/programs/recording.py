@@ -20,10 +20,10 @@ from konik.sdk import to_value
 from konik.sdk.client.machine_version import LANGUAGE, with_language
 from konik.statemachine import programs
 from konik.statemachine.programs.errors import InvalidProgram
+from konik.statemachine.programs.library.attributes import TYPES
 from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, STATEMENTS, TARGETS
 from konik.statemachine.programs.module import link_module
-from konik.statemachine.programs.operations.attributes import TYPES
 from konik.statemachine.programs.session import ProgramFailed, Session
 from tests.unit.statemachine.programs import cases
 from tests.unit.statemachine.programs.fingerprint import digest

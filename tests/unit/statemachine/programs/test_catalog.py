@@ -6,11 +6,11 @@ from pathlib import Path
 from konik.sdk.client.machine_version import LANGUAGE
 from konik.sdk.compiler import catalog
 from konik.statemachine.programs import meter
-from konik.statemachine.programs.classes import ISO_CALENDAR_DATE
 from konik.statemachine.programs.language import LANGUAGES
+from konik.statemachine.programs.library.attributes import TYPES
 from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.linking import DEPTH_MAX
-from konik.statemachine.programs.operations.attributes import TYPES
+from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE
 from tests.unit.statemachine.programs.samples import ATTRIBUTES, FUNCTIONS, METHODS
 
 

@@ -6,12 +6,22 @@ from decimal import Decimal
 from hashlib import blake2b
 from typing import ClassVar, Final
 
-from konik.statemachine.programs.classes import EnumMember, UserClass
 from konik.statemachine.programs.errors import type_error, unsupported
 from konik.statemachine.programs.meter import ENTRY_COST, OBJECT_COST, Meter, check_size
 from konik.statemachine.programs.objects import HeapObject, Value
-from konik.statemachine.programs.storage.pages import PagedIndex, PagedList
-from konik.statemachine.programs.values import BuiltInClass, List, Opaque, Record, Tuple, Uuid, Zone, plain, type_name
+from konik.statemachine.programs.values.classes import EnumMember, UserClass
+from konik.statemachine.programs.values.kinds import (
+    BuiltInClass,
+    List,
+    Opaque,
+    Record,
+    Tuple,
+    Uuid,
+    Zone,
+    plain,
+    type_name,
+)
+from konik.statemachine.programs.values.pages import PagedIndex, PagedList
 
 GAP: Final = Ellipsis
 """Takes the place of a removed key, and is the result of looking up a missing one."""

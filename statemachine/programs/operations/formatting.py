@@ -6,15 +6,15 @@ from datetime import date, time
 from decimal import Decimal
 from typing import Final
 
-from konik.statemachine.programs.classes import EnumMember
 from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
-from konik.statemachine.programs.mappings import Dict
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.containers import get_item
+from konik.statemachine.programs.operations.text import charged, class_of, to_ascii, to_repr, to_str
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.strings.text import charged, class_of, to_ascii, to_repr, to_str
 from konik.statemachine.programs.strings.time_text import strftime
-from konik.statemachine.programs.values import List, Tuple, Uuid, mismatch, plain, type_name
+from konik.statemachine.programs.values.classes import EnumMember
+from konik.statemachine.programs.values.kinds import List, Tuple, Uuid, mismatch, plain, type_name
+from konik.statemachine.programs.values.mappings import Dict
 
 CONVERSIONS: Final[dict[str, Callable[[Runtime, Value], str]]] = {"s": to_str, "r": to_repr, "a": to_ascii}
 

@@ -5,24 +5,15 @@ from decimal import Decimal
 from types import NoneType
 from typing import Final
 
-from konik.statemachine.programs.classes import EnumMember, UserClass
 from konik.statemachine.programs.errors import Error, type_error, unsupported
-from konik.statemachine.programs.exception_arguments import known_arguments
-from konik.statemachine.programs.mappings import AnySet, Counter, Dict, DictView, FrozenSet
 from konik.statemachine.programs.objects import Value, loaded
+from konik.statemachine.programs.operations.exception_arguments import known_arguments
 from konik.statemachine.programs.operations.sorting import sort
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings import unicode
-from konik.statemachine.programs.values import (
-    List,
-    Record,
-    Sequence,
-    Tuple,
-    Uuid,
-    Zone,
-    require_open,
-    type_name,
-)
+from konik.statemachine.programs.values.classes import EnumMember, UserClass
+from konik.statemachine.programs.values.kinds import List, Record, Sequence, Tuple, Uuid, Zone, require_open, type_name
+from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, DictView, FrozenSet
 
 _HOST_TEXT: Final = frozenset((NoneType, bool, int, float, range, Decimal, date, datetime, time, timedelta, timezone))
 _LEVEL_FRAMES: Final = 6

@@ -2,8 +2,8 @@
 
 The host's own classes represent None, bool, int, float, str, bytes, range, Decimal, date, time, datetime, timedelta and
 timezone. Integers and Decimals pass through `checked_int` and `checked_decimal`, and new strings are charged with
-`Meter.spend_text`. Dicts and sets are in `mappings.py`, enum members in `classes.py`, exceptions in `errors.py` and
-iterators in `iteration.py`. All other classes are here. Constructors charge the meter.
+`Meter.spend_text`. Dicts and sets are in `mappings.py`, enum members in `classes.py`, iterators in `iteration.py` and
+exceptions in `programs/errors.py`. All other classes are here. Constructors charge the meter.
 """
 
 import decimal
@@ -13,7 +13,6 @@ from decimal import Decimal
 from types import NoneType
 from typing import ClassVar, Final
 
-from konik.statemachine.programs.classes import EnumClass, EnumMember, RecordClass, UserClass
 from konik.statemachine.programs.errors import Error, Raised, type_error, unsupported
 from konik.statemachine.programs.meter import (
     DECIMAL_DIGITS_MAX,
@@ -28,7 +27,8 @@ from konik.statemachine.programs.meter import (
     check_size,
 )
 from konik.statemachine.programs.objects import HeapObject, Reference, Value, loaded
-from konik.statemachine.programs.storage.pages import PagedList
+from konik.statemachine.programs.values.classes import EnumClass, EnumMember, RecordClass, UserClass
+from konik.statemachine.programs.values.pages import PagedList
 
 DECIMAL_CONTEXT: Final = decimal.Context(
     prec=28,

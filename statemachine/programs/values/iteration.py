@@ -4,12 +4,12 @@ import collections.abc
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from konik.statemachine.programs.classes import EnumClass, EnumMember
 from konik.statemachine.programs.errors import raised, unsupported, value_error
-from konik.statemachine.programs.mappings import GAP, AnySet, DictView, HashTable
 from konik.statemachine.programs.meter import OBJECT_COST, Meter, check_size
 from konik.statemachine.programs.objects import HeapObject, Value
-from konik.statemachine.programs.values import Record, Sequence, Tuple, mismatch, plain, type_name
+from konik.statemachine.programs.values.classes import EnumClass, EnumMember
+from konik.statemachine.programs.values.kinds import Record, Sequence, Tuple, mismatch, plain, type_name
+from konik.statemachine.programs.values.mappings import GAP, AnySet, DictView, HashTable
 
 DONE: Final = object()
 """The result of advancing an exhausted iterator."""

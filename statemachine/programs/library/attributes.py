@@ -7,17 +7,16 @@ from types import NoneType
 from typing import Final
 
 from konik.statemachine.programs import failures
-from konik.statemachine.programs.classes import EnumClass, EnumMember, ExceptionClass, RecordClass, UserClass
 from konik.statemachine.programs.errors import Error, Raised, raised, unsupported
-from konik.statemachine.programs.exception_arguments import arguments_of
 from konik.statemachine.programs.library.builtins import type_of
 from konik.statemachine.programs.library.tables import LIBRARIES, attribute, method
-from konik.statemachine.programs.mappings import Counter, DefaultDict, Dict, FrozenSet, Set
 from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.operations.exception_arguments import arguments_of
+from konik.statemachine.programs.operations.formatting import Template
+from konik.statemachine.programs.operations.text import class_of, member_name
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.strings.formatting import Template
-from konik.statemachine.programs.strings.text import class_of, member_name
-from konik.statemachine.programs.values import (
+from konik.statemachine.programs.values.classes import EnumClass, EnumMember, ExceptionClass, RecordClass, UserClass
+from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
     List,
     Record,
@@ -28,6 +27,7 @@ from konik.statemachine.programs.values import (
     require_open,
     type_name,
 )
+from konik.statemachine.programs.values.mappings import Counter, DefaultDict, Dict, FrozenSet, Set
 
 BoundMethod = Callable[[list[Value], dict[str, Value]], Value]
 

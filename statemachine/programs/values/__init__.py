@@ -1,0 +1,1 @@
+"""The values of programs: their classes, the containers, and iteration over them."""
