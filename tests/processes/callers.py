@@ -137,7 +137,8 @@ def assert_states_agree(cluster: Cluster, workflow: str) -> None:
     def are_new() -> bool:
         return all(it.mark_index > before[number] for number, at in cluster.replicas().items() for it in at.values())
 
-    with Callers(cluster.addresses, workflow, event=GO):
+    # A checksum is due after a number of entries. More callers would only put more commands into each entry.
+    with Callers([cluster.leader().client], workflow, event=GO, each=len(before)):
         eventually(are_new, "every replica has a new checksum", END_SECONDS_MAX * len(before))
     for number, index in before.items():
         sums = eventually(partial(_checksums, cluster, number, index), "the last checksums are of the same entry")
