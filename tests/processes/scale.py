@@ -29,7 +29,7 @@ from konik.bench.workers import PollingWorker
 from konik.sdk.builder import ThreadBuilder, Workflow
 from konik.sdk.client.async_client import Client
 from tests.processes import crashing_server
-from tests.processes.server_processes import Cluster, Node, eventually
+from tests.processes.server_processes import NOT_FORKED, Cluster, Node, eventually
 
 MEMORY_BYTES_MAX = 400 << 20
 GROWTH_MAX = 0.10
@@ -287,7 +287,7 @@ def main() -> int:
     given = arguments.parse_args()
     with (
         tempfile.TemporaryDirectory(prefix="konik-scale-", dir=given.data_dir) as directory,
-        Cluster(Path(directory), log_tail_entries=0) as cluster,
+        Cluster(Path(directory), log_tail_entries=0, command=lambda _: NOT_FORKED) as cluster,
     ):
         cluster.bootstrap()
         report = asyncio.run(measure(cluster, given.wf_runs))

@@ -18,8 +18,12 @@ from typing import TypeVar
 import grpc
 
 from konik.api.pb.cluster_pb2 import LEADER, NodeStatus, StatusRequest
+from tests.processes.fork_server import ForkedNode
 
 SERVER = (sys.executable, "-m", "konik.sdk.cli", "server")
+"""A node with exactly this command is forked, which saves its imports: see `fork_server.py`."""
+NOT_FORKED = ("env", *SERVER)
+"""For tests that measure a node's memory, or the time that it takes to start."""
 STATUS = "/konik.v1.Cluster/Status"
 STATUS_SECONDS_MAX = 1.0
 
@@ -98,7 +102,7 @@ class Node:
         self.configuration = directory / f"{name}.toml"
         self.data = directory / name
         self.log = directory / f"{name}.log"
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: subprocess.Popen[bytes] | ForkedNode | None = None
         self._logged_before = 0  # bytes, when this process was started
 
     @property
@@ -115,8 +119,11 @@ class Node:
         assert not self.is_running, f"{self.name} runs already"
         with self.log.open("ab") as log:
             self._logged_before = log.tell()
-            arguments = [*(command or self.command), "--config", str(self.configuration), *flags]
-            self.process = subprocess.Popen(arguments, stdout=log, stderr=log)
+            command, arguments = command or self.command, ["--config", str(self.configuration), *flags]
+            if command == SERVER:
+                self.process = ForkedNode(self.name, arguments, self.log)
+            else:
+                self.process = subprocess.Popen([*command, *arguments], stdout=log, stderr=log)
 
     def bootstrap(self) -> None:
         self.start("--bootstrap")

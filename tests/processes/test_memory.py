@@ -12,14 +12,14 @@ from littlehorse.model import RunWfRequest
 
 from konik.cluster.config.resources import MINIMUM_BYTES
 from tests.processes.published_client import PublishedClient, value
-from tests.processes.server_processes import Cluster, Node, eventually
+from tests.processes.server_processes import NOT_FORKED, Cluster, Node, eventually
 
 LARGE = value("x" * (7 << 20))
 
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> Iterator[Cluster]:
-    with Cluster(tmp_path, size=2, memory_bytes=MINIMUM_BYTES) as cluster:
+    with Cluster(tmp_path, size=2, command=lambda _: NOT_FORKED, memory_bytes=MINIMUM_BYTES) as cluster:
         yield cluster.bootstrap()
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.processes.scale import findings, measure
-from tests.processes.server_processes import Cluster
+from tests.processes.server_processes import NOT_FORKED, Cluster
 
 WF_RUNS = 20_000
 CHECKPOINT_COMMANDS = 4_000
@@ -16,7 +16,9 @@ TOLERANCE = 2.0
 
 @pytest.mark.thorough
 def test_memory_and_restarts_do_not_grow_with_the_data(tmp_path: Path) -> None:
-    with Cluster(tmp_path, checkpoint_commands=CHECKPOINT_COMMANDS, log_tail_entries=0) as cluster:
+    with Cluster(
+        tmp_path, checkpoint_commands=CHECKPOINT_COMMANDS, log_tail_entries=0, command=lambda _: NOT_FORKED
+    ) as cluster:
         cluster.bootstrap()
         report = asyncio.run(measure(cluster, WF_RUNS))
     assert findings(report, TOLERANCE) == [], report

@@ -19,7 +19,7 @@ from konik.sdk.builder import Workflow
 from konik.statemachine.storage import keys
 from konik.testing.engine import Engine
 from tests.processes.many_runs import Pair, copies, of_run, portions, write
-from tests.processes.server_processes import Cluster
+from tests.processes.server_processes import NOT_FORKED, Cluster
 
 pytestmark = pytest.mark.thorough
 
@@ -61,7 +61,7 @@ def searched(address: str, report: Path, wf_runs: int, *more: str) -> dict[str, 
 
 
 def test_searches_are_served_in_bounded_memory(tmp_path: Path) -> None:
-    with Cluster(tmp_path, size=1) as cluster:
+    with Cluster(tmp_path, size=1, command=lambda _: NOT_FORKED) as cluster:
         (node,) = cluster.bootstrap().running
         searched(node.client, tmp_path / "first.json", wf_runs=1)  # which makes the workflows
         node.terminate()
