@@ -41,7 +41,7 @@ async def turns_for_all(server: Any) -> int:
         await asyncio.to_thread(call, b"the first one connects", timeout=CALL_SECONDS_MAX)
         calls = [call.future(b"", timeout=CALL_SECONDS_MAX) for _ in range(CALLERS)]
         count = 0
-        while turns.calls <= CALLERS:
+        while turns.calls <= CALLERS and not all(each.done() for each in calls):
             time.sleep(TURN_SECONDS)  # noqa: ASYNC251  # the loop is busy, while gRPC's threads go on
             await asyncio.sleep(0)
             count += 1
