@@ -27,8 +27,6 @@ from tests.releases import stored
 from tests.releases.api import Api
 from tests.releases.history import RELEASES
 
-pytestmark = pytest.mark.thorough
-
 LOAD = failover.Settings(kills=0, rate=12.0, callers=3, graceful=False, streams=2)
 SECONDS_MAX = 180
 NODE_RUNS_PER_RUN = 5
@@ -79,6 +77,24 @@ async def found_by_search(client: Client) -> list[str]:
 
 
 @pytest.mark.asyncio
+async def test_a_cluster_splits_and_a_node_restarts_with_both_partitions_without_an_error(tmp_path: Path) -> None:
+    """The sample of partitions in `make test`. The restarted node runs a gateway, and a child for each replica."""
+    with PartitionedCluster(tmp_path, partitions=1) as cluster:
+        async with under_load(cluster.bootstrap()) as (client, load):
+            restarted, *others = cluster.nodes
+            load.use([node.client for node in others])
+            async with asyncio.timeout(SECONDS_MAX):
+                async for _ in follow_split(client, await start_split(client, 0)):
+                    pass
+            await asyncio.to_thread(restarted.terminate)
+            await asyncio.to_thread(cluster.start)
+            load.use([restarted.client])
+        assert [each.slots for each in restarted.figures.partitions] == [2048, 2048]
+        assert children_of(restarted).keys() == {0, 1}
+
+
+@pytest.mark.thorough
+@pytest.mark.asyncio
 async def test_one_partition_becomes_three_without_an_error_or_a_lost_run(tmp_path: Path) -> None:
     with PartitionedCluster(tmp_path, partitions=1) as cluster:
         async with under_load(cluster.bootstrap()):
@@ -90,6 +106,7 @@ async def test_one_partition_becomes_three_without_an_error_or_a_lost_run(tmp_pa
         assert not any(node.logged("there is no link") for node in cluster.nodes)
 
 
+@pytest.mark.thorough
 @pytest.mark.asyncio
 @pytest.mark.parametrize("moment", ["fork-1-*", "partitions/1"])
 async def test_a_split_finishes_although_the_leader_is_killed(tmp_path: Path, moment: str) -> None:
@@ -110,6 +127,7 @@ async def test_a_split_finishes_although_the_leader_is_killed(tmp_path: Path, mo
             assert (await latest_split(client)).phase == Split.DONE
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("commit", RELEASES)
 def test_the_data_of_a_release_has_the_same_runs_after_a_split(tmp_path: Path, commit: str) -> None:
     def runs(api: Api) -> list[str]:
@@ -127,6 +145,7 @@ def test_the_data_of_a_release_has_the_same_runs_after_a_split(tmp_path: Path, c
         assert not node.logged("unexpected error")
 
 
+@pytest.mark.thorough
 def test_a_split_rolls_back_while_its_port_is_in_use_and_then_succeeds(tmp_path: Path) -> None:
     with PartitionedCluster(tmp_path, size=1, partitions=1) as cluster:
         (node,) = cluster.bootstrap().nodes
@@ -138,6 +157,7 @@ def test_a_split_rolls_back_while_its_port_is_in_use_and_then_succeeds(tmp_path:
         assert konik_split(node.client, 0).returncode == 0
 
 
+@pytest.mark.thorough
 def test_a_partition_that_does_not_exist_is_refused(tmp_path: Path) -> None:
     with PartitionedCluster(tmp_path, size=1, partitions=1) as cluster:
         done = konik_split(cluster.bootstrap().addresses[0], 1)

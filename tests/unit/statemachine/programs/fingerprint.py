@@ -24,11 +24,14 @@ def case_digests(module_text, cases):
         yield digest((seen, sorted(run.host.cells.items())))
 
 
-def unicode_digests():
-    """Covers every string method that reads Unicode properties, for every character outside the private planes."""
+def unicode_digests(step=1):
+    """Covers every string method that reads Unicode properties, for every character outside the private planes.
+
+    With `step`, it covers only one in that many blocks of 256 characters.
+    """
     tests = "isalnum isalpha isdecimal isdigit islower isnumeric isspace istitle isupper".split()
     changes = (str.lower, str.upper, str.title, str.casefold, str.swapcase)
-    for start in (*range(0, 0x40000, 0x100), 0xE0000, 0xE0100):
+    for start in (*range(0, 0x40000, 0x100), 0xE0000, 0xE0100)[::step]:
         meter = Meter(10**9)
         characters = [each for each in map(chr, range(start, start + 0x100)) if each not in unicode.REVISED_CASE]
         text = " ".join(f"{each}a {each}Σ A{each}Σ" for each in characters)
@@ -40,4 +43,4 @@ def unicode_digests():
 
 
 if __name__ == "__main__":
-    print(*case_digests(*json.load(sys.stdin)), *unicode_digests())
+    print(*case_digests(*json.load(sys.stdin)), *unicode_digests(int(sys.argv[1])))

@@ -3,20 +3,27 @@
 import ast
 import json
 import os
-import shutil
 import subprocess
 import sysconfig
 from functools import cache
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
+from tests.platforms import interpreters
 from tests.unit.statemachine.programs import cases, fingerprint
 from tests.unit.statemachine.programs.harness import MODULE_TEXT
 from tests.unit.statemachine.programs.hostile import HOSTILE
 from tests.unit.statemachine.programs.lowering import lower
 from tests.unit.statemachine.programs.test_operations import EVERYDAY
 from tests.unit.statemachine.programs.test_statements import PROGRAMS
+
+
+class Size(NamedTuple):
+    random_cases: int
+    hostile: tuple[str, ...]
+    unicode_step: int
 
 
 def sources(count):
@@ -29,32 +36,40 @@ def lowered(all_sources):
 
 
 @cache
-def expectation():
-    listed = sources(20_000) + [[source] for source in HOSTILE.values()]
+def expectation(size):
+    listed = sources(size.random_cases) + [[source] for source in size.hostile]
     programs = lowered(listed)
-    digests = [*fingerprint.case_digests(MODULE_TEXT, programs), *fingerprint.unicode_digests()]
+    digests = [*fingerprint.case_digests(MODULE_TEXT, programs), *fingerprint.unicode_digests(size.unicode_step)]
     return listed + ["Unicode"] * (len(digests) - len(listed)), json.dumps([MODULE_TEXT, programs]), digests
 
 
 def interpreter(version):
-    """Looks on the PATH and among pyenv's versions."""
-    for path in (shutil.which(f"python{version}"), *Path.home().glob(f".pyenv/versions/{version}.*/bin/python")):
-        if path and subprocess.run([path, "-V"], capture_output=True).returncode == 0:
-            return path
-    pytest.skip(f"Python {version} is not installed")
+    if (found := interpreters.find(version)) is None:
+        is_required = version in os.environ.get("KONIK_REQUIRED_PYTHONS", "").split()
+        (pytest.fail if is_required else pytest.skip)(f"Python {version} is not installed")
+    return found
+
+
+@pytest.mark.parametrize("version", ["3.12", "3.13"])
+def test_other_interpreters_agree_on_a_sample(version):
+    assert_agrees(version, Size(random_cases=600, hostile=(), unicode_step=31))
 
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("version", ["3.11", "3.12", "3.13", "3.14"])
 def test_other_interpreters_and_hash_seeds_agree(version):
+    assert_agrees(version, Size(random_cases=20_000, hostile=tuple(HOSTILE.values()), unicode_step=1))
+
+
+def assert_agrees(version, size):
     python = interpreter(version)
-    listed, document, expected = expectation()
+    listed, document, expected = expectation(size)
     # The evaluator needs only protobuf, whose extension module works with every version.
     start = f"import runpy, site; site.addsitedir({sysconfig.get_path('purelib')!r}); "
     start += f"runpy.run_module({fingerprint.__name__!r}, run_name='__main__')"
     environment = os.environ | {"PYTHONHASHSEED": version.replace(".", ""), "TZ": "Asia/Kolkata"}
     child = subprocess.run(
-        [python, "-Bc", start],
+        [python, "-Bc", start, str(size.unicode_step)],
         input=document,
         capture_output=True,
         text=True,
