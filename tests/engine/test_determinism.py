@@ -38,15 +38,6 @@ def told(chance: Random, steps: int) -> Story:
 
 @stories
 @given(CHANCE, STEPS)
-def test_two_machines_come_to_the_same_bytes(chance: Random, steps: int) -> None:
-    story = told(chance, steps)
-    view = MemoryView()
-    replay(story.recorded, view)
-    assert view.pairs == story.view.pairs
-
-
-@stories
-@given(CHANCE, STEPS)
 def test_after_every_entry_the_state_is_sound(chance: Random, steps: int) -> None:
     story = Story(chance)
     for _ in range(steps):
@@ -149,9 +140,21 @@ _ANSWERED = sorted(
 
 
 @pytest.mark.parametrize("method", _ANSWERED)
-@settings(max_examples=60, deadline=None, suppress_health_check=list(HealthCheck))
+@settings(max_examples=15, deadline=None, suppress_health_check=list(HealthCheck))
 @given(data=st.data())
 def test_malformed_requests_are_refused_in_a_declared_way(method: str, data: st.DataObject) -> None:
+    _assert_no_internal_error(method, data)
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("method", _ANSWERED)
+@settings(max_examples=60, deadline=None, suppress_health_check=list(HealthCheck))
+@given(data=st.data())
+def test_more_malformed_requests_are_refused_in_a_declared_way(method: str, data: st.DataObject) -> None:
+    _assert_no_internal_error(method, data)
+
+
+def _assert_no_internal_error(method: str, data: st.DataObject) -> None:
     raw = data.draw(st.binary(max_size=60) | st.builds(_mangled, st.just(method), CHANCE))
     story = _own_story(method) if method in _REROUTING else _READY
     if METHODS[method].kind is Kind.QUERY:

@@ -298,6 +298,7 @@ def test_an_invalid_name_is_refused(door: Door, name: str) -> None:
     is_refused_as_a_name(door, name)
 
 
+@pytest.mark.thorough
 @settings(max_examples=40)
 @given(name=st.text(max_size=12).filter(lambda text: HOST_NAME.fullmatch(text) is None))
 def test_no_text_that_is_not_a_host_name_is_a_name(door: Door, name: str) -> None:

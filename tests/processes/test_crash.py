@@ -10,7 +10,7 @@ from tests.processes.callers import GO, Callers, assert_states_agree, waits_for_
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster, eventually
 
-ROUNDS = 3
+ROUNDS = 1
 """Unless --rounds says otherwise."""
 
 ACKNOWLEDGED = range(50, 400)

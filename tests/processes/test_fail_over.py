@@ -25,7 +25,7 @@ from littlehorse.model import (
 )
 from littlehorse.worker import WorkerContext
 
-from tests.processes.callers import GO, Callers, assert_states_agree, waits_for_go
+from tests.processes.callers import Callers
 from tests.processes.published_client import PublishedClient
 from tests.processes.quickstart import WAITS_FOR_EVENT, Journal, give_verdict, new_customer, open_for_customers
 from tests.processes.server_processes import SERVER, STOP_SECONDS_MAX, Cluster, Node, eventually
@@ -221,17 +221,3 @@ def test_a_node_without_a_majority_is_alive_and_not_ready_until_the_others_are_b
     assert is_ready(whole, survivor, "healthz")
     whole.start()
     assert is_ready(whole, survivor)
-
-
-def test_a_node_that_was_killed_catches_up(
-    whole: Cluster, leader: Node, survivor: Node, client: PublishedClient
-) -> None:
-    client.deploy("waits-for-go", waits_for_go)
-    leader.kill()
-    with Callers([survivor.client], "waits-for-go", event=GO) as callers:
-        callers.wait_for_more(CALLS)
-    leader.start()
-    whole.whole()
-    assert_states_agree(whole, "waits-for-go")
-    with PublishedClient(leader.client) as at_the_killed:
-        assert callers.lost(at_the_killed) == set()

@@ -15,7 +15,7 @@ from tests.linearisability.ledger import Entries, Ledger
 from tests.processes.ledger_clients import EVENT, LEDGERS, LedgerClient
 from tests.processes.server_processes import Cluster, Node, eventually
 
-CLIENTS, FAILURES = 6, 3
+CLIENTS = 6
 CALLS_APART = 200
 """The number of calls that are answered between two failures."""
 
@@ -95,14 +95,16 @@ def pause(leader: Node, cluster: Cluster) -> None:
         leader.signal(signal.SIGCONT)
 
 
-@pytest.mark.parametrize("fault", [kill, pytest.param(pause, marks=pytest.mark.thorough)])
+@pytest.mark.parametrize(
+    ("fault", "times"), [(kill, 1), *(pytest.param(each, 3, marks=pytest.mark.thorough) for each in (kill, pause))]
+)
 def test_what_clients_see_while_leaders_fail_is_linearisable(
-    cluster: Cluster, fault: Callable[[Node, Cluster], None]
+    cluster: Cluster, fault: Callable[[Node, Cluster], None], times: int
 ) -> None:
-    shared = SharedLedgers(cluster, fault.__name__)
+    shared = SharedLedgers(cluster, f"{fault.__name__}-{times}")
 
     def fail() -> None:
-        for _ in range(FAILURES):
+        for _ in range(times):
             shared.await_calls()
             fault(cluster.leader(), cluster)
             cluster.whole()

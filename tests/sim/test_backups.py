@@ -11,6 +11,7 @@ from tests.sim.nodes import run
 SECONDS = 4.0
 
 
+@pytest.mark.seeds(thorough=25)
 def test_nothing_is_missing_in_a_backup(seed: int, tmp_path: Path) -> None:
     assert run(seed, SECONDS, tmp_path, kind=BackupAndRestore).counts["restored"] == 1
 
@@ -24,6 +25,7 @@ def test_the_seeds_cover_the_rare_events_of_a_backup(tmp_path: Path) -> None:
         assert counts[event] > 0, f"no {event} in {counts}"
 
 
+@pytest.mark.thorough
 def test_the_same_seed_gives_the_same_backups(tmp_path: Path) -> None:
     first, second = (run(7, SECONDS, tmp_path / name, kind=BackupAndRestore) for name in ("first", "second"))
     assert first.world.fingerprint == second.world.fingerprint

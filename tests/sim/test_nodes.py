@@ -31,6 +31,7 @@ def test_no_guarantee_is_broken(seed: int, tmp_path: Path) -> None:
     run(seed, SECONDS, tmp_path)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("kind", "found"), REGRESSIONS)
 def test_a_seed_that_once_failed_passes(kind: type[Nodes], found: int, tmp_path: Path) -> None:
     run(found, inf, tmp_path, steps=6000, kind=kind)

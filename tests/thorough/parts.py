@@ -67,7 +67,7 @@ THOROUGH = (
         "random workflows, costs and Python versions",
         Lane.COMPUTING,
         _thorough(*BY_TEST),
-        ("tests/engine", "tests/workflows", "tests/unit/statemachine"),
+        ("tests/engine", "tests/limits", "tests/workflows", "tests/unit/statemachine"),
     ),
 )
 

@@ -82,7 +82,8 @@ def commands(command: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[s
         yield from commands(command.get_command(None, name), (*path, name))
 
 
-COMMANDS = dict(commands(get_command(app)))
+KONIK = get_command(app)
+COMMANDS = dict(commands(KONIK))
 
 
 def options(command: Any) -> list[str]:
@@ -137,6 +138,7 @@ def said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setattr(asyncio, "create_subprocess_exec", start)
     monkeypatch.setattr(process, "run", start)
     monkeypatch.setattr(Client, "channel", start)
+    monkeypatch.setattr("typer.testing._get_command", lambda _: KONIK)  # Building it takes far longer than a test.
     monkeypatch.chdir(tmp_path)
     Path(A_FILE).write_text(CONFIGURATION.format(directory=tmp_path))
     Path(A_PROGRAM).write_text("from konik.sdk import workflow\n\n\n@workflow\ndef rests() -> None: ...\n")
