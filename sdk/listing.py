@@ -107,7 +107,7 @@ def expression(code: Any) -> str:
             return _call(name, arguments, keywords)
         case ["method", owner, name, arguments, keywords]:
             return _call(f"{expression(owner)}.{name}", arguments, keywords)
-        case ["new", kind, fields] | ["restore", kind, fields, _]:
+        case ["new", kind, fields] | ["restore" | "validate", kind, fields, _]:
             return _call(kind, [], fields)
         case ["exception", kind, arguments]:
             return _call(kind, arguments, {})

@@ -88,9 +88,11 @@ LANGUAGE_VERSIONS: Final = Change(3)
 FAILURES_BY_NAME: Final = Change(3)
 """A business error also has the module's class of its name, whatever class has raised it."""
 UNCHECKED_ANNOTATIONS: Final = Change(3)
-"""A field or item keeps None in spite of its type, and in the result of a task also a bool or a number."""
+"""A field or item keeps None in spite of its type, and in the result of a task also any other value."""
 RESTORED_RECORDS: Final = Change(3)
 """The expression `restore` makes a record that the compiler has already validated."""
+VALIDATED_DATACLASSES: Final = Change(3)
+"""The expression `validate` makes a pydantic dataclass, whose fields it converts and checks."""
 ROOT_MODEL_DUMP: Final = Change(3)
 """`model_dump` of a root model gives its root."""
 FROMHEX_POSITION: Final = Change(3)

@@ -74,11 +74,13 @@ TYPES = frozenset(
 )
 
 _RESTORED = "an object of a class with validators"
+_VALIDATED = "building a pydantic dataclass"
 
 SINCE = {
     "bytes.fromhex()": 3,
     "dict.fromkeys()": 3,
     _RESTORED: 3,
+    _VALIDATED: 3,
 }
 """The features that need more than the first language version, as `features_of` spells them."""
 
@@ -95,6 +97,8 @@ def features_of(code: Any) -> Iterator[str]:
             yield f".{name}"
         case ["restore", str(), fields, bool()] if is_dict(fields):
             yield _RESTORED
+        case ["validate", str(), fields, types] if is_dict(fields) and is_dict(types):
+            yield _VALIDATED
         case _:
             pass
     for part in parts:

@@ -191,10 +191,15 @@ def _is_method_wrapper(member: object) -> TypeGuard["staticmethod[..., Any] | cl
     return isinstance(member, staticmethod | classmethod)
 
 
+def _wraps_no_function(wrapper: Any) -> bool:
+    """For `validate_assignment`, pydantic wraps `object.__setattr__`, which has no code."""
+    return not inspect.isfunction(wrapper.__wrapped__)
+
+
 def _is_generated(member: object) -> bool:
     if _is_method_wrapper(member):
         member = member.__func__
-    function = inspect.unwrap(member) if inspect.isfunction(member) else None
+    function = inspect.unwrap(member, stop=_wraps_no_function) if inspect.isfunction(member) else None
     if function is None:
         return inspect.ismethoddescriptor(member) and hasattr(member, "__objclass__") or inspect.isbuiltin(member)
     file = function.__code__.co_filename

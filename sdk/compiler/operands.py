@@ -26,6 +26,8 @@ class Computed:
     """None if the compiler does not know it."""
     make: Callable[[], object] | None = field(default=None, compare=False)
     """Makes the value at compile time, if it is computed from constants alone. A constructor may need that."""
+    is_unvalidated: bool = False
+    """Whether it is a task's argument whose validators the worker has yet to run. Nothing else may see it."""
 
 
 Operand = Known | Computed

@@ -97,6 +97,8 @@ class Context:
     """The earliest deadline of the enclosing `timeout` blocks."""
     is_shielded: bool = False
     awaited: ast.expr | None = None
+    task_arguments: tuple[ast.expr, ...] = ()
+    """Of the task call that is being translated."""
 
 
 class Access(NamedTuple):
@@ -131,6 +133,8 @@ class Translator:
     interrupts: list[InterruptDef] = field(default_factory=list)
     accesses: list[Access] = field(default_factory=list)
     members: list[MemberUse] = field(default_factory=list)
+    unvalidated: list[type] = field(default_factory=list)
+    """The class of each argument that a worker validates."""
     raised: Variable = field(default_factory=lambda: Variable("raised", None))
     """Stands for all exceptions in the analysis of masks: what one `raise` gives, any `except` may get."""
     steps: int = 0
@@ -302,7 +306,7 @@ class Translator:
         temporary = self.temporary(operand.type, is_lasting)
         temporary.is_annotated = _has_certain_type(operand)
         self.assign(temporary, operand.code)
-        return Computed(temporary, operand.type)
+        return Computed(temporary, operand.type, is_unvalidated=operand.is_unvalidated)
 
     def assign(self, variable: Variable, code: Code) -> None:
         self.emit(["assign", self.bind(variable, code), code])
@@ -385,9 +389,9 @@ def _has_certain_type(operand: Operand) -> bool:
     match operand:
         case Computed(code=Variable(is_annotated=is_annotated)):
             return is_annotated
-        case (
-            Known() | Computed(code=ir.Sensitivity() | ["output" | "fstring" | "list" | "dict" | "new" | "restore", *_])
-        ):
+        case Known() | Computed(code=ir.Sensitivity()):
+            return True
+        case Computed(code=["output" | "fstring" | "list" | "dict" | "new" | "restore" | "validate", *_]):
             return True
         case _:
             return False

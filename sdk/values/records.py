@@ -196,20 +196,20 @@ def _pydantic(kind: Any) -> Record:
     if not kind.__pydantic_complete__:
         kind.model_rebuild()  # Raises a NameError if a forward reference is still undefined.
     options = kind.model_config
-
-    def field(name: str, of: Any) -> Field:
-        default = MISSING if of.is_required() or of.default_factory is not None else of.default
-        annotation = replaced(of.annotation, _enum_values) if options.get("use_enum_values") else of.annotation
-        annotation = Annotated[annotation, *of.metadata] if of.metadata else annotation
-        is_aliased = isinstance(of.validation_alias, str) and options.get("validate_by_alias", True)
-        argument = of.validation_alias if is_aliased else name
-        written = of.serialization_alias or of.alias or name
-        return Field(name, argument, written, annotation, default, of.default_factory, is_shown=of.repr)
-
-    fields = _by_name(field(name, of) for name, of in kind.model_fields.items())
+    fields = _by_name(_pydantic_field(name, of, options) for name, of in kind.model_fields.items())
     is_frozen = bool(options.get("frozen"))
     is_guarded = options.get("validate_assignment") or any(each.frozen for each in kind.model_fields.values())
     return Record(fields, not (is_frozen or is_guarded), next(_validators(kind, fields), None), is_frozen)
+
+
+def _pydantic_field(name: str, of: Any, options: Mapping[str, Any]) -> Field:
+    default = MISSING if of.is_required() or of.default_factory is not None else of.default
+    annotation = replaced(of.annotation, _enum_values) if options.get("use_enum_values") else of.annotation
+    annotation = Annotated[annotation, *of.metadata] if of.metadata else annotation
+    is_aliased = isinstance(of.validation_alias, str) and options.get("validate_by_alias", True)
+    argument = of.validation_alias if is_aliased else name
+    written = of.serialization_alias or of.alias or name
+    return Field(name, argument, written, annotation, default, of.default_factory, is_shown=of.repr)
 
 
 def _enum_values(annotation: Any) -> Any:
@@ -224,14 +224,58 @@ def _validators(model: Any, fields: Mapping[str, Field]) -> Iterator[str]:
         yield from (f"the validator {name}" for name in getattr(model.__pydantic_decorators__, group))
     for field in fields.values():
         yield from (f"the constraint {name} of {field.name}" for name in unportable_constraints(field.type))
-    for option, value in model.model_config.items():
-        changes_values = option.startswith("str_") or option in ("coerce_numbers_to_str", "validate_default")
-        if (changes_values and value) or (option == "allow_inf_nan" and not value):
-            yield f"the setting {option}"
+    yield from _validating_settings(model.model_config)
     if model.__pydantic_custom_init__:
         yield "__init__"
     if model.__pydantic_post_init__:
         yield "private attributes" if model.__private_attributes__ else "model_post_init"
+
+
+def _validating_settings(options: Mapping[str, Any]) -> Iterator[str]:
+    for option, value in options.items():
+        changes_values = option.startswith("str_") or option in ("coerce_numbers_to_str", "validate_default")
+        if (changes_values and value) or (option == "allow_inf_nan" and not value):
+            yield f"the setting {option}"
+
+
+@dataclasses.dataclass(frozen=True)
+class Validation:
+    """What the constructor of a pydantic dataclass does. Its `Record` has only what `dataclasses` knows of it."""
+
+    fields: Mapping[str, Field]
+    """With pydantic's constraints and defaults."""
+    is_strict: bool
+    field_validators: Mapping[str, str]
+    """For each field that has one, a validator, constraint or setting that programs cannot run."""
+    validator: str | None
+    """One of those, or one of the whole class."""
+
+
+def validation_of(kind: Any) -> Validation | None:
+    """None unless the class is a pydantic dataclass whose constructor takes exactly its fields, by their names."""
+    if library_of(kind) != "dataclasses" or "__pydantic_fields__" not in vars(kind):
+        return None
+    options, decorators = getattr(kind, "__pydantic_config__", {}), kind.__pydantic_decorators__
+    fields = _by_name(_pydantic_field(name, of, options) for name, of in kind.__pydantic_fields__.items())
+    if not inspect.signature(kind).parameters.keys() == fields.keys() == record_of(kind).fields.keys():
+        return None
+
+    def validators(field: Field) -> Iterator[str]:
+        for name, each in (decorators.validators | decorators.field_validators).items():
+            if {field.name, "*"} & set(each.info.fields):
+                yield f"the validator {name}"
+        yield from (f"the constraint {name} of {field.name}" for name in unportable_constraints(field.type))
+        yield from _validating_settings(options)
+        declared = kind.__pydantic_fields__[field.name]
+        if declared.validate_default:
+            yield f"validate_default of {field.name}"
+        if options.get("use_enum_values") and replaced(declared.annotation, _enum_values) != declared.annotation:
+            yield "the setting use_enum_values"
+
+    by_field = {name: found for name, field in fields.items() if (found := next(validators(field), None))}
+    of_class = [f"the validator {name}" for name in decorators.root_validators | decorators.model_validators]
+    validator = next(iter([*by_field.values(), *of_class]), _hook(kind, "__post_init__"))
+    return Validation(fields, bool(options.get("strict")), by_field, validator)
 
 
 def _hook(kind: type, *names: str) -> str | None:

@@ -111,6 +111,13 @@ def describe(annotation: Any, class_id: ClassId) -> TypeJson:
         return _Describer(class_id)(shape_of(annotation, Dialect.VARIABLE))
 
 
+def describe_validated(annotation: Any, is_strict: bool, class_id: ClassId) -> TypeJson:
+    """Like `describe`, for a field that pydantic validates. The result includes its constraints."""
+    with _reading(annotation):
+        described = _Describer(class_id)(shape_of(annotation, Dialect.PYDANTIC))
+    return ["checked", described, {"strict": ["bool", True]}] if is_strict else described
+
+
 def is_describable(kind: type) -> bool:
     """Whether programs can open the instances of a class, so that `describe_class` accepts it."""
     with _reading(kind):

@@ -5,9 +5,9 @@ import itertools
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import InitVar, dataclass
-from datetime import date, timedelta
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
-from typing import Any, Literal, NamedTuple, TypedDict
+from typing import Annotated, Any, Literal, NamedTuple, TypedDict
 from uuid import UUID
 
 import attrs
@@ -15,7 +15,7 @@ import msgspec
 import pydantic
 import pytest
 
-from konik.sdk import Event, Failure, TaskException, WorkflowSyntaxError, task, workflow
+from konik.sdk import Event, Failure, TaskException, WorkflowSyntaxError, sleep, task, undo, workflow
 from konik.testing import Cluster
 from tests.workflows.python import outcome_of, same_as_python
 
@@ -143,8 +143,110 @@ def test_a_tasks_result_keeps_none_and_numbers_in_any_kind_of_field_or_item(wron
     assert shown(annotation, value) == repr(value)
 
 
-def test_a_string_in_place_of_another_type_is_an_error_because_its_class_is_not_known():
-    assert shown(list[int], [Decimal(3)]) == "TypeError: int is expected, not str"
+@dataclass
+class Row:
+    id: str
+    price: float | None = 1.0
+    day: date = date(2026, 1, 1)
+    colour: Colour = Colour.RED
+    note: Note | None = None
+    counts: tuple[int, ...] = ()
+
+
+def loader(row):
+    @task
+    def load() -> Row:
+        return row
+
+    return load
+
+
+@pytest.mark.parametrize(
+    "field",
+    [
+        {"price": Decimal("2.5")},
+        {"price": [1]},
+        {"price": {"cents": 1}},
+        {"day": "yesterday"},
+        {"colour": "green"},
+        {"note": "a"},
+        {"note": Note(["a"])},
+        {"counts": "12"},
+        {"counts": (1, "2")},
+    ],
+    ids=str,
+)
+def test_a_field_of_a_tasks_result_may_have_any_value_if_the_workflow_does_not_use_it(field):
+    load = loader(Row("r-1", **field))
+
+    @workflow
+    def reads_the_id() -> str:
+        row = load()
+        sleep(timedelta(0))
+        return f"{row.id} {row.price is None}"
+
+    assert same_as_python(reads_the_id) == "r-1 False"
+
+
+@task
+def save(row: Row) -> None: ...
+
+
+@pytest.mark.parametrize("use", ["add", "compare", "test", "print", "class", "key", "send"])
+def test_the_run_fails_where_it_uses_such_a_value_because_its_class_is_not_known(use):
+    load = loader(Row("r-1", Decimal("2.5")))
+
+    @workflow
+    def uses(use: str) -> None:
+        row = load()
+        match use:
+            case "add":
+                _ = row.price + row.price
+            case "compare":
+                _ = row.price == "2.5"
+            case "test":
+                _ = bool(row.price)
+            case "print":
+                _ = f"{row.price}"
+            case "class":
+                _ = isinstance(row.price, str)
+            case "key":
+                _ = row.price in {"2.5": 1}
+            case _:
+                save(row)
+
+    sent, used = "TypeError: Row.price: float is expected, not str", r"Unsupported: .* str \(declared as float\) .*"
+    assert re.fullmatch(sent if use == "send" else used, outcome_of(Cluster(uses).start(uses, use)))
+
+
+@pytest.mark.parametrize(("annotation", "value"), [(Note, {}), (list[Note | None], [{}])], ids=str)
+def test_a_missing_field_is_an_error_because_python_has_no_such_object(annotation, value):
+    assert shown(annotation, value).startswith("TypeError: Note.text: the field is missing")
+
+
+@dataclass
+class Charge:
+    order: str
+    kind: Literal["charge"] = "charge"
+
+
+@dataclass
+class Refund:
+    order: str
+    reason: str
+    kind: Literal["refund"] = "refund"
+
+
+def test_a_union_chooses_no_member_whose_field_it_cannot_read():
+    @task
+    def read() -> list[Charge | Refund]:
+        return [{"order": "o-1", "kind": "void"}]
+
+    @workflow
+    def is_charge() -> bool:
+        return isinstance(read()[0], Charge)
+
+    assert outcome_of(Cluster(is_charge).start(is_charge)) == "TypeError: the value fits none of Charge, Refund"
 
 
 @dataclass
@@ -188,7 +290,7 @@ def receives(note: Note, form: Form) -> str:
 
 @pytest.mark.parametrize(
     ("note", "form", "event"),
-    [(3, "a", "a"), ("a", None, "a"), ("a", "a", None), ("a", "a", 3)],
+    [(3, "a", "a"), (["a"], "a", "a"), ("a", None, "a"), ("a", "a", None), ("a", "a", 3)],
 )
 def test_values_from_clients_are_still_checked(note, form, event):
     cluster = Cluster(receives)
@@ -329,6 +431,154 @@ def dumps(tags: Tags) -> str:
 
 def test_a_root_model_is_dumped_as_its_root():
     assert same_as_python(dumps, Tags(["a"])) == "(['a'], ['a'])"
+
+
+# pydantic's dataclasses, from values of the run
+
+
+@pydantic.dataclasses.dataclass
+class Payment:
+    cents: int = pydantic.Field(gt=0)
+    currency: Annotated[str, pydantic.Field(max_length=3)] = "EUR"
+    tags: list[str] = pydantic.Field(default_factory=list)
+    day: date = pydantic.Field(default=date(2026, 1, 1))
+
+
+@pydantic.dataclasses.dataclass(config={"strict": True}, frozen=True)
+class Exact:
+    cents: int
+
+
+@task
+def pay(payment: Payment) -> str:
+    return repr(payment)
+
+
+@workflow
+def pays(given: dict[str, Any], currency: str) -> list[str]:
+    cents = given["cents"]
+    try:
+        payment = Payment(currency=currency, cents=cents)
+        payment.cents += 1
+        payment.tags.append("new")
+        return [pay(payment), repr(Payment(cents, day="2026-01-02")), pay(Payment(cents)), repr(Exact(cents))]
+    except pydantic.ValidationError:
+        return ["invalid"]
+
+
+@pytest.mark.parametrize(
+    ("cents", "currency", "is_valid"),
+    [(3, "USD", True), (0, "USD", False), (3, "dollar", False), ("3", "USD", False), (None, "USD", False)],
+)
+def test_a_pydantic_dataclass_is_converted_and_checked_as_in_python(cents, currency, is_valid):
+    assert (same_as_python(pays, {"cents": cents}, currency) != ["invalid"]) == is_valid
+
+
+@pytest.mark.parametrize("option", ["validate_assignment", "use_enum_values", "str_to_upper"])
+def test_a_pydantic_dataclass_follows_its_settings(option):
+    @pydantic.dataclasses.dataclass(config={option: True})
+    class Paint:
+        colour: Colour
+        name: str
+
+    @task
+    def mix(paint: Paint) -> str:
+        return repr(paint)
+
+    @workflow
+    def mixes(colour: Colour) -> str:
+        return mix(Paint(colour, "brick"))
+
+    assert "Paint(colour=" in same_as_python(mixes, Colour.RED)
+
+
+@pydantic.dataclasses.dataclass
+class Stamp:
+    count: int
+    year: int = pydantic.Field(default_factory=lambda: datetime.now(UTC).year)
+
+
+def test_a_default_factory_of_a_pydantic_dataclass_is_called_by_the_run():
+    @workflow
+    def stamps() -> int:
+        start = datetime.now(UTC).year
+        sleep(timedelta(days=36_600))
+        return Stamp(1).year - start
+
+    cluster = Cluster(stamps)
+    run = cluster.start(stamps)
+    cluster.skip(timedelta(days=36_600))
+    assert run.result in (100, 101)
+
+
+@pydantic.dataclasses.dataclass
+class Fee:
+    cents: int = 0
+    remark: str = "none"
+
+    @pydantic.field_validator("cents")
+    @classmethod
+    def raised(cls, cents: int) -> int:
+        assert cents >= 0
+        return cents + 1
+
+
+@task
+def collect(fee: Fee | None) -> str:
+    return repr(fee)
+
+
+@workflow
+def collects(cents: int) -> str:
+    undo(collect, Fee(cents * 10))
+    raise ValueError(collect(Fee(cents)) + collect(fee=Fee(cents + 1, "second")))
+
+
+def test_the_worker_runs_the_validators_of_a_pydantic_dataclass_that_is_built_as_an_argument():
+    assert same_as_python(collects, 3) == "ValueError: Fee(cents=4, remark='none')Fee(cents=5, remark='second')"
+
+
+def reads_it(cents: int) -> int:
+    return Fee(cents).cents
+
+
+def passes_a_field(cents: int) -> str:
+    return store({"cents": Fee(cents).cents})
+
+
+def passes_it_as_json(cents: int) -> str:
+    return store(Fee(cents))
+
+
+def leaves_out_a_validated_field(remark: str) -> str:
+    return collect(Fee(remark=remark))
+
+
+def catches_the_error(cents: int) -> str:
+    try:
+        return collect(Fee(cents))
+    except ValueError:
+        return "invalid"
+
+
+def lacks_a_field(currency: str) -> str:
+    return pay(Payment(currency=currency))
+
+
+@pytest.mark.parametrize(
+    ("function", "reason"),
+    [
+        (reads_it, "runs the validator raised.* as the argument of a @task"),
+        (passes_a_field, "runs the validator raised"),
+        (passes_it_as_json, "'row' of store must be declared as Fee"),
+        (leaves_out_a_validated_field, "Pass a value for 'cents'"),
+        (catches_the_error, "would miss the ValidationError of Fee"),
+        (lacks_a_field, "needs a value for 'cents'|missing a required argument: 'cents'"),
+    ],
+)
+def test_a_pydantic_dataclass_is_refused_where_the_result_would_not_be_pythons(function, reason):
+    with pytest.raises(WorkflowSyntaxError, match=reason):
+        workflow(function).compile()
 
 
 # Signatures whose values can arrive changed

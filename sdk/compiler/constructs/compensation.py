@@ -14,7 +14,6 @@ from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import tasks
-from konik.sdk.compiler.constructs.arguments import arguments_of, for_step
 from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import NONE, Known, Operand
@@ -38,7 +37,7 @@ class _Compensation:
 
 def undo(node: ast.Call, to: Translator) -> Operand:
     thread = _owner(to.require_thread())
-    arguments = for_step(arguments_of(node, to), to)
+    arguments = tasks.task_arguments(node, to)
     called = arguments.positional.pop(0) if arguments.positional else NONE
     if not isinstance(called, Known) or not tasks.is_task(called.value):
         raise to.refuse(node, "undo() takes a task and its arguments, without calling it: undo(release, reservation)")

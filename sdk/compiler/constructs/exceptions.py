@@ -75,8 +75,15 @@ def _(node: ast.Assert, to: Translator) -> None:
 @statement.register
 def _(node: ast.Try, to: Translator) -> None:
     final = ir.Finally([], to.temporary(), to.temporary()) if node.finalbody else None
+    earlier = len(to.unvalidated)
     body = to.nested(node.body)
+    unvalidated = to.unvalidated[earlier:]
     handlers = [_handler(each, to) for each in node.handlers]
+    for clause, handler in zip(node.handlers, handlers, strict=True):
+        if unvalidated and {"ValueError", "ValidationError"} & set(handler.classes):
+            name = unvalidated[0].__name__
+            message = f"this clause would miss the ValidationError of {name}(), whose validators run on the worker"
+            raise to.refuse(clause, f"{message}. Build the {name} in a @task")
     otherwise = to.nested(node.orelse)
     if final is not None:
         # Clean-up must finish: neither an abort nor the deadline of an enclosing block cancels its steps.

@@ -18,9 +18,9 @@ from konik.sdk.compiler.module import own_members
 from konik.sdk.compiler.operands import Computed, Known, Operand, maker_of
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.errors import WorkflowError
+from konik.sdk.values import schema
 from konik.sdk.values.narrowing import class_of, is_dict
-from konik.sdk.values.records import MISSING, Field, is_record, library_of, record_of
-from konik.sdk.values.schema import has_constant_default
+from konik.sdk.values.records import MISSING, Field, Validation, is_record, library_of, record_of, validation_of
 
 _POST_INIT = ("__post_init__", "__attrs_post_init__")
 _CUSTOM_CONSTRUCTION = frozenset({"__init__", "__new__", "__attrs_pre_init__", "model_post_init"})
@@ -41,6 +41,8 @@ def lookup(kind: enum.EnumType, arguments: Arguments, node: ast.AST, to: Transla
 def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     record, members = record_of(kind), dict(own_members(kind))
     make = _maker(kind, arguments)
+    if make is None and not members.keys() & _CUSTOM_CONSTRUCTION and (validation := validation_of(kind)) is not None:
+        return _pydantic_dataclass(kind, validation, arguments, node, to)
     if record.validator not in (None, *_POST_INIT) or members.keys() & _CUSTOM_CONSTRUCTION:
         problem = f"{kind.__name__}() runs {record.validator or 'its own constructor'}, which a workflow cannot run"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
@@ -53,12 +55,7 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     for name, operand in given.items():
         if library_of(kind) != "pydantic":  # pydantic converts
             to.check_type(operand, record.fields[name].type, node, f"{kind.__name__}.{name}")
-    codes = {name: to.code(each, node) for name, each in given.items()}
-    first: list[Code] = []
-    if list(codes) != [name for name in record.fields if name in codes]:  # keep the order of evaluation
-        for name in [name for name, each in given.items() if isinstance(each, Computed)]:
-            first.append(to.let(saved := to.local(), codes[name]))
-            codes[name] = saved
+    first, codes = _in_field_order(kind, given, node, to)
     id = to.class_id(kind, node)
     for field, described in zip(record.fields.values(), to.module.classes[id]["fields"], strict=True):
         is_filled_by_codec = library_of(kind) == "pydantic" and "default" in described  # which does not validate it
@@ -76,6 +73,49 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
             return _built_now(make if to.steps == steps else None, kind, refusal, node, to)
         made = instance
     return Computed(ir.last_of(*first, made), kind, make)
+
+
+def _in_field_order(
+    kind: type, given: dict[str, Operand], node: ast.AST, to: Translator
+) -> tuple[list[Code], dict[str, Code]]:
+    """The code of each given field, and what must precede them if the call evaluates them in another order."""
+    codes = {name: to.code(each, node) for name, each in given.items()}
+    first: list[Code] = []
+    if list(codes) != [name for name in record_of(kind).fields if name in codes]:
+        for name in [name for name, each in given.items() if isinstance(each, Computed)]:
+            first.append(to.let(saved := to.local(), codes[name]))
+            codes[name] = saved
+    return first, codes
+
+
+def _pydantic_dataclass(
+    kind: type, validation: Validation, arguments: Arguments, node: ast.AST, to: Translator
+) -> Computed:
+    """A run converts and checks its fields. It cannot run validators, but the worker that receives the object does."""
+    problem = f"{kind.__name__}() runs {validation.validator}, which a workflow cannot run"
+    if validation.validator is not None and node not in to.context.task_arguments:
+        raise to.refuse(node, f"{problem}. Build it directly as the argument of a @task, or inside one")
+    given = _given(kind, arguments, node, to)
+    first, codes = _in_field_order(kind, given, node, to)
+    for name, field in validation.fields.items():
+        if name in given:
+            continue
+        if field.is_required:
+            raise to.refuse(node, f"{kind.__name__} needs a value for {name!r}")
+        if name in validation.field_validators:  # pydantic skips a default, but the worker cannot tell that it is one
+            raise to.refuse(node, f"{problem}. Pass a value for {name!r}, or build it in a @task")
+        codes[name] = _default(field, node, to)
+    id, fields = to.class_id(kind, node), {name: codes[name] for name in validation.fields}
+    if validation.validator is not None:
+        to.unvalidated.append(kind)
+        return Computed(ir.last_of(*first, ["new", id, fields]), kind, is_unvalidated=True)
+    types = {
+        name: schema.describe_validated(field.type, validation.is_strict, to.module.class_id)
+        if name in given
+        else "any"
+        for name, field in validation.fields.items()
+    }
+    return Computed(ir.last_of(*first, ["validate", id, fields, types]), kind)
 
 
 def _run(hook: Any, instance: Operand, node: ast.AST, to: Translator) -> Code:
@@ -131,9 +171,10 @@ def _default(field: Field, node: ast.AST, to: Translator) -> Code:
 
 def _maker(kind: type, arguments: Arguments) -> Callable[[], object] | None:
     """Calls the class, if its arguments and the defaults that it uses are the same in every run."""
-    count, names, fields = len(arguments.positional), list(arguments.keywords), record_of(kind).fields.values()
+    count, names = len(arguments.positional), list(arguments.keywords)
+    fields = (validation_of(kind) or record_of(kind)).fields.values()
     passed = {*names, *[each.argument for each in fields if each.is_given][:count]}
-    if not all(each.factory is None or each.argument in passed or has_constant_default(each) for each in fields):
+    if not all(each.factory is None or each.argument in passed or schema.has_constant_default(each) for each in fields):
         return None
     return maker_of(arguments, lambda given: kind(*given[:count], **dict(zip(names, given[count:], strict=True))))
 

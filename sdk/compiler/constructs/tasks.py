@@ -18,7 +18,7 @@ from konik.sdk.compiler.constructs.names import hints_of
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand
 from konik.sdk.compiler.translator import Translator
-from konik.sdk.compiler.types import Annotation
+from konik.sdk.compiler.types import Annotation, class_of, named
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
@@ -73,6 +73,12 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
     return Known(Configured(task, **computed) if computed else task)
 
 
+def task_arguments(node: ast.Call, to: Translator, is_lasting: bool = False) -> Arguments:
+    """Translates the arguments of a call that ends in `task_call`."""
+    with to.within(task_arguments=(*node.args, *(each.value for each in node.keywords))):
+        return for_step(arguments_of(node, to), to, is_lasting)
+
+
 def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translator) -> TaskCall:
     """Binds the arguments of a task, and adds the task to the workflow's definitions."""
     assert is_task(called)
@@ -85,7 +91,12 @@ def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translato
         signature.replace(parameters=[signature.parameters[name] for name in annotations]), arguments, node, to
     )
     for name, annotation in annotations.items():
-        to.check_type(bound[name], annotation, node, f"{name!r} of {task.name}")
+        operand, subject = bound[name], f"{name!r} of {task.name}"
+        if isinstance(operand, Computed) and operand.is_unvalidated and class_of(annotation) is not operand.type:
+            raise to.refuse(
+                node, f"{subject} must be declared as {named(operand.type)}, so that the worker validates it"
+            )
+        to.check_type(operand, annotation, node, subject)
     return TaskCall(configured, [to.code(bound[name], node) for name in annotations])
 
 
@@ -136,7 +147,7 @@ def output(annotation: Annotation, node: ast.AST, to: Translator) -> Operand:
 
 
 def call_task(called: object, node: ast.Call, to: Translator) -> Operand:
-    call = task_call(called, for_step(arguments_of(node, to), to), node, to)
+    call = task_call(called, task_arguments(node, to), node, to)
     task = call.configured.task
     step = to.step(task.name, Node(task=TaskNode()), node)
     fill(step, step.node.task, call, node, to)

@@ -200,7 +200,7 @@ def _reminders(given: Operand, node: ast.AST, to: Translator) -> list[_Reminder]
 
 
 def reminder(node: ast.Call, to: Translator) -> Operand:
-    arguments = for_step(arguments_of(node, to), to, is_lasting=True)
+    arguments = tasks.task_arguments(node, to, is_lasting=True)
     after, task = [*arguments.positional[:2], NONE, NONE][:2]
     if not isinstance(task, Known) or not tasks.is_task(task.value):
         raise to.refuse(node, "reminder() takes a timedelta, a task, and the task's arguments")

@@ -7,7 +7,17 @@ from typing import Final
 from konik.statemachine.programs.codec.messages import Document, compact, parse
 from konik.statemachine.programs.codec.records import RecordType
 from konik.statemachine.programs.codec.scalars import NullType
-from konik.statemachine.programs.codec.wire_type import EXACT, JSON, LAX, LIBRARY, Dialect, Tolerance, WireType, attempt
+from konik.statemachine.programs.codec.wire_type import (
+    EXACT,
+    JSON,
+    LAX,
+    LIBRARY,
+    UNCHECKED,
+    Dialect,
+    Tolerance,
+    WireType,
+    attempt,
+)
 from konik.statemachine.programs.errors import Raised, type_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
@@ -133,6 +143,7 @@ class UnionType(WireType):
 
     def _tolerated(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> list[Value]:
         """Returns the values of the best matching members that read the document with this tolerance."""
+        tolerance = min(tolerance, UNCHECKED)  # An opaque field may be the one that names another class.
         by_distance: dict[tuple[int, int], list[Value]] = {}
         for member in self.members:
             if not isinstance(value := attempt(meter, member.read, document, meter, dialect, tolerance), Raised):

@@ -6,11 +6,18 @@ from typing import Final, TypeAlias, TypeVar
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
-from konik.statemachine.programs.codec.messages import Document, RunIdDocument, as_received, document_of, message_of
+from konik.statemachine.programs.codec.messages import (
+    Document,
+    RunIdDocument,
+    as_received,
+    compact,
+    document_of,
+    message_of,
+)
 from konik.statemachine.programs.errors import Raised, type_error, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.values.kinds import plain
+from konik.statemachine.programs.values.kinds import Opaque, plain
 
 T = TypeVar("T")
 
@@ -43,8 +50,18 @@ NULLABLE: Final = 2
 """Also None in any field or item, except in pydantic models. Only pydantic checks annotations in Python."""
 UNCHECKED: Final = 3
 """Also None, bools and numbers in any field or item. JSON keeps their classes, but a string may have been a date."""
+OPAQUE: Final = 4
+"""Also any other value in a field or item. Its class is not known, so a program fails if it computes with it."""
 
 ERROR_COST: Final = 50
+
+
+class Misfit(Raised):
+    """A document is no value of a type. `description` names both."""
+
+    def __init__(self, refusal: Raised, description: str) -> None:
+        super().__init__(refusal.error)
+        self.description = description
 
 
 class WireType(ABC):
@@ -70,15 +87,19 @@ class WireType(ABC):
 
     def read_part(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         """Reads a field or an item with a tolerance above LAX."""
-        is_null = document is None and (tolerance == UNCHECKED or dialect != PYDANTIC)
-        if not is_null and not (tolerance == UNCHECKED and type(document) in (bool, int, float)):
+        is_null = document is None and (tolerance >= UNCHECKED or dialect != PYDANTIC)
+        is_kept = is_null or (tolerance >= UNCHECKED and type(document) in (bool, int, float))
+        if not is_kept and tolerance < OPAQUE:
             return self.read(document, meter, dialect, tolerance)
-        value = attempt(meter, self.read, document, meter, dialect, LAX)
+        value = attempt(meter, self.read, document, meter, dialect, LAX if is_kept else tolerance)
         if not isinstance(value, Raised):
             return value
-        if is_null or value.error.classes[0] == "TypeError":
+        if is_null or (is_kept and value.error.classes[0] == "TypeError"):
             return document
-        raise value  # It has the right class, but breaks a constraint or is no member.
+        if tolerance == OPAQUE and isinstance(value, Misfit):
+            data = self.untyped.write(self.untyped.read(document, meter, dialect, LAX), meter, JSON)
+            return Opaque(meter, value.description, compact(data, meter))
+        raise value  # It breaks a constraint or lacks a field, for example.
 
     def encode(self, value: Value, meter: Meter) -> VariableValue:
         """Returns the VariableValue. None is NULL in every type. Raises TypeError or ValueError in the program."""
@@ -116,12 +137,12 @@ class WireType(ABC):
         """Makes the error for a document of the wrong class."""
         meter.spend(ERROR_COST)
         given = "WfRunId" if type(document) is RunIdDocument else type(document).__name__
-        return type_error(f"{self.name} is expected, not {given}")
+        return Misfit(type_error(f"{self.name} is expected, not {given}"), f"{given} (declared as {self.name})")
 
     def malformed(self, meter: Meter) -> Raised:
         """Makes the error for a document of the right class that stands for no value."""
         meter.spend(ERROR_COST)
-        return value_error(f"the value is not a valid {self.name}")
+        return Misfit(value_error(f"the value is not a valid {self.name}"), f"malformed {self.name}")
 
 
 def attempt(meter: Meter, work: Callable[..., T], *arguments: object) -> T | Raised:

@@ -6,7 +6,8 @@ from typing import Final
 
 from konik.statemachine import version
 from konik.statemachine.programs import failures
-from konik.statemachine.programs.codec.records import FINAL_KEY
+from konik.statemachine.programs.codec import models
+from konik.statemachine.programs.codec.records import FINAL_KEY, RecordType
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import InvalidProgram, unsupported, value_error
 from konik.statemachine.programs.library.attributes import TYPES, find_method, is_instance
@@ -120,6 +121,17 @@ def _restore(linking: Linking, class_id: Node, field_nodes: Node, is_final: Node
         return Record(frame.runtime, cls, {name: values[name] for name in cls.fields}, extra)
 
     return restore
+
+
+@form("validate", since=version.VALIDATED_DATACLASSES)
+def _validate(linking: Linking, class_id: Node, field_nodes: Node, field_types: Node) -> Code:
+    """A pydantic dataclass. The class table describes a plain dataclass, so the types that pydantic checks are here."""
+    cls, fields = linking.user_class(RecordClass, class_id), _keywords(linking, field_nodes)
+    if field_nodes.keys() != cls.fields.keys():
+        raise InvalidProgram(f"a validated {cls.name} must be given exactly its fields")
+    checked = linking.definitions.codec.link(["record", class_id, {"fields": field_types}])
+    assert isinstance(checked, RecordType)
+    return lambda frame: models.build(checked, fields(frame), frame.runtime)
 
 
 @form("exception")

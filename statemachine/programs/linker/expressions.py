@@ -8,7 +8,7 @@ from google.protobuf.message import DecodeError
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.programs import failures
-from konik.statemachine.programs.codec.wire_type import NULLABLE, UNCHECKED
+from konik.statemachine.programs.codec.wire_type import NULLABLE, OPAQUE
 from konik.statemachine.programs.documents import expect, expect_name
 from konik.statemachine.programs.errors import InvalidProgram, Raised, raised
 from konik.statemachine.programs.library.attributes import get_attribute
@@ -283,7 +283,7 @@ def _output(linking: Linking, described: Node) -> Code:
         if (output := host.output(frame.thread)) is None:
             return None
         is_unchecked = version.UNCHECKED_ANNOTATIONS.is_in(frame.runtime.language) and host.is_result(frame.thread)
-        return declared.decode(output, frame.runtime, UNCHECKED if is_unchecked else NULLABLE)
+        return declared.decode(output, frame.runtime, OPAQUE if is_unchecked else NULLABLE)
 
     return decode
 

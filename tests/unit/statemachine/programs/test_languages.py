@@ -67,11 +67,12 @@ def test_no_module_that_0_2_0_could_store_has_a_later_language_version(module):
     assert link_module(json.dumps(module)).definitions.language == language_of(json.dumps(module)) == 2
 
 
-def test_an_expression_is_unknown_before_its_language_version():
-    program = json.dumps([["do", ["restore", "Item", {"name": "a", "count": 1}, False]]])
+@pytest.mark.parametrize(("kind", "last"), [("restore", False), ("validate", {"count": "int"})])
+def test_an_expression_is_unknown_before_its_language_version(kind, last):
+    program = json.dumps([["do", [kind, "Item", {"name": "a", "count": 1}, last]]])
     old, new = (link_module(with_language(json.dumps({"classes": CLASSES}), language)) for language in (2, 3))
     assert PythonRun(new).session(new.statements(program)) == 0
-    with pytest.raises(InvalidProgram, match="'restore' is not a kind of expression"):
+    with pytest.raises(InvalidProgram, match=f"'{kind}' is not a kind of expression"):
         old.statements(program)
 
 
