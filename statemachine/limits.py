@@ -131,6 +131,9 @@ SPOOL_BYTES_MAX = 256 << 20
 FAILURE_MESSAGE_BYTES_MAX = 8_000
 """The message of a failure in a WfRun. It is stored in the NodeRun and in every thread that fails with it."""
 
+TRACED_NODE_RUNS_MAX = 32
+"""The latest NodeRuns of a thread in which a failure looks for the source of a value, to see whether it is masked."""
+
 THREAD_MARGIN_BYTES = 8_500
 """How much a ThreadRun may grow besides its output: timestamps, halt reasons and a failure message."""
 

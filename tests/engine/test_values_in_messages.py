@@ -7,6 +7,7 @@ from konik.api.pb.enums_pb2 import STR
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
+from konik.statemachine import limits
 from tests.engine.reading import thread
 from tests.engine.workshop import Cluster, value
 
@@ -19,6 +20,7 @@ def failure(cluster, work, *, masked=False, change=lambda nodes: None):
         declared |= {"template": wf.declare_str("template"), "items": wf.declare_json_arr("items", [1])}
         work(wf, {name: each.masked() if masked else each for name, each in declared.items()})
 
+    cluster.put_workflow(lambda wf: None, "child")
     cluster.put_workflow(workflow, change=lambda request: change(request.thread_specs["entrypoint"].nodes))
     cluster.start(**VALUES)
     return thread(cluster, 0).error_message
@@ -48,6 +50,11 @@ CASES = {
         lambda wf, of: wf.run_wf("other"),
         reading("run_child_wf", lambda node: node.wf_spec_var, "text"),
         "Couldn't find WfSpec nope",
+    ),
+    "child id": (
+        lambda wf, of: wf.run_wf("child"),
+        reading("run_child_wf", lambda node: node.child_id, "template"),
+        "inner hyphens only, not '{nope'",
     ),
     "cast": (lambda wf, of: of["whole"].assign(of["text"].cast_to_int()), {}, "Cannot parse 'nope' as INT"),
     "index": (
@@ -137,3 +144,83 @@ def test_an_output_is_shown_unless_its_definition_masks_it(cluster, source, mask
         cluster.event("source", "nope")
     message = thread(cluster, 0).error_message
     assert "Cannot parse" in message and ("'nope'" in message) is not masked
+
+
+def put_source(cluster, *, masked):
+    returns = {"return_type": {"primitive_type": STR, "masked": masked}}
+    cluster.call("PutTaskDef", PutTaskDefRequest(name="source", return_type=returns))
+    cluster.call("PutExternalEventDef", PutExternalEventDefRequest(name="source", content_type=returns))
+
+
+USES = {
+    "dynamic task": lambda wf, output: wf.execute(wf.format("t-{0}", output)),
+    "argument": lambda wf, output: wf.execute("count", output.cast_to_int()),
+    "mutation": lambda wf, output: wf.declare_int("number").assign(output.cast_to_int()),
+}
+
+
+@pytest.mark.parametrize(("masked", "version"), [(False, 3), (True, 3), (False, 2)])
+@pytest.mark.parametrize("source", ["task", "event"])
+@pytest.mark.parametrize("use", USES.values(), ids=USES)
+def test_so_is_the_output_of_an_earlier_node(use, source, masked, version):
+    cluster = Cluster(active_version=version)
+    put_source(cluster, masked=masked)
+    cluster.put_task_def("count", "number:INT")
+    cluster.put_task_def("between")
+
+    def workflow(wf):
+        output = wf.execute("source") if source == "task" else wf.wait_for_event("source")
+        wf.execute("between")
+        use(wf, output)
+
+    cluster.put_workflow(workflow)
+    cluster.start()
+    (cluster.do if source == "task" else cluster.event)("source", "nope")
+    cluster.do("between")
+    message = thread(cluster, 0).error_message
+    assert message and ("nope" in message) is (not masked and version == 3)
+
+
+def test_an_output_is_not_traced_beyond_a_limit(cluster, monkeypatch):
+    monkeypatch.setattr(limits, "TRACED_NODE_RUNS_MAX", 1)
+    put_source(cluster, masked=False)
+    cluster.put_workflow(lambda wf: USES["dynamic task"](wf, wf.execute("source")) and None)
+    cluster.start()
+    cluster.do("source", "nope")
+    assert_hidden(thread(cluster, 0).error_message)
+
+
+def test_a_value_for_a_masked_parameter_is_not_shown(cluster):
+    put_source(cluster, masked=False)
+    number = {"name": "number", "type_def": {"primitive_type": "INT", "masked": True}}
+    cluster.call("PutTaskDef", PutTaskDefRequest(name="count", input_vars=[number]))
+    cluster.put_workflow(lambda wf: USES["argument"](wf, wf.execute("source")) and None)
+    cluster.start()
+    cluster.do("source", "nope")
+    assert_hidden(thread(cluster, 0).error_message)
+
+
+def test_a_task_that_timed_out_does_not_reveal_its_masked_output_of_the_round_before(cluster):
+    put_source(cluster, masked=True)
+    cluster.put_task_def("count", "number:INT")
+
+    def workflow(wf):
+        rounds = wf.declare_int("rounds", 0)
+
+        def body(loop):
+            output = loop.execute("source", timeout_seconds=1)
+            loop.handle_error(output, lambda handler: None)
+            loop.do_if(rounds.is_equal_to(1), lambda second: second.execute("count", output.cast_to_int()))
+            loop.execute("count", 0)
+            rounds.assign(rounds.add(1))
+
+        wf.do_while(rounds.is_less_than(2), body)
+
+    cluster.put_workflow(workflow)
+    cluster.start()
+    cluster.do("source", "nope")
+    cluster.do("count")
+    cluster.poll("source")
+    cluster.wait(2)
+    message = thread(cluster, 0).error_message
+    assert "Cannot parse" in message and "nope" not in message

@@ -70,7 +70,8 @@ def _id(at: At, scope: Scope) -> WfRunId:
     id = WfRunId(parent_wf_run_id=at.run.wf_run.id)
     id.id = _text(node.child_id, scope) if node.HasField("child_id") else ids.generate(at.run.context)
     if not is_name(id.id):
-        raise EvaluationError("the id of the child must have letters, digits and inner hyphens only")
+        message = "the id of the child must have letters, digits and inner hyphens only"
+        raise EvaluationError(message, with_values=f"{message}, not '{shortened(id.id)}'", source=node.child_id)
     if ancestors(id) > limits.WF_RUN_ID_ANCESTORS_MAX:
         raise NodeFailure("CHILD_FAILURE", f"a WfRun has {limits.WF_RUN_ID_ANCESTORS_MAX} ancestors at most")
     if at.run.context.load(WF_RUNS, wf_run_key(at.run.context.tenant, id)) is not None:
