@@ -6,7 +6,7 @@ Only the transport is replaced. Requests, results and errors are made by the cod
 import asyncio
 import functools
 import math
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Sequence
 from contextlib import closing
 from datetime import timedelta
 from typing import Any, Never, TypeVar, cast
@@ -17,7 +17,8 @@ from google.protobuf.message import Message
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk import Client, DeadlineExceeded, RequestError, SyncClient, Unimplemented
+from konik.sdk import Client, DeadlineExceeded, RequestError, SyncClient, Task, Unimplemented
+from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.clock import Clock, seconds
 from konik.sdk.errors import ClientClosed
 from konik.sdk.transport.statuses import BY_STATUS, from_status
@@ -40,10 +41,6 @@ POLL_S = 0.005
 IDLE_POLLS_MAX = 2_000
 TIMERS_MAX = 10_000
 """A call without a timeout gives up after this many timers. A schedule would otherwise keep it busy for ever."""
-
-_ALSO_REFUSED: dict[type[RequestError], type[RequestError]] = {
-    kind: type(kind.__name__, (kind, Refused), {"__module__": kind.__module__}) for kind in BY_STATUS.values()
-}
 
 
 class EngineClient(Client):
@@ -190,6 +187,16 @@ class ApplicationClient(EngineClient):
         deadlines_ms = [each for each in self._deadlines_ms.copy() if each > self._engine.now_ms]
         return min([math.inf if due_ms is None else due_ms, *deadlines_ms])
 
+    def _on_tasks_registered(self, tasks: Sequence[Task[Any]], *, by_worker: bool) -> None:
+        """Serves the tasks from now on. A declaration waits for a worker's function, which replaces no other one."""
+        served = self._worker.tasks
+        with self._engine.lock:
+            for task in tasks:
+                has_function = task.name in served and not is_stub(served[task.name])
+                if not (has_function if by_worker else is_stub(task)):
+                    self._worker.serve(task)
+        outside_event_loop(self._worker.work)
+
     async def register_task_worker(self, request: RegisterTaskWorkerRequest) -> Never:
         """Never answers, so the application's own `Worker` stays idle while the test kit runs the tasks."""
         await asyncio.Event().wait()
@@ -222,7 +229,22 @@ def finish(call: Coroutine[Any, Any, T]) -> T:
     try:
         return run_blocking(call)
     except RequestError as error:
-        kind = _ALSO_REFUSED[type(error)]
-        refusal = kind.__new__(kind, *error.args)  # The constructors of its two bases do not fit together.
+        refusal = _blank_refusal(type(error), error.args)
         vars(refusal).update(vars(error), code=Code[error.code.name])  # A Refused has the state machine's `Code`.
         raise refusal from None
+
+
+def _blank_refusal(base: type[RequestError], args: tuple[Any, ...]) -> RequestError:
+    kind = _ALSO_REFUSED[base]
+    return kind.__new__(kind, *args)  # The constructors of its two bases do not fit together.
+
+
+def _also_refused(base: type[RequestError]) -> type[RequestError]:
+    def reduce(error: RequestError) -> tuple[Any, ...]:
+        """Pickle cannot find the combined class by its name, so it is combined again."""
+        return _blank_refusal, (base, error.args), vars(error)
+
+    return type(base.__name__, (base, Refused), {"__module__": base.__module__, "__reduce__": reduce})
+
+
+_ALSO_REFUSED = {base: _also_refused(base) for base in BY_STATUS.values()}

@@ -147,7 +147,7 @@ class Cluster:
 
     def replace(self, task: Task[Callable[P, R]], by: Callable[P, R]) -> None:
         """Replaces a task's function, for example with a mock, for all later calls."""
-        self._worker.replace(task.name, by)
+        self._worker.replace(task, by)
 
     @overload
     def start(

@@ -76,6 +76,9 @@ class Refused(Exception):
         super().__init__(result.code.name, result.message)
         self.code, self.message = result.code, result.message
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Refused, (rejected(Rejection(self.code, self.message)),)
+
 
 class Endless(RuntimeError):
     """A computation or a wait does not end. The engine remains usable, so a test can abort the run."""

@@ -57,11 +57,13 @@ class InProcessWorker:
         if self._defined.get(task.name) is not task.function:
             self.tasks[task.name], self._defined[task.name] = task, task.function
 
-    def replace(self, name: str, by: Callable[..., Any]) -> None:
-        """Calls `by` in place of the task's function."""
-        replaced = copy.copy(self.tasks[name])
+    def replace(self, task: Task[Any], by: Callable[..., Any]) -> None:
+        """Calls `by` in place of the task's function, also if the task is registered only later."""
+        if task.name not in self.tasks:
+            self.serve(task)
+        replaced = copy.copy(self.tasks[task.name])
         replaced.function, replaced.is_async = by, inspect.iscoroutinefunction(by)
-        self.tasks[name] = replaced
+        self.tasks[task.name] = replaced
 
     @property
     def is_busy_elsewhere(self) -> bool:

@@ -1,7 +1,7 @@
 """`Client`, the async client. It adds typed methods for definitions, runs and events to a `Connection`."""
 
 import logging
-from collections.abc import AsyncIterator, Coroutine, Mapping
+from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, Unpack, overload
 from uuid import UUID
 
@@ -43,6 +43,7 @@ from konik.sdk.values.conversion import to_value
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import Event
+    from konik.sdk.language.tasks import Task
     from konik.sdk.language.workflows import WorkflowFunction
 
 log = logging.getLogger(__name__)
@@ -115,6 +116,9 @@ class Client(Connection):
         `Workflow.register` calls this for a workflow that is written in Python.
         """
         return await self.call("PutWfSpec", request, WfSpec)
+
+    def _on_tasks_registered(self, tasks: "Sequence[Task[Any]]", *, by_worker: bool) -> None:
+        """Lets the test kit's client learn the functions of tasks, which no request contains."""
 
     async def deploy(self, *workflows: "WorkflowFunction[..., Any]", force: bool = False) -> list[WfSpec]:
         """Makes these workflows and their children the current versions. Returns the version of each that was given.

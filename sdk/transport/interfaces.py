@@ -3,8 +3,9 @@
 `Client` imports those modules, so they depend on these protocols instead of on the class.
 """
 
+from collections.abc import Sequence
 from datetime import timedelta
-from typing import Protocol, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from google.protobuf.message import Message
 
@@ -63,3 +64,5 @@ class MetadataClient(ApiClient, Protocol):
     async def put_workflow_event_def(self, request: PutWorkflowEventDefRequest) -> WorkflowEventDef: ...
 
     async def put_wf_spec(self, request: PutWfSpecRequest) -> WfSpec: ...
+
+    def _on_tasks_registered(self, tasks: Sequence[Any], *, by_worker: bool) -> None: ...

@@ -84,6 +84,7 @@ async def register_workflows(
         request.module = with_language(request.module, language)
         request.fingerprint, request.unless_known = marks[name], not is_deploy
         specs[name] = await client.put_wf_spec(request)
+        client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
     return list(specs.values())
 
 
@@ -100,7 +101,9 @@ async def language_for(client: ApiClient, workflows: Sequence[CompiledWorkflow])
 async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) -> list[int]:
     """Registers a worker's tasks, without reverting a later deploy. Returns the revision of each."""
     await _register_structs(client, structs_in(each for task in tasks for each in task.types), unless_known=True)
-    return [await register_task(client, task) for task in tasks]
+    revisions = [await register_task(client, task) for task in tasks]
+    client._on_tasks_registered(tasks, by_worker=True)  # pyright: ignore[reportPrivateUsage]
+    return revisions
 
 
 async def _register_structs(client: MetadataClient, kinds: Sequence[type], *, unless_known: bool) -> None:

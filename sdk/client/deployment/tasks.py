@@ -72,7 +72,7 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool 
     A stub declares a task that another program serves, perhaps with other classes or in another language. It adds no
     revision as long as its VariableTypes fit, because no worker would ever have that revision.
     """
-    if _is_stub(task):
+    if is_stub(task):
         stored = await _stored(client, task)
         if stored is None or not stored.revisions and _fits(task, stored):
             await client.put_task_def(task.definition())
@@ -85,7 +85,7 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool 
 async def task_change(client: ApiClient, task: Task[Any]) -> TaskChange | None:
     """Returns how `register_call` would change an existing TaskDef, or None if it would not."""
     stored, signature = await _stored(client, task), Signature.of(task)
-    if stored is None or _revision_of(stored, signature) or (_is_stub(task) and _fits(task, stored)):
+    if stored is None or _revision_of(stored, signature) or (is_stub(task) and _fits(task, stored)):
         return None
     first = _revisions(stored)[0]
     if not first.fingerprint and not _type_differences(task.definition(), first):
@@ -148,7 +148,7 @@ def _fits(task: Task[Any], stored: TaskDef) -> bool:
     return any(not _type_differences(task.definition(), each) for each in _revisions(stored))
 
 
-def _is_stub(task: Task[Any]) -> bool:
+def is_stub(task: Task[Any]) -> bool:
     """Whether the function's body is only a docstring, `...` or `raise NotImplementedError`."""
     try:
         tree = ast.parse(textwrap.dedent(inspect.getsource(task.function))).body[0]

@@ -1,6 +1,7 @@
 """The test kit's clients: how they wait, and how they share a cluster. tests/processes compares them with real ones."""
 
 import asyncio
+import pickle
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
@@ -22,6 +23,7 @@ from konik.sdk import (
     wf_run_id_text,
     workflow,
 )
+from konik.sdk.builder import Workflow
 from konik.statemachine.rejection import Code
 from konik.testing import Cluster
 from konik.testing import client as kit_client
@@ -82,6 +84,14 @@ def test_an_error_of_the_kit_is_the_clients_and_also_refused(kind, code, call):
     with pytest.raises(Refused, match=code.name) as raised:
         call(cluster)
     assert isinstance(raised.value, kind) and raised.value.code is code and raised.value.message in str(raised.value)
+    copy = pickle.loads(pickle.dumps(raised.value))
+    assert (type(copy), str(copy), vars(copy)) == (type(raised.value), str(raised.value), vars(raised.value))
+
+
+def test_a_refusal_of_the_engine_can_be_pickled():
+    refused = Cluster().engine.refusal("StopWfRun", StopWfRunRequest(wf_run_id=WfRunId(id="nope")))
+    copy = pickle.loads(pickle.dumps(refused))
+    assert (type(copy), copy.args, vars(copy)) == (Refused, refused.args, vars(refused))
 
 
 def test_the_handles_of_the_kit_and_of_a_client_name_the_same_run():
@@ -219,6 +229,55 @@ async def test_an_application_may_register_and_start_its_own_worker():
         async with Worker(client, doubles.tasks):
             assert await (await client.start(doubles, 4)).result() == -4
     assert cluster.now == before
+
+
+@pytest.mark.parametrize("method", ["deploy", "register"])
+def test_the_tasks_of_a_workflow_that_a_client_registers_are_run(method):
+    cluster = Cluster()
+    client = cluster.sync_client()
+    getattr(client, method)(doubles)
+    assert client.start(doubles, 4).result(5) == 8 and cluster.calls == [("double", 4)]
+
+
+def test_a_task_can_be_replaced_before_a_client_deploys_it():
+    cluster = Cluster()
+    cluster.replace(double, lambda n: -n)
+    client = cluster.sync_client()
+    client.deploy(doubles)
+    assert client.start(doubles, 4).result(5) == -4
+
+
+@pytest.mark.asyncio
+async def test_the_tasks_of_a_worker_are_run_also_for_a_run_that_already_waits():
+    client = Cluster().client()
+    worker = Worker(client, [double])
+    await client.put_task_def(double.definition())
+    await Workflow("built", lambda wf: wf.complete(wf.execute("double", 4))).register(client)
+    run = await client.run_wf("built")
+    async with worker:
+        assert (await client.get_wf_run(run.id)).thread_runs[0].output.int == 8
+
+
+@task(name="double")
+def declared(n: int) -> int: ...
+
+
+@workflow
+def calls_declared(n: int) -> int:
+    return declared(n)
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+@pytest.mark.parametrize("given", [(), (calls_declared,)], ids=["registered", "given"])
+@pytest.mark.asyncio
+async def test_a_worker_supplies_the_function_of_a_declared_task_unless_it_is_replaced(given, is_replaced):
+    cluster = Cluster(*given)
+    client = cluster.client()
+    if is_replaced:
+        cluster.replace(declared, lambda n: -n)
+    async with Worker(client, [double]):
+        await calls_declared.register(client)
+        assert await (await client.start(calls_declared, 4)).result(5) == (-4 if is_replaced else 8)
 
 
 def test_a_client_opens_no_connection():
