@@ -199,9 +199,9 @@ def _changed_callees(change: WorkflowChange, plan: DeployPlan) -> list[str]:
     tasks = {call.task_def_id.name for node in nodes for call in task_calls(node)}
     children = {node.run_child_wf.wf_spec_name for node in nodes}
     return [
-        *(f"It calls the new task {each.name}." for each in plan.tasks if each.name in tasks),
+        *(f"It calls the new signature of the task {each.name}." for each in plan.tasks if each.name in tasks),
         *(
-            f"It calls the new workflow {each.name}."
+            f"It calls the new {'version of the ' if each.current else ''}workflow {each.name}."
             for each in plan.changes
             if each.is_changed and each.name in children
         ),

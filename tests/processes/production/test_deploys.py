@@ -148,6 +148,8 @@ def test_the_commands_show_what_changes_and_refuse_what_would_break(cluster, tmp
             "+def cli_charge(order: Order, amount: float, currency: str = ...) -> str\n",
             "-    return cents - discount\n",
             "+DISCOUNT = 10\n",
+            "It calls the new signature of the task cli-charge.",
+            "It calls the new version of the workflow cli-price.",
             "1 live run will continue unchanged",
             "The schedule cli-yearly will start the new version.",
             "cli-buy 0.1 is registered",
