@@ -3,12 +3,27 @@
 A `RequestError` names its request and says what to do next.
 """
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 if TYPE_CHECKING:
     import grpc
+
+_WORD_CHARACTERS_MAX = 300
+"""More than a chosen run id has."""
+_MESSAGE_LINE_CHARACTERS_MAX = 2_000
+
+
+def abridged(message: str) -> str:
+    """Drops the middle of each very long word and line, so that an error does not repeat a huge id or name."""
+
+    def cut(text: str, most: int) -> str:
+        return text if len(text) <= most else f"{text[: most // 3]}…{text[-most // 6 :]}"
+
+    message = re.sub(r"\S+", lambda word: cut(word[0], _WORD_CHARACTERS_MAX), message)
+    return "\n".join(cut(line, _MESSAGE_LINE_CHARACTERS_MAX) for line in message.split("\n"))
 
 
 class KonikError(Exception):
@@ -171,7 +186,7 @@ class RequestError(KonikError):
     hint: ClassVar[str] = "see the message"
 
     def __init__(self, request: str, code: "grpc.StatusCode", message: str) -> None:
-        super().__init__(f"{request}: {code.name}: {message or 'no message'} ({self.hint})")
+        super().__init__(f"{request}: {code.name}: {abridged(message) or 'no message'} ({self.hint})")
         self.request = request
         self.code = code
         self.message = message

@@ -19,7 +19,7 @@ from google.protobuf.message import DecodeError, Message
 from konik.api.pb.enums_pb2 import TASK_ERROR, TASK_OUTPUT_SERDE_ERROR, TASK_PENDING, TASK_RUNNING
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
-from konik.statemachine.limits import DEFINITION_MESSAGES_MAX, OBJECT_BYTES_MAX
+from konik.statemachine.limits import DEFINITION_MESSAGES_MAX, OBJECT_BYTES_MAX, WF_RUN_ID_CHARACTERS_MAX
 from konik.statemachine.rejection import Code, Rejection, invalid
 from konik.statemachine.requests import altered
 from konik.statemachine.values import work
@@ -33,6 +33,8 @@ class Limit(NamedTuple):
     most: int
     unit: str
     code: Code = Code.INVALID_ARGUMENT
+    wording: str = ""
+    """How an error states the limit, if the handler has a lower one that most callers must meet."""
 
 
 NAME_BYTES_MAX: Final = Limit(1_024, "bytes")
@@ -40,6 +42,10 @@ CRON_BYTES_MAX: Final = Limit(2_048, "bytes")
 """An expression that lists every value of every field has about 400."""
 ID_BYTES_MAX: Final = Limit(4_096, "bytes")
 """Also for the names of graph nodes, which SDKs compose from other names, and for paths."""
+RUN_ID_BYTES_MAX: Final = ID_BYTES_MAX._replace(
+    wording=f"{WF_RUN_ID_CHARACTERS_MAX}, or {ID_BYTES_MAX.most:,} for an id of only letters, digits and inner hyphens "
+    "without if_exists"
+)
 TEXT_BYTES_MAX: Final = Limit(65_536, "bytes")
 STORED_BYTES_MAX: Final = Limit(OBJECT_BYTES_MAX, "bytes", Code.RESOURCE_EXHAUSTED)
 JSON_BYTES_MAX: Final = Limit(4 << 20, "bytes", Code.RESOURCE_EXHAUSTED)
@@ -66,8 +72,9 @@ _FIELDS_BY_LIMIT: Final = {
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
+    RUN_ID_BYTES_MAX: "RunWfRequest.id",
     ID_BYTES_MAX: """
-        RunWfRequest.id RunWfRequest.event_guid ScheduleWfRequest.id CreateBulkJobRequest.id
+        RunWfRequest.event_guid ScheduleWfRequest.id CreateBulkJobRequest.id
         PutExternalEventRequest.guid PutRequestRequest.guid ResolveIncidentRequest.id ListIncidentRunsRequest.id
         PutWfSpecRequest.thread_specs[] PutWfSpecRequest.entrypoint_thread_name ThreadGroup.branches[]
         StartThreadNode.thread_spec_name StartMultipleThreadsNode.thread_spec_name
@@ -313,7 +320,8 @@ def _check_texts(rule: _Rule, limit: Limit, texts: Iterable[str | bytes]) -> Non
 
 
 def _exceeded(what: str, size: int, limit: Limit) -> Rejection:
-    return Rejection(limit.code, f"{what} has {size:,} {limit.unit}; the limit is {limit.most:,}")
+    most = limit.wording or f"{limit.most:,}"
+    return Rejection(limit.code, f"{what} has {size:,} {limit.unit}; the limit is {most}")
 
 
 def _too_large(rules: _Rules, size: int, most: int, unit: str) -> Rejection:

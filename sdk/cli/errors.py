@@ -11,7 +11,7 @@ from typing import Any, NoReturn
 import typer
 
 from konik.sdk.cli.output import printable
-from konik.sdk.errors import AddressError, KonikError, RequestError, SettingError
+from konik.sdk.errors import AddressError, KonikError, RequestError, SettingError, abridged
 
 USAGE_ERROR = 2
 FAILED = 1
@@ -58,5 +58,5 @@ def _refuse(command: str, error: Any) -> NoReturn:
 
 def _end(command: str, message: str, code: int) -> NoReturn:
     if message:
-        typer.echo(printable(f"{command}: {message}"), err=True)
+        typer.echo(printable(abridged(f"{command}: {message}")), err=True)
     sys.exit(code)

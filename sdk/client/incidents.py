@@ -12,7 +12,7 @@ from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob, GetBulkJobReque
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.sdk.client.deployment.registration import latest_version, version_text, versions
 from konik.sdk.client.searches import every_page, pages
-from konik.sdk.errors import Unimplemented, WorkflowError
+from konik.sdk.errors import Unimplemented, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.transport.interfaces import ApiClient
 
@@ -202,7 +202,8 @@ async def _step_counts(client: ApiClient, spec: WfSpecId) -> list[StepCount]:
 
 
 def _unknown(workflow: str) -> WorkflowError:
-    return WorkflowError(f"no workflow named {workflow} is registered; `konik search wfSpec` lists those that are")
+    name = abridged(workflow)
+    return WorkflowError(f"no workflow named {name} is registered; `konik search wfSpec` lists those that are")
 
 
 def _name_of(workflow: "WorkflowFunction[..., Any] | str") -> str:

@@ -11,7 +11,7 @@ from importlib import import_module, resources
 from zoneinfo import ZoneInfo
 
 from konik.api.pb.schedules_pb2 import TimeZone
-from konik.sdk.errors import WorkflowError
+from konik.sdk.errors import WorkflowError, abridged
 
 _END_S = 4_102_444_800
 """2100-01-01. The table covers the years from 1970 to then, so it does not depend on when it was made."""
@@ -31,7 +31,7 @@ def official_name(name: str) -> str:
         return names[wanted]
     similar = [each for each in names if each.endswith(f"/{wanted}")] or difflib.get_close_matches(wanted, names, 1)
     advice = f"did you mean {names[similar[0]]!r}?" if similar else "use an IANA name, such as 'Europe/Berlin'"
-    raise WorkflowError(f"there is no time zone {name!r}; {advice}")
+    raise WorkflowError(f"there is no time zone {abridged(name)!r}; {advice}")
 
 
 @cache

@@ -10,6 +10,7 @@ import asyncio
 import random
 import secrets
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from datetime import timedelta
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
@@ -25,6 +26,7 @@ from konik.api.pb import overview_pb2, runs_pb2, schedule_control_pb2, splits_pb
 from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.clock import Clock, SystemClock, seconds
 from konik.sdk.errors import SettingError, TokenError
+from konik.sdk.transport import sizes
 from konik.sdk.transport.channels import listed, open_channel
 from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Pause, Servers, attempts
 from konik.sdk.transport.metadata_alias import also_a_tuple
@@ -193,6 +195,8 @@ class Connection:
                 continue
             outcome = await self._try(step.server, name, payload, identity, step.timeout_s)
             if isinstance(outcome, FailedTry):
+                if outcome.code is grpc.StatusCode.RESOURCE_EXHAUSTED and len(payload) > sizes.RECEIVED_BYTES_MAX:
+                    outcome = replace(outcome, message=sizes.too_large(request.DESCRIPTOR.name, len(payload)))
                 step = policy.send(outcome)
                 continue
             self._servers.answered(step.server)

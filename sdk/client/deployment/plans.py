@@ -24,7 +24,7 @@ from konik.sdk.client.deployment.registration import (
 from konik.sdk.client.deployment.tasks import TaskChange, task_change
 from konik.sdk.client.machine_version import language_of, require_version, with_language
 from konik.sdk.client.schedules import list_schedules
-from konik.sdk.errors import DeployError
+from konik.sdk.errors import DeployError, abridged
 from konik.sdk.language.workflows import WorkflowFunction, with_children
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
@@ -180,14 +180,15 @@ async def stored_versions(client: ApiClient, name: str, only: str | None = None)
     """Returns all versions of a workflow, oldest first, or only the named one. Raises DeployError if there is none."""
     found = await versions(client, name) if name else []
     if not found:
-        raise DeployError(f"there is no workflow {name!r}; `konik search wfSpec` lists them")
+        raise DeployError(f"there is no workflow {abridged(name)!r}; `konik search wfSpec` lists them")
     return found if only is None else [_chosen(found, only)]
 
 
 def _chosen(stored: Sequence[WfSpecId], wanted: str) -> WfSpecId:
     by_text = {version_text(id): id for id in stored}
     if (id := by_text.get(re.sub("^v", "", wanted.strip()))) is None:
-        raise DeployError(f"{stored[0].name} has no version {wanted!r}; it has {', '.join(list(by_text)[-20:])}")
+        latest = ", ".join(list(by_text)[-20:])
+        raise DeployError(f"{stored[0].name} has no version {abridged(wanted)!r}; it has {latest}")
     return id
 
 

@@ -65,7 +65,8 @@ def test_each_field_is_admitted_at_its_limit_and_refused_beyond_it(is_long_list)
         if descriptor is ReportTaskRun.DESCRIPTOR or limit.most >= totals.bytes_max:
             continue
         refused = refusal(filled(name, limit.most + 1))
-        expected = f"{name.removesuffix('[]')} has {limit.most + 1:,} {limit.unit}; the limit is {limit.most:,}"
+        expected = f"{name.removesuffix('[]')} has {limit.most + 1:,} {limit.unit}; the limit is "
+        expected += limit.wording or f"{limit.most:,}"
         assert (refused.code, refused.message.endswith(expected)) == (limit.code, True), refused.message
         if limit is not admission.VALUE_ITEMS_MAX:
             read(filled(name, limit.most))

@@ -1,0 +1,24 @@
+"""The size limits of requests, for the one refusal that a node cannot word.
+
+gRPC drops a request above `RECEIVED_BYTES_MAX` before the node sees it, and names that size. Most requests have a lower
+limit, which is the one that the caller must meet. A test compares this table with `statemachine/admission.py`.
+"""
+
+from typing import Final
+
+RECEIVED_BYTES_MAX: Final = 8 << 20
+
+_DEFAULT_BYTES_MAX: Final = 2 << 20
+_BYTES_MAX: Final = {
+    "RunWfRequest": 8 << 20,
+    "ScheduleWfRequest": 4 << 20,
+    "PutCheckpointRequest": 4 << 20,
+    "PutExternalEventRequest": 4 << 20,
+    "PutCorrelatedEventRequest": 4 << 20,
+    "PutRequestRequest": 4 << 20,
+}
+
+
+def too_large(request: str, size: int) -> str:
+    """Returns the message with which a node refuses a request of this type and size."""
+    return f"the {request} has {size:,} bytes; the limit is {_BYTES_MAX.get(request, _DEFAULT_BYTES_MAX):,}"
