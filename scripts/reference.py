@@ -31,12 +31,12 @@ SERVICES = {
         "service.proto",
         "LittleHorse's API. `konik call METHOD FIELD=VALUE …` calls a method.",
     ),
-    "konik.v1.Overview": ("overview.proto", "Konik's own, for [the console](../console.md) and other user interfaces."),
-    "konik.v1.Runs": ("runs.proto", "Konik's own, to wait for runs, send them requests, end them, and inspect them."),
-    "konik.v1.Schedules": ("schedule_control.proto", "Konik's own, to control [schedules](../guides/schedule.md)."),
-    "konik.v1.Worker": ("worker.proto", "Konik's own, for the workers of its SDK. It is served over gRPC only."),
-    "konik.v1.Cluster": ("cluster.proto", "Konik's own, for operators. All but `Status` need an administrator."),
-    "konik.v1.Splits": ("splits.proto", "Konik's own, for administrators, to split [partitions](../partitions.md)."),
+    "konik.v1.Overview": ("overview.proto", "Serves [the console](../console.md) and other user interfaces."),
+    "konik.v1.Runs": ("runs.proto", "Waits for runs, sends them requests, ends them, and lists their threads."),
+    "konik.v1.Schedules": ("schedule_control.proto", "Controls [schedules](../guides/schedule.md)."),
+    "konik.v1.Worker": ("worker.proto", "Serves the workers of Konik's SDK, over gRPC only."),
+    "konik.v1.Cluster": ("cluster.proto", "Operates the cluster. All methods except `Status` need an administrator."),
+    "konik.v1.Splits": ("splits.proto", "Splits [partitions](../partitions.md). Its methods are for administrators."),
 }
 """The file and the description of each service."""
 HEAD = "<!-- `make docs` writes this page from the code. -->\n\n"
@@ -198,8 +198,9 @@ def _models(annotation: Any) -> list[type[BaseModel]]:
 
 
 def calls() -> str:
-    """The API that every client speaks, with what is said of each method."""
+    """Lists the methods of the API, each with its comment in the contract."""
     text = f"{HEAD}# Calls\n\nEvery node serves these methods over gRPC and [over HTTP](../http.md)."
+    text += " The services in `konik.v1` are Konik's additions to LittleHorse's API."
     pattern = r"((?:^  //[^\n]*\n)*)^  rpc (\w+)\((?:stream )?([\w.]+)\) returns \((?:stream )?([\w.]+)\)"
     for service, (file, about) in SERVICES.items():
         text += f"\n\n## {service}\n\n{about}\n"
