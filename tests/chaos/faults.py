@@ -173,7 +173,7 @@ class PauseFollower(_Pause, _OnFollower):
     name = "pause of a follower"
 
 
-class _Partition(Fault):
+class _NetworkCut(Fault):
     """Drops the packets between some nodes, in given directions."""
 
     directions: list[tuple[Node, Node]]
@@ -188,8 +188,8 @@ class _Partition(Fault):
             self.machines.network.unblock(receiver.name, source.name)
 
 
-class IsolateLeader(_Partition):
-    name = "partition: the leader from both followers"
+class IsolateLeader(_NetworkCut):
+    name = "network cut: the leader from both followers"
 
     def choose_victims(self) -> list[Node]:
         self.directions = [
@@ -198,8 +198,8 @@ class IsolateLeader(_Partition):
         return [self.leader]
 
 
-class CutLeaderFromOne(_Partition):
-    name = "partition: the leader from one follower"
+class CutLeaderFromOne(_NetworkCut):
+    name = "network cut: the leader from one follower"
 
     def choose_victims(self) -> list[Node]:
         other = self.followers[0]
@@ -207,32 +207,32 @@ class CutLeaderFromOne(_Partition):
         return [self.leader, other]
 
 
-class DropToLeader(_Partition):
-    name = "one-way partition: all traffic to the leader"
+class DropToLeader(_NetworkCut):
+    name = "one-way network cut: all traffic to the leader"
 
     def choose_victims(self) -> list[Node]:
         self.directions = [(self.leader, other) for other in self.followers]
         return [self.leader]
 
 
-class DropFromLeader(_Partition):
-    name = "one-way partition: all traffic from the leader"
+class DropFromLeader(_NetworkCut):
+    name = "one-way network cut: all traffic from the leader"
 
     def choose_victims(self) -> list[Node]:
         self.directions = [(other, self.leader) for other in self.followers]
         return [self.leader]
 
 
-class DropToFollower(_Partition):
-    name = "one-way partition: leader to one follower"
+class DropToFollower(_NetworkCut):
+    name = "one-way network cut: leader to one follower"
 
     def choose_victims(self) -> list[Node]:
         self.directions = [(self.followers[0], self.leader)]
         return [self.followers[0]]
 
 
-class DropFromFollower(_Partition):
-    name = "one-way partition: one follower to the leader"
+class DropFromFollower(_NetworkCut):
+    name = "one-way network cut: one follower to the leader"
 
     def choose_victims(self) -> list[Node]:
         self.directions = [(self.leader, self.followers[0])]

@@ -1,7 +1,7 @@
 """A network with one namespace for each node, each connected to a bridge by a veth pair.
 
 Clients use the bridge's own address. Unplugging a node removes its link from the bridge, so packets vanish without an
-error, as after a power failure. A one-way partition is a blackhole rule in the receiver's namespace. A slow link goes
+error, as after a power failure. A one-way cut is a blackhole rule in the receiver's namespace. A slow link goes
 through `slow_link.py`.
 
 All names contain the process id, and the addresses are from the range that RFC 2544 reserves for tests, so several

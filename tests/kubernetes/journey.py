@@ -296,7 +296,7 @@ def travel(image: str, before: str | None, events: Sequence[str]) -> tuple[list[
         table.without_calls("backed up", release.back_up)
         table.without_calls("restored into a new cluster on empty volumes", release.restore)
     is_well = table.end(clients)
-    duplicated = f"{len(duplicates)} WfRuns, TaskRuns or attempts were duplicated."
+    duplicated = f"Runs, tasks or attempts duplicated: {len(duplicates):,}."
     return [*table.rows, duplicated, *duplicates], is_well and not duplicates
 
 

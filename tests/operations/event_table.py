@@ -19,7 +19,7 @@ class Table:
 
     def __init__(self, **more_clients: str) -> None:
         """`more_clients` are the headings of further columns, by the name of their client."""
-        self._clients = {"konik": "longest call, Konik's client", "published": "published client"} | more_clients
+        self._clients = {"konik": "longest call, Konik's client", "published": "LittleHorse's client"} | more_clients
         headings = ["event", "until all are ready", *self._clients.values(), "errors"]
         self.rows = [f"| {' | '.join(headings)} |", "|---" * len(headings) + "|"]
         self.errors = 0
@@ -54,5 +54,5 @@ class Table:
         """Adds the number of lost runs, and returns whether there were no losses and no errors."""
         found = clients.ask("check")
         clients.end()
-        self.rows += ["", f"Of {found['acknowledged']} WfRuns that were acknowledged {found['lost']} were lost."]
+        self.rows += ["", f"Runs acknowledged: {found['acknowledged']:,}. Lost: {found['lost']:,}."]
         return bool(found["lost"] == self.errors == 0)
