@@ -185,7 +185,7 @@ async def _fill(cluster: Cluster, wire: RawClient, workflow: str, wf_runs: int, 
 
 
 async def _search(wire: RawClient, nodes: list[str], searches: Searches, settings: Settings) -> dict[str, Pages]:
-    """Searches for the configured time, and returns the pages by kind of search."""
+    """Searches for the configured time, and until each kind of search has run. Returns the pages by kind."""
     pages = {kind: Pages() for kind in searches.kinds}
     until = time.monotonic() + settings.seconds
     for node, (kind, make) in itertools.cycle(itertools.product(nodes, searches.kinds.items())):
@@ -206,7 +206,7 @@ async def _search(wire: RawClient, nodes: list[str], searches: Searches, setting
                 break
             pages[kind].short += len(page.results) < request.limit
             request.bookmark = page.bookmark
-        if time.monotonic() > until:
+        if time.monotonic() > until and all(taken.waited for taken in pages.values()):
             return pages
     raise AssertionError("unreachable: the searches cycle forever")
 

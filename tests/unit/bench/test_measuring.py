@@ -115,7 +115,8 @@ async def test_a_case_is_measured_from_its_beginning_to_its_last_report_one_roun
 async def test_searches_are_timed_at_the_node_and_for_the_caller_while_others_go_on(
     cluster: Any, miniature: Any, bars: Any
 ) -> None:
-    report = await search.measure(cluster, search.Settings(wf_runs=10, rate=100.0, seconds=0.3, restart=False), bars)
+    """The time is over after the first search, as it can be on a slow machine. Each kind must still be measured."""
+    report = await search.measure(cluster, search.Settings(wf_runs=10, rate=100.0, seconds=0.0, restart=False), bars)
     assert report.pages_at_node_ms and report.answers_ms
     assert len(report.pages_at_node_ms) == 6 and set(report.pages_at_node_ms) < set(report.answers_ms)
     assert {figure for pages in report.pages_at_node_ms.values() for figure in pages.values()} == {2.5}
