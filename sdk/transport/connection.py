@@ -2,13 +2,14 @@
 
 A call goes to the leader once a node has named it in the trailer `konik-leader`, and is retried at other nodes until
 its deadline. A command carries a `konik-request-id`, so that it runs once even if its response is lost and it is sent
-again. The id's creation time is the cluster time from the trailer `konik-time`. The local clock is never used, because
-it may differ from the cluster's.
+again. The id's creation time is the cluster time from the trailer `konik-time`. The local clock never dates an id,
+because it may differ from the cluster's.
 """
 
 import asyncio
 import random
 import secrets
+import time
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from datetime import timedelta
@@ -85,8 +86,7 @@ class Connection:
         self._clock = clock or SystemClock()
         self._chance = chance or secrets.SystemRandom()
         self._channels: dict[asyncio.AbstractEventLoop, dict[str, grpc.aio.Channel]] = {}
-        self._cluster_time: str | None = None
-        self._cluster_time_at = -CLUSTER_TIME_MAX_AGE_S
+        self._cluster_time: _ClusterTime | None = None
         self._token_source = token if callable(token) else None
         self._headers = _tenant_header(tenant) + (() if callable(token) else _token_header(token))
 
@@ -208,7 +208,7 @@ class Connection:
         self, server: str, name: str, payload: bytes, identity: Metadata, timeout_s: float
     ) -> "_Success | FailedTry":
         method = self.channel(server).unary_unary(OWN_PATHS.get(name, SERVICE + name), None, None)
-        started_at = self._clock.monotonic()
+        started_at, started_wall = self._clock.monotonic(), time.time()
         try:
             async with asyncio.timeout(timeout_s):
                 metadata = await self.metadata() + identity
@@ -223,7 +223,7 @@ class Connection:
             answer: bytes = await call
         except grpc.aio.AioRpcError as error:
             trailers = by_key(error.trailing_metadata())
-            self._learn_time(trailers)
+            self._learn_time(trailers, started_at, started_wall)
             now, is_answer = self._clock.monotonic(), CLUSTER_TIME in trailers
             failure = FailedTry(error.code(), error.details() or "", now, retry_after_s(trailers), is_answer)
             has_waited = name.startswith("Await") and failure.code is grpc.StatusCode.DEADLINE_EXCEEDED
@@ -235,23 +235,23 @@ class Connection:
                 raise
             raise client_closed(name) from None
         trailers = by_key(await call.trailing_metadata())
-        self._learn_time(trailers)
+        self._learn_time(trailers, started_at, started_wall)
         leader = trailers.get(LEADER)
         return _Success(answer, leader if isinstance(leader, str) else None)
 
     async def _new_identity(self, timeout_s: float) -> Metadata:
         """Returns the request id headers for one command. Empty if the servers send no time and so keep no ids."""
-        if self._clock.monotonic() - self._cluster_time_at >= CLUSTER_TIME_MAX_AGE_S:
+        if self._cluster_time is None or self._cluster_time.age_s(self._clock) >= CLUSTER_TIME_MAX_AGE_S:
+            self._cluster_time = None
             await self._send("GetServerVersion", Empty(), LittleHorseVersion, (), timeout_s)
         if self._cluster_time is None:
             return ()
-        return ((REQUEST_ID, f"{self._chance.getrandbits(128):032x}"), (REQUEST_TIME, self._cluster_time))
+        return ((REQUEST_ID, f"{self._chance.getrandbits(128):032x}"), (REQUEST_TIME, self._cluster_time.time_ms))
 
-    def _learn_time(self, trailers: Mapping[str, str | bytes]) -> None:
-        time_ms = trailers.get(CLUSTER_TIME)
-        if isinstance(time_ms, str) and time_ms.isdecimal():
-            self._cluster_time = time_ms
-            self._cluster_time_at = self._clock.monotonic()
+    def _learn_time(self, trailers: Mapping[str, str | bytes], asked_at: float, asked_wall: float) -> None:
+        time_ms, known = trailers.get(CLUSTER_TIME), self._cluster_time
+        if isinstance(time_ms, str) and time_ms.isdecimal() and (known is None or known.asked_at <= asked_at):
+            self._cluster_time = _ClusterTime(time_ms, asked_at, asked_wall)
 
 
 def _tenant_header(tenant: str | None) -> Metadata:
@@ -268,6 +268,18 @@ def _header_value(text: str, what: str) -> str:
     if not (value.isascii() and value.isprintable()):
         raise SettingError(f"{what} contains a character that a gRPC header cannot carry; use printable ASCII")
     return value
+
+
+class _ClusterTime(NamedTuple):
+    """A node's `konik-time`. Its age counts from the request, because a paused process reads the response late."""
+
+    time_ms: str
+    asked_at: float
+    asked_wall: float
+
+    def age_s(self, clock: Clock) -> float:
+        """Also reads the wall clock, because the monotonic one stands still while the machine is suspended."""
+        return max(clock.monotonic() - self.asked_at, time.time() - self.asked_wall)
 
 
 class _Success(NamedTuple):

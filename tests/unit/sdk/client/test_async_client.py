@@ -2,6 +2,7 @@
 
 import asyncio
 import random
+import time
 from datetime import timedelta
 from typing import Any
 from uuid import UUID
@@ -122,6 +123,39 @@ async def test_the_cluster_time_is_asked_for_before_the_first_command_and_when_i
     clock.now += 61
     await client.run_wf("w")
     assert [name for name, _, _ in nodes[0].calls[3:]] == ["GetServerVersion", "RunWf"]
+
+
+async def test_the_cluster_time_is_asked_for_after_a_suspension_that_the_monotonic_clock_did_not_count(
+    client: Client, nodes: list[Node], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await client.get_wf_run("r")
+    an_hour_later = time.time() + 3_600
+    monkeypatch.setattr(time, "time", lambda: an_hour_later)
+    await client.call("DeleteWfRun", Empty(), Empty)
+    assert [name for name, _, _ in nodes[0].calls] == ["GetWfRun", "GetServerVersion", "DeleteWfRun"]
+
+
+async def test_the_cluster_time_in_a_late_response_counts_as_old(
+    client: Client, nodes: list[Node], clock: FakeClock
+) -> None:
+    async def late(request: bytes, context: Any) -> bytes:
+        clock.now += 3_600
+        return b""
+
+    nodes[0].answers["GetWfRun"] = late
+    await client.get_wf_run("r")
+    await client.call("DeleteWfRun", Empty(), Empty)
+    assert [name for name, _, _ in nodes[0].calls] == ["GetWfRun", "GetServerVersion", "DeleteWfRun"]
+
+
+async def test_an_old_cluster_time_is_not_used_if_the_node_has_no_newer_one(
+    client: Client, nodes: list[Node], clock: FakeClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await client.get_wf_run("r")
+    clock.now += 3_600
+    monkeypatch.setattr("konik.sdk.transport.connection.CLUSTER_TIME", "some-other-trailer")
+    await client.call("DeleteWfRun", Empty(), Empty)
+    assert "konik-request-time" not in nodes[0].named("DeleteWfRun")[0][2]
 
 
 async def test_reads_carry_no_id(client: Client, nodes: list[Node]) -> None:
