@@ -7,7 +7,7 @@ given, so that a simulation can run a day in a second.
 import asyncio
 import time
 from collections.abc import Callable
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 MARGIN_MS = 5_000
 """How far an estimate of the cluster time stays behind a clock. It covers the difference between nodes' clocks."""
@@ -56,6 +56,21 @@ class LoopScheduler:
 
     def call_at(self, when: float, work: Callable[[], None]) -> Timer:
         return self._loop.call_later(max(0.0, when - self._clock.monotonic()), work)
+
+
+class TimeReading(NamedTuple):
+    """A cluster time that another process has reported."""
+
+    time_ms: int
+    at: float  # the monotonic time at which it arrived
+
+    def now_ms(self, clock: Clock) -> int:
+        """Returns the time, advanced by what has passed since, less the margin.
+
+        Neither clock is trusted alone: the wall clock may jump ahead, and leaders follow it when it jumps back.
+        """
+        advanced_s = min(self.time_ms / 1000 + clock.monotonic() - self.at, clock.wall())
+        return max(self.time_ms, int(advanced_s * 1000) - MARGIN_MS)
 
 
 class LeaderClock:

@@ -7,7 +7,7 @@ from typing import NamedTuple, Protocol
 
 from konik.cluster.raft.messages import Message
 
-PROTOCOL_VERSION = 2
+PROTOCOL_VERSION = 3
 PROTOCOL_OLDEST = 1
 """The newest and the oldest peer protocol that this release speaks. It covers all frames and the snapshot format.
 
@@ -15,6 +15,7 @@ Two nodes use the newest protocol that both speak, and refuse each other if ther
 must therefore also speak the previous release's, or rolling upgrades would fail.
 
 Protocol 2 has the frames of protocol 1. It only tells the peer that this node does not store format 0.
+Protocol 3 adds the frame with the leader's time.
 """
 
 
@@ -53,6 +54,7 @@ class Peer(NamedTuple):
 
     process: bytes  # as in its Hello
     machine_version: int  # as in its Hello
+    protocol: int = PROTOCOL_VERSION  # the latest that it speaks
 
 
 TransferId = tuple[int, int]

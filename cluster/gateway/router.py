@@ -17,9 +17,9 @@ from konik.cluster.callers.fairness import Capacity
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, QUEUE_FULL, UNKNOWN_OUTCOME, Done
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
 from konik.cluster.gateway import merging
-from konik.cluster.links.cluster_time import LAG_MS_MAX
 from konik.cluster.links.failover import INVITE_RETRY
 from konik.cluster.links.partitions import ClusterPartitions
+from konik.cluster.maintenance.replica_time import LAG_MS_MAX
 from konik.cluster.partitions.interface import Partition
 from konik.cluster.partitions.local import START_POLL_SECONDS, LocalPartition
 from konik.cluster.partitions.quota_charges import QuotaCharges

@@ -18,6 +18,7 @@ from konik.cluster.maintenance.leader_duties import LeaderDuties
 from konik.cluster.maintenance.member_view import MemberView
 from konik.cluster.maintenance.members import Members
 from konik.cluster.maintenance.repair import Repair
+from konik.cluster.maintenance.replica_time import ReplicaTime
 from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.roles import Role
@@ -88,6 +89,9 @@ class MaintenanceServices:
             node, state.begin_checksum, clock, scheduler, send, view.peers, view.voters, repair, _log_other_versions
         )
         self.clock_offsets = ClockOffsets(clock, scheduler, send, view.peers, on_clock_verdict)
+        self.time = ReplicaTime(
+            view, driver, clock, scheduler, lambda: machine.time_ms, lambda: callers.proposer.leader_clock
+        )
 
     def frame_handlers(self) -> dict[str, Callable[..., None]]:
         """Returns the handlers of peer frames, by tag."""
@@ -96,6 +100,7 @@ class MaintenanceServices:
             frames.OUTCOME: self.internal_errors.on_peer_outcome,
             frames.SNAPSHOT_REQUEST: self.repair.on_snapshot_request,
             frames.CLOCK: self.clock_offsets.on_peer_time,
+            frames.LEADER_TIME: self.time.on_leader_time,
         }
 
     def on_membership(self, membership: Membership) -> None:

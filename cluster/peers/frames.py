@@ -19,6 +19,10 @@ CHECKSUM = "mark"
 OUTCOME = "outcome"
 SNAPSHOT_REQUEST = "copy-wanted"
 CLOCK = "clock"
+LEADER_TIME = "leader-time"
+
+LEADER_TIME_SINCE = 3
+"""The first protocol with LEADER_TIME. A peer closes the connection on a frame that it does not know."""
 
 _METHOD_LETTERS_MAX = 100
 REQUEST_BYTES_MAX = 12 << 20
@@ -45,6 +49,7 @@ FIELDS: dict[str, tuple[Field, ...]] = {
     OUTCOME: (number, data(OUTCOME_BYTES_MAX), flag),
     SNAPSHOT_REQUEST: (number,),
     CLOCK: (number,),
+    LEADER_TIME: (number,),
 }
 
 
@@ -86,3 +91,8 @@ def snapshot_request(applied: int) -> tuple[object, ...]:
 def clock(wall_ms: int) -> tuple[object, ...]:
     """The sender's wall clock, in milliseconds since 1970."""
     return CLOCK, wall_ms
+
+
+def leader_time(time_ms: int) -> tuple[object, ...]:
+    """The cluster time that the leader gives its clients, in milliseconds since 1970."""
+    return LEADER_TIME, time_ms

@@ -247,7 +247,7 @@ class Replica:
     def _peer(self, name: str) -> Peer | None:
         """Returns the process of the connected member with that name."""
         hello = self.transport.member(name)
-        return None if hello is None else Peer(hello.process, hello.machine_version)
+        return None if hello is None else Peer(hello.process, hello.machine_version, hello.version)
 
     # -- lifecycle --------------------------------------------------------------------------------------------------
 

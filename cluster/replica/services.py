@@ -12,7 +12,7 @@ import structlog
 
 from konik.cluster.applier import Applier
 from konik.cluster.callers.services import CallerServices, WatchableState
-from konik.cluster.clock import MARGIN_MS, Clock, LeaderClock, Scheduler
+from konik.cluster.clock import Clock, LeaderClock, Scheduler
 from konik.cluster.config.address import Address
 from konik.cluster.config.resources import DEFAULT_MEMORY, DEFAULT_SHARES, Memory, TenantShares
 from konik.cluster.consensus.driver import Driver
@@ -167,6 +167,7 @@ class Services:
         """Stops all services. Nothing is applied or sent afterwards."""
         self.driver.stop()
         self.maintenance.duties.follow()
+        self.maintenance.time.follow()
         self.courier.follow()
         self.maintenance.clock_offsets.stop()
         self.applier.stop()
@@ -184,13 +185,8 @@ class Services:
 
     @property
     def now_ms(self) -> int:
-        """The time with which clients date request ids, in milliseconds: that of the last entry, unless it is old.
-
-        An idle leader gives its clock's time, less a margin. The next leader's clock may be behind, and an id that is
-        dated after its entry is refused.
-        """
-        leader_clock = self.callers.proposer.leader_clock
-        return max(self.machine.time_ms, 0 if leader_clock is None else leader_clock.now_ms() - MARGIN_MS)
+        """See `ReplicaTime.now_ms`."""
+        return self.maintenance.time.now_ms
 
     @property
     def leader_elsewhere(self) -> str | None:
@@ -211,6 +207,7 @@ class Services:
         self.leader = core.leader
         if core.role is not Role.LEADER:
             self.maintenance.duties.follow()
+            self.maintenance.time.follow()
             self.courier.follow()
             self.callers.proposer.follow(core.leader)
         self.callers.reads.on_leader_change(core.leader)
@@ -222,6 +219,7 @@ class Services:
         """Handles a new or lost connection to `peer`. Frames in flight on a lost connection are lost too."""
         if up:
             self.maintenance.note_addresses()  # its Hello may have another address
+            self.maintenance.time.on_connected(peer)
         if up and peer == self.leader:
             self.callers.proposer.resend()
             self.callers.reads.on_leader_change(self.leader)
@@ -271,6 +269,7 @@ class Services:
         core = self.driver.core
         if core.role is Role.LEADER and core.term == term:
             self.callers.proposer.lead(LeaderClock(self.machine.time_ms, self._clock.monotonic, self._clock.wall))
+            self.maintenance.time.lead()
             self.maintenance.duties.lead()
             self.courier.lead()
 

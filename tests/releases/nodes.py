@@ -21,8 +21,6 @@ def serving(cluster, wall, *flags, command=SERVER):
     cluster.whole()
     with closing(Api(node.client)) as api:
         if isinstance(cluster, PartitionedCluster):
-            # Until a gateway hears from the new leaders, it dates request ids with the time before the downtime.
-            eventually(lambda: api.cluster_time() > wall - 60, "the gateway knows the time")
             api.settle = lambda: _settle(cluster.http[node.name])
         api.settle()
         yield api

@@ -24,7 +24,7 @@ from pathlib import Path
 import grpc
 
 from tests.processes.partitioned import PartitionedCluster, children_of
-from tests.processes.server_processes import Cluster
+from tests.processes.server_processes import Cluster, eventually
 from tests.releases import finishing, nodes
 from tests.releases.history import FORMAT_0, RELEASES, SINCE_0_2, release
 from tests.releases.recording import questions, scenario, waiting
@@ -121,6 +121,9 @@ class Recorder:
     @contextmanager
     def _serving(self, cluster, wall, *flags):
         with nodes.serving(cluster, wall, *flags, command=(str(self._old.konik), "server")) as api:
+            if isinstance(cluster, PartitionedCluster):
+                # A gateway of 0.2.0 dates request ids with the time before the downtime until it meets the leaders.
+                eventually(lambda: api.cluster_time() > wall - 60, "the gateway knows the time")
             time.sleep(SETTLE_SECONDS)
             yield api
             time.sleep(SETTLE_SECONDS)

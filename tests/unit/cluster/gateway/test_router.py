@@ -15,7 +15,7 @@ from konik.cluster.clock import MARGIN_MS, SystemClock
 from konik.cluster.config.resources import Memory
 from konik.cluster.gateway import router as module
 from konik.cluster.gateway.router import Router
-from konik.cluster.links.cluster_time import LAG_MS_MAX
+from konik.cluster.maintenance.replica_time import LAG_MS_MAX
 from konik.cluster.replica.frontend import DRAINING, HELD_CALL_BYTES, Call
 from konik.statemachine.entry import DONE, ClientId, Result, ok
 from konik.statemachine.rejection import Code

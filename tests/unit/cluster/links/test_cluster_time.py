@@ -3,7 +3,8 @@ from types import SimpleNamespace
 import pytest
 
 from konik.cluster.clock import MARGIN_MS
-from konik.cluster.links.cluster_time import LAG_MS_MAX, ClusterTime
+from konik.cluster.links.cluster_time import ClusterTime
+from konik.cluster.maintenance.replica_time import LAG_MS_MAX
 from konik.cluster.partitions.interface import ReplicaStatus
 
 START_MS, HOUR_MS = 1_000_000_000, 3_600_000
