@@ -1,4 +1,4 @@
-"""Migrates data of format 0, which release 6bd31b8 stored, to format 1.
+"""Migrates the data of release 0.1.0 (format 0) to format 1.
 
 The log, the store and peer admission recognise format 0 in order to refuse it. Only this package reads it.
 

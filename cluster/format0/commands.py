@@ -49,7 +49,7 @@ _UNIMPLEMENTED: Final = frozenset(
     + ("MapBuilder", "LHPath", "InterruptDef", "ThreadRetentionPolicy", "WorkflowRetentionPolicy")
     + ("ParentWfSpecReference",)
 )
-"""The protobuf messages that release 6bd31b8 refused anywhere in a request."""
+"""The protobuf messages that 0.1.0 (format 0) refused anywhere in a request."""
 
 _TASK_FAILURES: Final = ("Task execution failed", "Task timed out", "Failed serializing or deserializing Task Output")
 
@@ -85,7 +85,7 @@ def methods() -> Mapping[str, Method]:
 
 
 def _is_unimplemented(message: Message) -> bool:
-    """Returns whether the message uses a feature that release 6bd31b8 did not have."""
+    """Returns whether the message uses a feature that 0.1.0 (format 0) did not have."""
     if isinstance(message, Node) and message.WhichOneof("node") not in _NODE_TYPES:
         return True
     if isinstance(message, ThreadVarDef) and message.access_level == INHERITED_VAR:

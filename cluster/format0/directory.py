@@ -127,7 +127,7 @@ def _require_single_node(config: Config, members: Membership) -> None:
     if list(members.names) != [config.node]:
         raise MigrationRefused(
             f"{config.data_dir} has format 0 and belongs to a cluster of {', '.join(members.names)}. Such a cluster "
-            "cannot be upgraded one node at a time. Nothing was changed. Start this node with release 6bd31b8 again, "
+            "cannot be upgraded one node at a time. Nothing was changed. Start this node with 0.1.0 (format 0) again, "
             "stop all clients, run `konik backup`, stop all nodes, and run `konik restore` of this release on each "
             "node. See docs/operations/upgrading.md"
         )

@@ -70,7 +70,7 @@ class _Replay:
         self._assigned = {(_key(each.task_run_id), each.attempt_number) for each in assigned}
         """Every attempt that was assigned to a worker, at the checkpoint or since."""
         self._invalid_specs: set[str] = set()
-        """The WfSpecs whose latest version is invalid today. Release 6bd31b8 checked less and may have stored it."""
+        """The WfSpecs whose latest version is invalid today. 0.1.0 (format 0) checked less and may have stored it."""
 
     def apply(self, index: int, batch: Batch) -> None:
         pending = iter(batch.commands)
@@ -123,6 +123,6 @@ def _on_error(index: int, command: Command | None, error: Exception) -> None:
 
 def _diverged(index: int, reason: str) -> MigrationRefused:
     return MigrationRefused(
-        f"log entry {index} of format 0 cannot be migrated: {reason}. Nothing was changed. Start the node with release "
-        "6bd31b8, stop its clients and run `konik backup`, which writes a checkpoint. Then upgrade again"
+        f"log entry {index} of format 0 cannot be migrated: {reason}. Nothing was changed. Start the node with "
+        "0.1.0 (format 0), stop its clients and run `konik backup`, which writes a checkpoint. Then upgrade again"
     )

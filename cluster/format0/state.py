@@ -133,7 +133,7 @@ def ticket_key(table: bytes, node: str, nonce: bytes, ticket: Ticket) -> bytes:
 def _unknown(key: bytes) -> UnknownStateFormat:
     return UnknownStateFormat(
         f"the state has an unknown format: it resembles format 0, but has keys that begin with {key!r:.200}. Only "
-        "data that release 6bd31b8 alone has written can be migrated. Restore a backup that 6bd31b8 has taken"
+        "data that 0.1.0 (format 0) alone has written can be migrated. Restore a backup that it has taken"
     )
 
 

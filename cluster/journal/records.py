@@ -13,7 +13,7 @@ from konik.cluster.raft.messages import Entry
 
 # Keys, in the order in which LMDB sorts them.
 CUT = b"cut"  # where the log began after a transaction that only deleted entries
-FORMAT = b"format"  # the data format; missing until a release after 71a44a8 has written to the log
+FORMAT = b"format"  # the data format; missing until 0.2.0 or a later release has written to the log
 FOUNDERS = b"founders"  # the list of members that the log began with
 IDENTITY = b"identity"  # the owner of the directory
 LOG = b"log"  # and an index: an entry

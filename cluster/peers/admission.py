@@ -70,7 +70,7 @@ FORMAT_PROBE: Final = frames.outcome(0, b"", asks=True)
 
 
 def may_store_format_0(hello: Hello) -> bool:
-    """Returns whether the peer must answer `FORMAT_PROBE` first. Releases 6bd31b8 and 71a44a8 send the same Hello."""
+    """Returns whether the peer must answer `FORMAT_PROBE` first. Both releases of 0.1.0 send the same Hello."""
     return hello.version == 1
 
 

@@ -351,8 +351,8 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             probation.deadline.cancel()
             self.connection_errors.warn(
                 probation.hello.node,
-                f"{connection.peer} did not answer the format probe. If this repeats, it runs release 6bd31b8 "
-                "(format 0), which cannot form a cluster with this release. See docs/operations/upgrading.md",
+                f"{connection.peer} did not answer the format probe. If this repeats, it runs 0.1.0 (format 0), "
+                "which cannot form a cluster with this release. See docs/operations/upgrading.md",
             )
         elif connection.peer is not None and self._connections.get(connection.peer) is connection:
             del self._connections[connection.peer]

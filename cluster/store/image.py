@@ -42,7 +42,7 @@ MEMBERS = "members"
 """The key in a checkpoint's `meta` that holds the membership at its index."""
 
 _DATA_FORMAT = "format"
-"""The key in the stored `meta` that names the data format. Release 71a44a8 ignores it."""
+"""The key in the stored `meta` that names the data format. Release 0.1.0 (format 1) ignores it."""
 
 TABLES = range(255)
 """First bytes that a key of the state may have."""
@@ -225,7 +225,7 @@ class Image:
         return None if record is None else _unpack(record)
 
     def names_format(self) -> bool:
-        """Returns whether the checkpoint names its data format. Releases 6bd31b8 and 71a44a8 did not."""
+        """Returns whether the checkpoint names its data format. Neither release of 0.1.0 wrote it."""
         record = self.get(HEAD)
         return record is not None and _DATA_FORMAT in msgpack.unpackb(record)[-1]
 

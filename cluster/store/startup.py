@@ -9,7 +9,7 @@ from konik.cluster.store.image import MAP_BYTES, Checkpoint, Image
 from konik.cluster.store.snapshot import remove_incoming
 from konik.cluster.store.store import Store
 
-# These are the bytes that releases 6bd31b8 and 71a44a8 wrote, so they do not follow `statemachine.keys`.
+# These are the bytes that both releases of 0.1.0 wrote, so they do not follow `statemachine.keys`.
 _PRINCIPALS: Final = b"P", b"Q"
 _PRINCIPAL_INDEX: Final = b"i\x00\x13", b"i\x00\x14"
 
@@ -38,8 +38,8 @@ def open_store(
             _check_owner(path, found, cluster_id, node_id)
             if not accept_format_0 and is_format_0_state(image):
                 raise StoreError(
-                    f"{path} holds a state of format 0 that was never migrated, probably because release 71a44a8 "
-                    "restored a backup of 6bd31b8. Restore that backup again with this release"
+                    f"{path} holds a state of format 0 that was never migrated, probably because 0.1.0 (format 1) "
+                    "restored a backup of 0.1.0 (format 0). Restore that backup again with this release"
                 )
     except BaseException:
         image.close()

@@ -36,7 +36,7 @@ class UnresolvedAnnotation(TaskSignatureError):
 def require_sendable(annotation: Any) -> None:
     """Raises TaskSignatureError, with the reason, if no value of this type can be sent, or if it is a Sequence.
 
-    `round_trip_problem` finds the lesser faults. Release 71a44a8 accepted those, so they only cause a warning.
+    `round_trip_problem` finds the lesser faults. 0.1.0 (format 1) accepted those, so they only cause a warning.
     """
     with _reading(annotation):
         root = shape_of(annotation, Dialect.VARIABLE)

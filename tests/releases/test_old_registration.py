@@ -8,7 +8,7 @@ import pytest
 from tests.processes.server_processes import Cluster
 from tests.releases.history import FORMAT_1, SINCE_0_2, release
 
-FORMAT_2 = SINCE_0_2[0]
+RELEASE_0_2 = SINCE_0_2[0]
 
 PROGRAM = """
 import asyncio, sys
@@ -71,7 +71,7 @@ def run(tmp_path):
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("commit", [FORMAT_1, FORMAT_2])
+@pytest.mark.parametrize("commit", [FORMAT_1, RELEASE_0_2])
 def test_a_restart_with_an_old_sdk_keeps_the_deploy_and_the_rollback(commit, run):
     assert run(commit, "old", "register") == [(0, 0), (0, 0)]
     deployed = run(None, "new", "deploy")
@@ -87,4 +87,4 @@ def test_a_restart_with_an_old_sdk_keeps_the_deploy_and_the_rollback(commit, run
 def test_release_0_2_still_rolls_back_to_a_version_of_the_first_sdk(run):
     run(FORMAT_1, "old", "register")
     deployed = run(None, "new", "deploy")
-    assert run(FORMAT_2, "new", "buy")[0] > deployed[0]
+    assert run(RELEASE_0_2, "new", "buy")[0] > deployed[0]

@@ -137,7 +137,7 @@ async def with_a_peer_of_protocol_1(known_frames: dict[str, Any]) -> AsyncIterat
 async def test_a_peer_of_format_0_is_never_accepted_and_never_heard() -> None:
     with capture_logs() as logs:
         async with with_a_peer_of_protocol_1({}) as (a, _):
-            await complaint(logs, "it runs release 6bd31b8 (format 0)")
+            await complaint(logs, "it runs 0.1.0 (format 0)")
             assert a.reports.empty() and a.memory.directories == {}
 
 
