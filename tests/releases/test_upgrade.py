@@ -177,7 +177,7 @@ def test_a_new_node_does_not_form_a_cluster_with_nodes_of_format_0(tmp_path):
         with Callers([node.client for node in old], WORKFLOW, event=GO) as callers:
             eventually(lambda: all(node.figures.mark_index for node in old), "a state checksum", SECONDS_MAX)
         assert callers.failures == []
-        assert new.logged("it runs 0.1.0 (format 0)")
+        eventually(lambda: new.logged("it runs 0.1.0 (format 0)"), "the new node has probed a peer", SECONDS_MAX)
         assert (new.figures.leader, new.figures.commit_index) == ("", 0)
 
 
