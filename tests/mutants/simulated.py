@@ -351,6 +351,7 @@ _DISASTERS = (
         "if not await Frontend(self._replica.services).is_current(HOLD_SECONDS_MAX):",
         "if False:",
         RESTORATIONS,
+        49,
     ),
     Mutant(
         "what a backup copies is a checkpoint of its own",
