@@ -34,6 +34,7 @@ from konik.statemachine.storage.transaction import Readable, Transaction, View
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import Routing
 from konik.statemachine.values import work
+from konik.statemachine.values.documents import Documents
 from konik.statemachine.values.struct_defs import LATEST
 
 M = TypeVar("M", bound=Message)
@@ -242,6 +243,7 @@ class Context(Reader):
         """The fuel that this transaction has spent. The machine charges it to `budget` at the end."""
         self.redefined: list[bytes] = []
         """The keys of the definitions that this transaction has changed."""
+        self.documents = Documents()
         self._slots: dict[bytes, _Slot] = {}
         self._changed: dict[bytes, _Slot] = {}
 
@@ -338,7 +340,7 @@ class Context(Reader):
 
     def reuse(self, tenant: str) -> "Context":
         """Resets this committed context for the next transaction, which usually needs the same loaded objects."""
-        self.tenant, self.work = tenant, 0
+        self.tenant, self.work, self.documents = tenant, 0, Documents()
         self.sent, self.effects, self.counted, self.bytes_max = [], [], [], limits.OBJECT_BYTES_MAX
         if len(self._slots) > limits.OBJECTS_HELD_MAX:
             self._slots = {}

@@ -20,6 +20,7 @@ from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.values.documents import Documents
 from konik.statemachine.values.errors import EvaluationError, InvalidValue
 from konik.statemachine.values.expressions.mutate import apply_mutations
 from konik.statemachine.values.ingest import ingest
@@ -75,6 +76,10 @@ class Scope:
     def json_path_dialect(self) -> Dialect:
         return Dialect(self._run.plan_of(self._thread).spec.json_path_dialect)
 
+    @property
+    def documents(self) -> Documents:
+        return self._run.context.documents
+
     def spend(self, units: int) -> None:
         self._run.context.spend(units)
 
@@ -120,14 +125,15 @@ def check_inputs(
     for name, variable in plan.variables.items():
         if variable.required and name not in inputs:
             raise invalid(f"the required variable {name} is missing")
-    return {name: _checked(plan, name, inputs[name], struct_defs) for name in plan.variables if name in inputs}
+    return {name: check_input(plan, name, inputs[name], struct_defs) for name in plan.variables if name in inputs}
 
 
 def _names(plan: ThreadPlan) -> str:
     return ", ".join(sorted(plan.variables)) or "none"
 
 
-def _checked(plan: ThreadPlan, name: str, value: VariableValue, struct_defs: StructDefs) -> VariableValue:
+def check_input(plan: ThreadPlan, name: str, value: VariableValue, struct_defs: StructDefs) -> VariableValue:
+    """Like `check_inputs`, for the value of one declared variable."""
     try:
         return ingest(value, plan.variables[name].var_def.type_def, f"variable {name}", struct_defs)
     except InvalidValue as error:

@@ -48,21 +48,23 @@ def json_elements(text: str) -> int:
 
 
 def of_passing(value: VariableValue) -> int:
-    """The work of copying a value. For JSON it includes parsing, which most of its uses need."""
+    """The work of copying a value."""
     match case := value.WhichOneof("value"):
         case "json_obj" | "json_arr":
-            text = getattr(value, case)
-            return len(text) // COPIED_BYTES_PER_UNIT + json_elements(text)
+            return len(getattr(value, case)) // COPIED_BYTES_PER_UNIT
         case "int" | "double" | "bool" | None:
             return 0
     return value.ByteSize() // COPIED_BYTES_PER_UNIT
 
 
-def of_walking(value: VariableValue) -> int:
-    """The further work of comparing, changing or serialising all parts of a value."""
+def of_walking(value: VariableValue, *, parses: bool = True) -> int:
+    """The further work of comparing, changing or serialising all parts of a value.
+
+    Without `parses`, JSON is handled as a string, and has no parts.
+    """
     match case := value.WhichOneof("value"):
-        case "json_obj" | "json_arr":
-            return json_elements(getattr(value, case)) * PER_WRITTEN_ELEMENT
+        case "json_obj" | "json_arr" if parses:
+            return json_elements(getattr(value, case)) * (1 + PER_WRITTEN_ELEMENT)
         case "array" | "map" | "struct":
             return value.ByteSize() // WALKED_BYTES_PER_UNIT
     return 0

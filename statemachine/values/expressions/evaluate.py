@@ -7,18 +7,19 @@ from konik.api.pb.enums_pb2 import STR
 from konik.api.pb.expressions_pb2 import InlineStructBuilder, InlineStructFieldValue, LHPath, VariableAssignment
 from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.struct_def_pb2 import StructDef
-from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.values_pb2 import IN, NOT_IN, VariableValue
 from konik.api.pb.wf_spec_pb2 import LegacyEdgeCondition
 from konik.statemachine.values import work
 from konik.statemachine.values.casts import cast
 from konik.statemachine.values.containers import items
+from konik.statemachine.values.documents import DocumentScope
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.builders import build_map, build_struct
 from konik.statemachine.values.expressions.compare import compare
 from konik.statemachine.values.expressions.operate import operate
 from konik.statemachine.values.expressions.paths import read_json_path, read_lh_path
 from konik.statemachine.values.json_path.dialects import Dialect
-from konik.statemachine.values.struct_defs import StructDefs, name_of
+from konik.statemachine.values.struct_defs import name_of
 from konik.statemachine.values.text.format_string import fill
 from konik.statemachine.values.types import LEAF
 from konik.statemachine.values.value import kind, kind_name, of_bool, of_int, of_str
@@ -26,7 +27,7 @@ from konik.statemachine.values.value import kind, kind_name, of_bool, of_int, of
 MISSING_SOURCE: Final = "VariableAssignment passed with missing source"
 
 
-class Scope(StructDefs, Protocol):
+class Scope(DocumentScope, Protocol):
     """The values that a thread can read. A missing variable or output raises EvaluationError."""
 
     def variable(self, name: str) -> VariableValue:
@@ -55,11 +56,16 @@ def evaluate(assignment: VariableAssignment, scope: Scope) -> VariableValue:
         raise EvaluationError(f"{_name(assignment)}: {error}") from error
 
 
-def _operand(assignment: VariableAssignment, scope: Scope) -> VariableValue:
-    """Like `evaluate`, for a value whose parts are then visited."""
+def _operand(assignment: VariableAssignment, scope: Scope, *, parses: bool = False) -> VariableValue:
+    """Like `evaluate`, for a value whose parts are then visited. JSON counts only if the operation `parses` it."""
     value = evaluate(assignment, scope)
-    scope.spend(work.of_walking(value))
+    scope.spend(work.of_walking(value, parses=parses))
     return value
+
+
+def evaluate_items(assignment: VariableAssignment, scope: Scope) -> list[VariableValue]:
+    """Like `evaluate`, for a list. Raises EvaluationError for any other value."""
+    return items(_operand(assignment, scope, parses=True))
 
 
 def _converted(assignment: VariableAssignment, value: VariableValue, scope: Scope) -> VariableValue:
@@ -69,7 +75,7 @@ def _converted(assignment: VariableAssignment, value: VariableValue, scope: Scop
     elif assignment.HasField("lh_path"):
         value = read_lh_path(value, selectors(assignment.lh_path, scope), scope)
     if assignment.HasField("target_type"):
-        scope.spend(work.of_walking(value))
+        scope.spend(work.of_walking(value, parses=False))
         value = cast(value, assignment.target_type)
     return value
 
@@ -88,7 +94,8 @@ def _name(assignment: VariableAssignment) -> str:
 def condition(of: VariableAssignment | LegacyEdgeCondition, scope: Scope) -> bool:
     """Whether a condition holds. Raises EvaluationError if it cannot be evaluated or does not give a BOOL."""
     if isinstance(of, LegacyEdgeCondition):
-        left, right = _operand(of.left, scope), _operand(of.right, scope)
+        parses = of.comparator in (IN, NOT_IN)
+        left, right = _operand(of.left, scope, parses=parses), _operand(of.right, scope, parses=parses)
         return compare(of.comparator, left, right)
     value = evaluate(of, scope)
     if not value.HasField("bool"):
@@ -127,7 +134,8 @@ def _format(assignment: VariableAssignment, scope: Scope) -> VariableValue:
 
 def _expression(assignment: VariableAssignment, scope: Scope) -> VariableValue:
     expression = assignment.expression
-    left, right = _operand(expression.lhs, scope), _operand(expression.rhs, scope)
+    parses = expression.HasField("mutation_type") or expression.comparator in (IN, NOT_IN)
+    left, right = _operand(expression.lhs, scope, parses=parses), _operand(expression.rhs, scope, parses=parses)
     match expression.WhichOneof("operation"):
         case "comparator":
             return of_bool(compare(expression.comparator, left, right))
@@ -138,7 +146,7 @@ def _expression(assignment: VariableAssignment, scope: Scope) -> VariableValue:
 
 
 def _size(assignment: VariableAssignment, scope: Scope) -> VariableValue:
-    operand = _operand(assignment.size_of.operand, scope)
+    operand = _operand(assignment.size_of.operand, scope, parses=True)
     if kind(operand) == STR:
         return of_int(len(operand.str.encode("utf-16-le")) // 2)
     try:

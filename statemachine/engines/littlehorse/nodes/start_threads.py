@@ -9,8 +9,7 @@ from konik.statemachine.names import INPUT
 from konik.statemachine.runs import variables
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope
-from konik.statemachine.values.containers import items
-from konik.statemachine.values.expressions.evaluate import evaluate
+from konik.statemachine.values.expressions.evaluate import evaluate, evaluate_items
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import of_int
 
@@ -19,33 +18,32 @@ def _start_one(at: At) -> None:
     node, started = at.plan.node.start_thread, at.node_run.start_thread
     started.thread_spec_name = node.thread_spec_name
     threads.require_capacity(at.run, 1)
-    inputs = _inputs(at, node.variables)
-    started.child_thread_id = _start(at, node.thread_spec_name, inputs)
+    plan = at.run.plan_of(at.thread).threads[node.thread_spec_name]
+    inputs = variables.check_inputs(plan, _inputs(at, node.variables), at.run.context)
+    started.child_thread_id = threads.start_child(at.run, plan, at.thread, inputs)
     at.run.save_node_run(at.node_run)
 
 
 def _start_one_for_each(at: At) -> None:
     node, started = at.plan.node.start_multiple_threads, at.node_run.start_multiple_threads
     started.thread_spec_name = node.thread_spec_name
-    takes_item = INPUT in at.run.plan_of(at.thread).threads[node.thread_spec_name].variables
-    each = items(evaluate(node.iterable, Scope(at.run, at.thread)))
+    plan = at.run.plan_of(at.thread).threads[node.thread_spec_name]
+    each = evaluate_items(node.iterable, Scope(at.run, at.thread))
     threads.require_capacity(at.run, len(each))
+    inputs: dict[str, VariableValue] | None = None
     for item in each:
-        inputs = _inputs(at, node.variables)
-        if takes_item:
-            inputs[INPUT] = item
-        started.child_thread_ids.append(_start(at, node.thread_spec_name, inputs))
+        own = {INPUT: item} if INPUT in plan.variables else {}
+        if inputs is None:  # The other inputs are the same for every thread.
+            inputs = variables.check_inputs(plan, _inputs(at, node.variables) | own, at.run.context)
+        elif own:
+            inputs[INPUT] = variables.check_input(plan, INPUT, item, at.run.context)
+        started.child_thread_ids.append(threads.start_child(at.run, plan, at.thread, inputs))
     at.run.save_node_run(at.node_run)
 
 
 def _inputs(at: At, assignments: Mapping[str, VariableAssignment]) -> dict[str, VariableValue]:
     scope = Scope(at.run, at.thread)
     return {name: evaluate(assignments[name], scope) for name in sorted(assignments)}
-
-
-def _start(at: At, name: str, inputs: Mapping[str, VariableValue]) -> int:
-    plan = at.run.plan_of(at.thread).threads[name]
-    return threads.start_child(at.run, plan, at.thread, variables.check_inputs(plan, inputs, at.run.context))
 
 
 def _number(at: At) -> VariableValue:

@@ -15,9 +15,8 @@ from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.values import types, work
 from konik.statemachine.values.casts import coerce
-from konik.statemachine.values.containers import items
 from konik.statemachine.values.errors import EvaluationError
-from konik.statemachine.values.expressions.evaluate import evaluate
+from konik.statemachine.values.expressions.evaluate import evaluate, evaluate_items
 from konik.statemachine.values.value import is_null
 
 _Entry = WaitForThreadsRun.WaitForThread
@@ -39,7 +38,7 @@ def _arrive(at: At) -> None:
 def _numbers(at: At) -> list[int]:
     node, scope = at.plan.node.wait_for_threads, Scope(at.run, at.thread)
     if node.HasField("thread_list"):
-        values = items(evaluate(node.thread_list, scope))
+        values = evaluate_items(node.thread_list, scope)
     else:
         values = [evaluate(thread.thread_run_number, scope) for thread in node.threads.threads]
     scope.spend(len(values) * work.PER_STEP)

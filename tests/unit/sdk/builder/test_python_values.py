@@ -15,6 +15,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import ThreadBuilder, Workflow, WorkflowError, from_value, to_value
 from konik.sdk.builder import FormatString
 from konik.sdk.builder.expressions import assignment_of
+from konik.statemachine.values.documents import Documents
 from konik.statemachine.values.expressions.evaluate import evaluate
 from konik.statemachine.values.json_path.dialects import Dialect
 
@@ -37,6 +38,7 @@ class Given:
 
     def __init__(self, values: tuple[Any, ...]) -> None:
         self._values = values
+        self.documents = Documents()
 
     def variable(self, name: str) -> VariableValue:
         return to_value(self._values[int(name)])

@@ -8,6 +8,7 @@ import pytest
 from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine.values.documents import Documents
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.json_path.dialects import Dialect
 from tests.unit.statemachine.known_struct_defs import STRUCT_DEFS
@@ -17,6 +18,7 @@ from tests.unit.statemachine.known_struct_defs import STRUCT_DEFS
 class DictScope:
     variables: Mapping[str, VariableValue] = field(default_factory=dict)
     outputs: Mapping[str, VariableValue] = field(default_factory=dict)
+    documents: Documents = field(default_factory=Documents)
 
     def variable(self, name: str) -> VariableValue:
         if name not in self.variables:
