@@ -244,12 +244,42 @@ class Context(Reader):
         self.redefined: list[bytes] = []
         """The keys of the definitions that this transaction has changed."""
         self.documents = Documents()
+        self.step = 0
+        """The number of the step that is to blame if the work exceeds its limit now. 0 stands for none."""
+        self.failing_step = 0
+        """If this transaction repeats one that has exceeded the limit, the `step` of that one."""
+        self._steps = 0
+        self._work_due = 0
+        self._work_due_by_key: dict[bytes, int] = {}
         self._slots: dict[bytes, _Slot] = {}
         self._changed: dict[bytes, _Slot] = {}
 
     def send(self, kind: Sendable[M], request: M) -> None:
         """Sends a message to another object. It is delivered after this transaction has committed."""
         self.sent.append(Sent(self.tenant, kind.name, request))
+
+    def expect_work(self, key: bytes, units: int) -> None:
+        """Announces roughly what the next flush will spend on the object under `key`."""
+        self._work_due += units - self._work_due_by_key.get(key, 0)
+        self._work_due_by_key[key] = units
+
+    def has_spent_slice(self) -> bool:
+        """Whether a WfRun must leave its next step to a later entry."""
+        return self.work + self._work_due > limits.WORK_PER_PHASE_MAX and version.WORK_LIMITS.is_active(self.txn)
+
+    def begin_step(self, node_name: str) -> None:
+        """Attributes the following work to a graph node. Raises Rejection if that work has turned out to be too much.
+
+        WorkExceeded can interrupt any change, so no step can catch it. Instead the machine rolls the transaction back,
+        and repeats it with `failing_step`. That step then fails before it has changed anything.
+        """
+        self._steps += 1
+        if self._steps == self.failing_step:
+            self.work += limits.WORK_PER_PHASE_MAX + 1  # No further step may follow in this transaction.
+            raise Rejection(Code.RESOURCE_EXHAUSTED, work.too_much(f"node {node_name}"))
+        # A step that has spent more than a slice keeps the blame, so that the repetition is cheap.
+        if self.work + self._work_due <= 2 * limits.WORK_PER_PHASE_MAX:
+            self.step = self._steps
 
     def enter(self, tenant: str) -> None:
         """Switches to another tenant. Objects saved so far are flushed first, so they are indexed in their own."""
@@ -323,6 +353,8 @@ class Context(Reader):
         """Writes the changed objects and their index entries into the transaction."""
         if not self._changed:
             return
+        if self._work_due:
+            self._work_due, self._work_due_by_key = 0, {}
         changed, self._changed = self._changed, {}
         for key, slot in changed.items():
             self._write(key, slot)
@@ -341,6 +373,7 @@ class Context(Reader):
     def reuse(self, tenant: str) -> "Context":
         """Resets this committed context for the next transaction, which usually needs the same loaded objects."""
         self.tenant, self.work, self.documents = tenant, 0, Documents()
+        self.step = self.failing_step = self._steps = 0
         self.sent, self.effects, self.counted, self.bytes_max = [], [], [], limits.OBJECT_BYTES_MAX
         if len(self._slots) > limits.OBJECTS_HELD_MAX:
             self._slots = {}

@@ -122,7 +122,13 @@ WORK_PER_TRANSACTION_MAX = 10_000_000
 """The work of one transaction or query outside programs, in the units of `values/work.py`."""
 
 WORK_PER_PHASE_MAX = 2_000_000
-"""The work after which an entry leaves the remaining timers and messages of a phase to later entries."""
+"""The work after which an entry leaves the remaining timers and messages of a phase to later entries.
+
+It is also the slice after which a transaction leaves the remaining steps of a WfRun to a later one.
+"""
+
+SUSPENDED_LOOK_MS = 1_000
+"""The interval at which a timer checks whether a suspended WfRun has continued."""
 
 SPOOL_RECORDS_MAX = 100_000
 SPOOL_BYTES_MAX = 256 << 20

@@ -66,14 +66,11 @@ from konik.statemachine.storage.tables import DEFERRED
 from konik.statemachine.storage.transaction import View
 from konik.statemachine.timing import timers
 from konik.statemachine.topology import routes, routing
-from konik.statemachine.values.work import WorkExceeded
+from konik.statemachine.values.work import WorkExceeded, too_much
 
 _INTERNAL = "An unexpected internal error occurred; the log of the server has the details."
 
-_TOO_MUCH_WORK = (
-    f"the request or step needs more than {limits.WORK_PER_TRANSACTION_MAX:,} units of work at once; use fewer or "
-    "smaller values, or compute them in a task"
-)
+_TOO_MUCH_WORK = too_much("the request or step")
 
 _PROCESS_ERRORS = (MemoryError, OSError, version.UnknownVersion)
 """Errors of the process, not of one transaction. The node must stop before the entry counts as applied."""
@@ -430,7 +427,8 @@ class Machine:
         """Runs a transaction that has no caller, such as a timer or a message.
 
         If it is rejected, `otherwise` runs in a second transaction with the reason. That one may exceed the size limit
-        a little, so that it can record the failure in an object that is full.
+        a little, so that it can record the failure in an object that is full. If one step of a WfRun has needed too
+        much work, the transaction is first repeated so that only this step fails (`Context.begin_step`).
 
         Returns the context of the transaction that committed, or an empty context if none did.
         """
@@ -439,6 +437,10 @@ class Machine:
             return context
         except Rejection as rejection:
             refusal, reason = rejection, rejection.message
+        if isinstance(refusal.__cause__, WorkExceeded) and context.step and not context.failing_step:
+            repeated = self._context(context.tenant, "", context.now_ms, progress.index, progress.used)
+            repeated.failing_step = context.step
+            return self._transact_or_recover(progress, repeated, act, subject, otherwise)
         if otherwise is not None:
             context = self._context(context.tenant, "", context.now_ms, progress.index, progress.used)
             context.bytes_max += limits.RESERVE_BYTES
@@ -467,7 +469,7 @@ class Machine:
             progress.work += context.work
             self._charge(context)
             if isinstance(error, WorkExceeded):
-                raise Rejection(Code.RESOURCE_EXHAUSTED, _TOO_MUCH_WORK) from None
+                raise Rejection(Code.RESOURCE_EXHAUSTED, _TOO_MUCH_WORK) from error
             raise
         except Exception as error:
             context.roll_back()

@@ -79,7 +79,7 @@ SUPERSEDED_REGISTRATION: Final = Change(3)
 A WfSpec without a module may have a fingerprint, with which a rollback marks its copy.
 """
 WORK_LIMITS: Final = Change(3)
-"""The work of a transaction outside programs has a limit, and an entry defers what follows much work."""
+"""The work of a transaction outside programs has a limit. An entry defers what follows much work, also within a run."""
 LANGUAGE_VERSIONS: Final = Change(3)
 """A module can state its language version. See `programs/language.py`."""
 

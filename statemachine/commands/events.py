@@ -135,8 +135,14 @@ def _content(context: Context, event_def: ExternalEventDef, content: VariableVal
 
 @timers.on("event_retention")
 def _on_event_expired(context: Context, subject: ExternalEventId, created_ms: int) -> None:
-    event = context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, subject))
-    if event is not None and not event.claimed and milliseconds(event.created_at) == created_ms:
+    key = external_event_key(context.tenant, subject)
+    event = context.load(EXTERNAL_EVENTS, key)
+    if event is None or event.claimed or milliseconds(event.created_at) != created_ms:
+        return
+    if wf_runs.is_suspended(context, subject.wf_run_id):
+        timer = Timer(event_retention=subject, subject_created_ms=created_ms)
+        timers.start(context, context.now_ms + limits.SUSPENDED_LOOK_MS, key, timer)
+    else:
         external_events.forget_unclaimed(context, event)
 
 

@@ -89,10 +89,12 @@ def _on_retention_expired(context: Context, wf_run_id: WfRunId, ended_ms: int) -
     if wf_run is None or wf_run.status not in TERMINAL or milliseconds(wf_run.end_time) != ended_ms:
         return
     run = wf_runs.find(context, wf_run_id)
-    if run is None or not run.plan.semantics.owns_children:
+    timer = Timer(wf_run_retention=wf_run_id, subject_created_ms=ended_ms)
+    if wf_run.HasField("parent_trigger") and wf_runs.is_suspended(context, wf_run_id.parent_wf_run_id):
+        timers.start(context, context.now_ms + limits.SUSPENDED_LOOK_MS, wf_run_key(context.tenant, wf_run_id), timer)
+    elif run is None or not run.plan.semantics.owns_children:
         delete(context, wf_run_id)
     elif _is_awaited(run):
-        timer = Timer(wf_run_retention=wf_run_id, subject_created_ms=ended_ms)
         timers.start(context, context.now_ms + limits.AWAITED_CHILD_LOOK_MS, run.prefix + keys.PART_WF_RUN, timer)
     else:
         _delete_with_children(run, NodeRunId(wf_run_id=wf_run_id))

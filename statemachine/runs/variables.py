@@ -20,6 +20,7 @@ from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.values import work
 from konik.statemachine.values.documents import Documents
 from konik.statemachine.values.errors import EvaluationError, InvalidValue
 from konik.statemachine.values.expressions.mutate import apply_mutations
@@ -171,7 +172,16 @@ def _create(run: Run, thread: ThreadRun, declared: ThreadVarDef, given: Variable
     set_timestamp(variable.created_at, run.now_ms)
     variable.wf_spec_id.CopyFrom(thread.wf_spec_id)
     variable.masked = declared.var_def.type_def.masked or run.wf_run.masked
-    run.context.create(VARIABLES, run.prefix + variable_part(thread.number, name), variable)
+    key = run.prefix + variable_part(thread.number, name)
+    run.context.create(VARIABLES, key, variable)
+    _expect_indexing(run, key, name, variable.value)
+
+
+def _expect_indexing(run: Run, key: bytes, name: str, value: VariableValue) -> None:
+    """Index entries are written by the next flush, but their work belongs to the step that has set the value."""
+    declared = run.plan.variables.get(name)
+    if declared is not None and (declared.searchable or declared.json_indexes):
+        run.context.expect_work(key, work.json_elements(value.json_obj or value.json_arr) * work.PER_INDEX_ENTRY)
 
 
 def _initial(run: Run, default: VariableValue, given: VariableValue | None) -> VariableValue:
@@ -243,6 +253,7 @@ def assign(run: Run, scope: Scope, values: Mapping[str, VariableValue]) -> None:
         binding.variable.ClearField("value")
         binding.variable.value.CopyFrom(value)
         run.context.save(VARIABLES, binding.key, binding.variable)
+        _expect_indexing(binding.run, binding.key, name, value)
         engine_of(binding.run.plan).on_assigned(binding.run, name, by=run)
         if not binding.is_private:
             variable_waiters.notify(run.context, binding.variable.id)

@@ -324,6 +324,14 @@ def find(context: Context, wf_run_id: WfRunId) -> Run | None:
     return Run(context, prefix, wf_run, plan)
 
 
+def is_suspended(context: Context, wf_run_id: WfRunId) -> bool:
+    """Whether the WfRun is in the middle of an advance, and has yet to look at what arrived meanwhile.
+
+    A timer that would take such an arrival away must wait for `limits.SUSPENDED_LOOK_MS`, and then ask again.
+    """
+    return context.txn.get(keys.wf_run(context.tenant, wf_run_id) + keys.PART_SUSPENSION) is not None
+
+
 def require(context: Context, wf_run_id: WfRunId) -> Run:
     """Returns the WfRun.
 

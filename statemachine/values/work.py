@@ -9,6 +9,7 @@ Every number in this file is replicated behaviour: changing one needs a new stat
 from typing import Final, Protocol
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits
 
 PER_STEP: Final = 60
 """Starting a NodeRun."""
@@ -32,7 +33,7 @@ WALKED_BYTES_PER_UNIT: Final = 2
 
 
 class WorkExceeded(Exception):
-    """A transaction has exceeded its limit, and is rolled back. It is no Rejection, so that no workflow handles it."""
+    """A transaction has exceeded its limit, and is rolled back. It is no Rejection, which a step would catch."""
 
 
 class WorkMeter(Protocol):
@@ -40,6 +41,14 @@ class WorkMeter(Protocol):
 
     def spend(self, units: int) -> None:
         """Raises WorkExceeded."""
+
+
+def too_much(what: str) -> str:
+    """Returns the error message for a request or a graph node that has exceeded the limit."""
+    return (
+        f"{what} exceeds the limit of {limits.WORK_PER_TRANSACTION_MAX:,} units of work; use fewer or smaller values, "
+        "or compute them in a task"
+    )
 
 
 def json_elements(text: str) -> int:

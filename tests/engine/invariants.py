@@ -182,6 +182,7 @@ def check_rest(view: MemoryView) -> None:
         context = Context(view, Plans(), TENANT, "", meta.now_ms(view), 0, 0)
         run = wf_runs.find(context, wf_run.id)
         assert run is not None
+        assert not wf_runs.is_suspended(context, wf_run.id), f"no message will continue {key!r}"
         advance.advance(run)
         context.flush()
         moved = {key for key, value in context.txn._writes.items() if view.get(key) != value}

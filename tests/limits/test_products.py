@@ -68,6 +68,20 @@ def mutations_of_a_large_document():
 
 
 @shape
+def changes_and_reads_of_a_large_document():
+    change = {**assignment("list", ONE), "lhs_json_path": "$[0]"}
+    return run(mutating(*[change, assignment("n", variable("list", json_path="$[0]"))] * 1_500), list=NUMBERS)
+
+
+@shape
+def an_excessive_step_after_almost_two_slices():
+    append = {"lhs_name": "list", "operation": "ADD", "rhs_assignment": ONE}
+    task = {"task_def_id": {"name": "work"}, "variables": [{"size_of": {"operand": variable("list")}}]}
+    form = {**FORM["user_task"], "actions": [{"task": {"task": task}, "delay_seconds": task["variables"][0]}] * 1_000}
+    return run(mutating(*[append] * 3), mutating(*[append] * 3), {"user_task": form}, list=NUMBERS)
+
+
+@shape
 def comparisons_of_a_large_array():
     contains = {"condition": {"expression": {"comparator": "IN", "lhs": literal(int=2), "rhs": variable("array")}}}
     node = {"nop": {}, "outgoing_edges": [{}]}
@@ -310,7 +324,7 @@ def applied(name):
         for method, sent in SHAPES[name]():
             assert result is None or result.code is Code.OK, result.message
             result = meter.send(method, sent.SerializeToString())
-        meter.wait(0, 1)
+        meter.wait(0, 1, 0, 0)
         return result.code, result.message
 
     return scenario

@@ -10,6 +10,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
+from tests.engine.reading import last_failure, run_of, variable
 from tests.engine.workshop import Cluster
 from tests.limits.examples import request
 
@@ -23,13 +24,13 @@ def low_limits(monkeypatch):
 
 
 def reading(count, **settings):
-    """A cluster whose workflow sleeps, and then reads a document `count` times."""
+    """A cluster whose workflow sleeps, and then adds up a document `count` times in one step."""
 
     def entrypoint(thread):
-        numbers, first = thread.add_variable("numbers", JSON_ARR), thread.declare_int("first")
+        numbers, total = thread.add_variable("numbers", JSON_ARR), thread.declare_double("total")
         thread.sleep(1)
         for _ in range(count):
-            first.assign(numbers.with_json_path("$.[0]"))
+            total.assign(numbers.with_json_path("$.sum()"))
 
     cluster = Cluster(**settings)
     cluster.put_workflow(entrypoint)
@@ -40,12 +41,63 @@ def statuses(cluster, ids):
     return [cluster.get("GetWfRun", WfRunId(id=id), WfRun).status for id in ids]
 
 
-def test_a_step_with_too_much_work_fails_its_run_and_says_why():
+def skip(cluster):
+    cluster.call("RescueThreadRun", request("RescueThreadRun", wf_run_id={"id": "run"}, skip_current_node=True))
+    cluster.settle()
+
+
+def test_a_step_with_too_much_work_fails_its_node_and_can_be_skipped():
     cluster = reading(100)
     cluster.start(numbers=NUMBERS)
     cluster.wait(1)
-    run = cluster.get("GetWfRun", WfRunId(id="run"), WfRun)
-    assert run.status == ERROR and "units of work" in run.thread_runs[0].error_message
+    cluster.settle()
+    failure = last_failure(cluster, 0, 1)
+    assert statuses(cluster, ["run"]) == [ERROR] and failure.failure_name == "VAR_SUB_ERROR"
+    assert failure.message.startswith("node 1-sleep-SLEEP exceeds the limit of 100,000 units of work")
+    skip(cluster)
+    assert statuses(cluster, ["run"]) == [COMPLETED]
+
+
+def test_a_node_that_starts_too_much_starts_nothing_and_its_handler_runs():
+    def entrypoint(thread):
+        numbers, n = thread.add_variable("numbers", JSON_ARR), thread.declare_int("n", default_value=0)
+        n.assign(n.add(1))
+        thread.spawn_thread_for_each(numbers, lambda child: None, "child")
+        thread.spawn_thread(lambda handler: n.assign(n.add(10)), "handler")
+
+    def handled(spec):
+        nodes = spec.thread_specs["entrypoint"].nodes
+        (name,) = (name for name in nodes if nodes[name].HasField("start_multiple_threads"))
+        nodes[name].failure_handlers.add(handler_spec_name="handler", specific_failure="VAR_ERROR")
+
+    cluster = Cluster()
+    cluster.put_workflow(entrypoint, change=handled)
+    cluster.start(numbers=VariableValue(json_arr=json.dumps([0] * 2_000)))
+    cluster.settle()
+    assert statuses(cluster, ["run"]) == [COMPLETED] and variable(cluster, "n").int == 21
+    assert run_of(cluster).greatest_threadrun_number == 2
+
+
+def indexing(steps, lists_per_step):
+    def entrypoint(thread):
+        numbers = thread.add_variable("numbers", JSON_ARR)
+        for step in range(steps):
+            copies = [thread.declare_json_arr(f"v{step}-{number}").searchable() for number in range(lists_per_step)]
+            thread.do_if(
+                numbers.is_not_equal_to(None), lambda _, copies=copies: [each.assign(numbers) for each in copies]
+            )
+
+    cluster = Cluster()
+    cluster.put_workflow(entrypoint)
+    cluster.start(numbers=NUMBERS)
+    cluster.settle()
+    return cluster
+
+
+def test_the_work_of_indexing_belongs_to_the_step_that_assigns():
+    assert statuses(indexing(steps=6, lists_per_step=1), ["run"]) == [COMPLETED]
+    cluster = indexing(steps=1, lists_per_step=6)
+    assert "node 1-nop-NOP exceeds the limit" in run_of(cluster).thread_runs[0].error_message
 
 
 def test_a_command_with_too_much_work_is_refused_and_changes_nothing():

@@ -21,19 +21,24 @@ Invariants:
 * Every started thread has a NodeRun at its current position. A RUNNING thread whose NodeRun has a failure has been
   through a failure handler. It leaves that node without the edge's mutations, because there is no output.
 * A NodeFailure, EvaluationError or Rejection in a step fails that NodeRun, and not the transaction.
-* When `advance` returns, calling it again changes nothing. A spurious wake-up is therefore harmless, but a missing one
+* When an advance has ended, another one changes nothing. A spurious wake-up is therefore harmless, but a missing one
   leaves the WfRun stuck.
 * The number of passes is limited. A loop that never waits fails its WfRun, because it would block the applier.
+* An advance that has spent its slice of work is suspended between two steps, and a later entry continues it at the same
+  point of its pass. Wake-ups that arrive meanwhile take effect after it, as if it had not been suspended.
 """
 
 from collections.abc import Callable
 
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, HALTING, RUNNING, LHStatus
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.littlehorse import failure_handlers, halts, interrupts, migration, threads
+from konik.statemachine.context import Context
+from konik.statemachine.engines.littlehorse import failure_handlers, halts, interrupts, migration, suspension, threads
+from konik.statemachine.engines.littlehorse.suspension import AFTER_ALL_THREADS, Progress
 from konik.statemachine.rejection import Rejection
-from konik.statemachine.runs import starts, variables
+from konik.statemachine.runs import dispatch, starts, variables, wf_runs
 from konik.statemachine.runs.failures import NodeFailure, as_failure
 from konik.statemachine.runs.node_type import NODE_TYPES, At
 from konik.statemachine.runs.variables import Scope
@@ -43,6 +48,9 @@ from konik.statemachine.values import work
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition
 
+_WAITS_FOR_WAKE_UP = frozenset(("task", "external_event", "user_task", "sleep", "wait_for_child_wf"))
+"""The node types whose work is done outside the WfRun."""
+
 
 def advance(run: Run, thread: ThreadRun | None = None) -> None:
     """Advances the WfRun as far as it can without an external event, and saves it.
@@ -50,21 +58,66 @@ def advance(run: Run, thread: ThreadRun | None = None) -> None:
     Pass `thread` if the wake-up concerns only that thread. The others are then skipped until it does something that
     sets `Run.affects_others`. Otherwise each finished task in a wide fan-out would load every sibling's NodeRun.
     """
-    only = thread if thread is not None and thread.status == RUNNING and run.migration is None else None
-    idle: set[int] = set()
-    for _ in range(limits.PASSES_PER_COMMAND_MAX):
-        run.affects_others = False
-        needs_pass = _pass(run, idle) if only is None else _step(run, only)
-        if only is not None and run.affects_others:
-            idle, only = _idle_threads(run, only), None
-        if not needs_pass and not run.affects_others:
-            break
-    else:
-        if run.threads[0].status not in TERMINAL:
-            fail_wf_run(run, _PASS_LIMIT_MESSAGE)
-    threads.archive_expired(run)
+    if (suspended := suspension.find(run)) is None:
+        is_alone = thread is not None and thread.status == RUNNING and run.migration is None
+        _advance(run, Progress(), thread if is_alone else None)
+        return
+    suspended.is_woken = True
+    if run.wf_run.pending_interrupts:  # The steps of their handlers are no part of a loop.
+        suspended.passes = 0
+    suspension.save(run, suspended)
     _update_status(run)
     run.save()
+
+
+def _on_continuation_failed(context: Context, id: WfRunId, reason: str) -> None:
+    if (run := wf_runs.find(context, id)) is not None:
+        suspension.remove(run)
+    dispatch.fail(context, id, reason)
+
+
+@suspension.CONTINUE.on_receipt(otherwise=_on_continuation_failed)
+def _on_continue(context: Context, id: WfRunId) -> None:
+    run = wf_runs.find(context, id)
+    if run is not None and (progress := suspension.find(run)) is not None:
+        suspension.remove(run)
+        _advance(run, progress, None)
+
+
+def _advance(run: Run, progress: Progress, only: ThreadRun | None) -> None:
+    has_ended = _make_passes(run, progress, only)
+    if has_ended and progress.is_woken:
+        progress = Progress()
+        has_ended = _make_passes(run, progress, None)
+    if has_ended:
+        threads.archive_expired(run)
+    else:
+        suspension.save(run, progress)
+        run.context.send(suspension.CONTINUE, run.wf_run.id)
+    _update_status(run)
+    run.save()
+
+
+def _make_passes(run: Run, progress: Progress, only: ThreadRun | None) -> bool:
+    """Makes passes until none is needed. Returns False if the slice of work ends before that."""
+    idle: set[int] = set()
+    while progress.passes < limits.PASSES_PER_COMMAND_MAX:
+        if run.context.has_spent_slice():
+            return False
+        run.affects_others = False
+        if only is not None:
+            progress.needs_pass = _step(run, only)
+            if run.affects_others:
+                idle, only = _idle_threads(run, only), None
+        elif not _pass(run, progress, idle):
+            progress.needs_pass |= run.affects_others
+            return False
+        if not progress.needs_pass and not run.affects_others:
+            return True
+        progress.passes, progress.next_thread, progress.needs_pass = progress.passes + 1, 0, False
+    if run.threads[0].status not in TERMINAL:
+        fail_wf_run(run, _PASS_LIMIT_MESSAGE)
+    return True
 
 
 def _idle_threads(run: Run, excluded: ThreadRun) -> set[int]:
@@ -78,25 +131,50 @@ def _is_idle(run: Run, thread: ThreadRun) -> bool:
     return not run.thread_plan(thread).waits_for_others
 
 
-def _pass(run: Run, idle: set[int]) -> bool:
-    """Steps every thread that is not idle. Returns whether another pass is needed."""
-    threads.archive_if_crowded(run)
-    needs_pass = interrupts.launch_handlers(run)
-    needs_pass |= failure_handlers.launch_handlers(run)
+def _pass(run: Run, progress: Progress, idle: set[int]) -> bool:
+    """Steps the remaining threads of a pass that are not idle. Returns False if the slice of work ends before that."""
+    if progress.next_thread == 0:
+        threads.archive_if_crowded(run)
+        if run.wf_run.pending_interrupts or run.wf_run.pending_failures:
+            run.context.step = 0
+            progress.needs_pass |= interrupts.launch_handlers(run)
+            progress.needs_pass |= failure_handlers.launch_handlers(run)
     thread_runs = run.wf_run.thread_runs
     index = 0
     while index < len(thread_runs):  # threads that start during the pass also step in it
-        thread = thread_runs[index]
+        thread, index = thread_runs[index], index + 1
+        number = thread.number
         if thread.status != RUNNING:
-            idle.discard(thread.number)
-        if thread.number not in idle:
-            needs_pass |= _step(run, thread)
-        index += 1
+            idle.discard(number)
+        if number in idle or number < progress.next_thread or (progress.is_woken and _is_held(run, thread)):
+            continue
+        if run.context.has_spent_slice():
+            progress.next_thread = number
+            return False
+        progress.needs_pass |= _step(run, thread)
     migration.end_if_done(run)
     # Queued threads start only once the others are stable, because their parent may be about to fail.
-    if not needs_pass and not run.affects_others:
-        needs_pass = threads.start_queued(run)
-    return needs_pass
+    if progress.next_thread == AFTER_ALL_THREADS or not (progress.needs_pass or run.affects_others):
+        return _start_queued(run, progress)
+    return True
+
+
+def _is_held(run: Run, thread: ThreadRun) -> bool:
+    """Whether the thread is left to the advance that follows. Otherwise its rounds would count as one endless loop."""
+    return thread.status == RUNNING and run.node_plan(run.node_run(thread)).kind in _WAITS_FOR_WAKE_UP
+
+
+def _start_queued(run: Run, progress: Progress) -> bool:
+    """Starts queued threads while slots are free. Returns False if the slice of work ends before that."""
+    while run.wf_run.thread_run_queue:
+        if run.context.has_spent_slice():
+            progress.next_thread = AFTER_ALL_THREADS
+            return False
+        run.context.step = 0
+        if not threads.start_queued(run):
+            break
+        progress.needs_pass = True
+    return True
 
 
 _PASS_LIMIT_MESSAGE = (
@@ -130,6 +208,7 @@ def _step_running(run: Run, thread: ThreadRun) -> bool:
     plan = run.node_plan(node_run)
     at = At(run, thread, node_run, plan)
     try:
+        run.context.begin_step(plan.name)
         if run.migration is not None and (target := migration.leave(at)) is not None:
             needs_pass = _migrate(at, target)
         elif node_run.failures:
@@ -216,6 +295,7 @@ def activate(run: Run, thread: ThreadRun, node_name: str) -> bool:
     node_type = NODE_TYPES[plan.kind]
     node_run = starts.new_node_run(run, thread, plan)
     try:
+        run.context.begin_step(node_name)
         node_type.arrive(At(run, thread, node_run, plan))
     except (NodeFailure, EvaluationError, Rejection) as error:
         failure_handlers.fail_node(run, thread, node_run, as_failure(error))

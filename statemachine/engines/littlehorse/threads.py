@@ -173,12 +173,10 @@ def require_capacity(run: Run, count: int) -> None:
 
 
 def start_queued(run: Run) -> bool:
-    """Starts queued threads while slots are free. Returns whether it started any."""
-    started = False
-    while (queued := next_queued(run)) is not None:
+    """Starts the next queued thread if a slot is free. Returns whether it has."""
+    if (queued := next_queued(run)) is not None:
         launch(run, queued.thread_run, dict(queued.queued.input_vars))
-        started = True
-    return started
+    return queued is not None
 
 
 def complete(run: Run, thread: ThreadRun) -> None:

@@ -75,8 +75,7 @@ def claim(run: Run, node_run: NodeRun, latest_ms: int = limits.TIME_MS_MAX) -> E
     """Claims the earliest unclaimed event that this NodeRun may take, if it arrived by `latest_ms`."""
     txn, id = run.context.txn, node_run.id
     name = node_run.external_event.external_event_def_id.name
-    lists = [_list_prefix(run.prefix, name, *to) for to in product((None, id.thread_run_number), (None, id.position))]
-    earliest = [found for unclaimed in lists if (found := txn.first(unclaimed, keys.after(unclaimed))) is not None]
+    earliest = claimable(run.context, run.prefix, node_run)
     if not earliest:
         return None
     place, guid = min(earliest, key=lambda found: found[0][-_SEQUENCE_BYTES:])
@@ -92,6 +91,13 @@ def claim(run: Run, node_run: NodeRun, latest_ms: int = limits.TIME_MS_MAX) -> E
     event.node_run_position = id.position
     run.context.save(EXTERNAL_EVENTS, event_key, event)
     return event
+
+
+def claimable(context: Context, run: bytes, node_run: NodeRun) -> list[tuple[bytes, bytes]]:
+    """Returns the first entry of each list of events that the NodeRun may claim. `run` is its WfRun's prefix."""
+    id, name = node_run.id, node_run.external_event.external_event_def_id.name
+    lists = [_list_prefix(run, name, *to) for to in product((None, id.thread_run_number), (None, id.position))]
+    return [found for unclaimed in lists if (found := context.txn.first(unclaimed, keys.after(unclaimed))) is not None]
 
 
 def has_unaddressed(run: Run, event_def: str) -> bool:

@@ -7,8 +7,9 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.runs import node_type
+from konik.statemachine.runs import node_type, wf_runs
 from konik.statemachine.runs.events import correlation, external_events, remote_waits
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, NodeType, register
@@ -70,6 +71,11 @@ def _ended(at: At) -> None:
 
 @node_type.on_timer("event_timeout", "external_event")
 def _on_timeout(context: Context, node_run: NodeRun) -> bool:
+    run = wf_runs.require(context, node_run.id.wf_run_id)
+    if wf_runs.is_suspended(context, run.wf_run.id) and external_events.claimable(context, run.prefix, node_run):
+        at = At(run, run.thread(node_run.id.thread_run_number), node_run, run.node_plan(node_run))
+        node_type.start_timer(at, context.now_ms + limits.SUSPENDED_LOOK_MS, "event_timeout")
+        return False
     if remote_waits.postpones(context, node_run, Timer(event_timeout=node_run.id)):
         return False
     node_run.external_event.timed_out = True

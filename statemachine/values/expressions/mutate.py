@@ -91,7 +91,7 @@ def _mutate(mutation: VariableMutation, scope: _Written, declared: TypeDefinitio
     left = scope.values[name] if name in scope.values else scope.variable(name)
     right = _right_side(mutation, scope, left_node)
     walks = mutation.operation != ASSIGN
-    scope.spend(work.PER_PART + work.of_passing(right) + (work.of_walking(right) if walks else 0))
+    scope.spend(work.PER_PART + (work.of_walking(right) if walks else 0))
 
     def change(old: VariableValue, of: TypeDefinition | None) -> VariableValue:
         """Computes the new value of the addressed part.
@@ -135,6 +135,7 @@ def _right_side(mutation: VariableMutation, scope: Scope, left_node: str) -> Var
         case "rhs_assignment":
             return evaluate(mutation.rhs_assignment, scope)
         case "literal_value":
+            scope.spend(work.of_passing(mutation.literal_value))
             return mutation.literal_value
         case "node_output":
             return _output_of_left_node(mutation.node_output, scope, left_node)
