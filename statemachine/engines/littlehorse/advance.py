@@ -36,7 +36,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.engines.littlehorse import failure_handlers, halts, interrupts, migration, suspension, threads
-from konik.statemachine.engines.littlehorse.suspension import AFTER_ALL_THREADS, Progress
+from konik.statemachine.engines.littlehorse.suspension import AFTER_ALL_THREADS, AdvanceState
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.runs import dispatch, starts, variables, wf_runs
 from konik.statemachine.runs.failures import NodeFailure, as_failure
@@ -60,7 +60,7 @@ def advance(run: Run, thread: ThreadRun | None = None) -> None:
     """
     if (suspended := suspension.find(run)) is None:
         is_alone = thread is not None and thread.status == RUNNING and run.migration is None
-        _advance(run, Progress(), thread if is_alone else None)
+        _advance(run, AdvanceState(), thread if is_alone else None)
         return
     suspended.is_woken = True
     if run.wf_run.pending_interrupts:  # The steps of their handlers are no part of a loop.
@@ -84,10 +84,10 @@ def _on_continue(context: Context, id: WfRunId) -> None:
         _advance(run, progress, None)
 
 
-def _advance(run: Run, progress: Progress, only: ThreadRun | None) -> None:
+def _advance(run: Run, progress: AdvanceState, only: ThreadRun | None) -> None:
     has_ended = _make_passes(run, progress, only)
     if has_ended and progress.is_woken:
-        progress = Progress()
+        progress = AdvanceState()
         has_ended = _make_passes(run, progress, None)
     if has_ended:
         threads.archive_expired(run)
@@ -98,7 +98,7 @@ def _advance(run: Run, progress: Progress, only: ThreadRun | None) -> None:
     run.save()
 
 
-def _make_passes(run: Run, progress: Progress, only: ThreadRun | None) -> bool:
+def _make_passes(run: Run, progress: AdvanceState, only: ThreadRun | None) -> bool:
     """Makes passes until none is needed. Returns False if the slice of work ends before that."""
     idle: set[int] = set()
     while progress.passes < limits.PASSES_PER_COMMAND_MAX:
@@ -131,7 +131,7 @@ def _is_idle(run: Run, thread: ThreadRun) -> bool:
     return not run.thread_plan(thread).waits_for_others
 
 
-def _pass(run: Run, progress: Progress, idle: set[int]) -> bool:
+def _pass(run: Run, progress: AdvanceState, idle: set[int]) -> bool:
     """Steps the remaining threads of a pass that are not idle. Returns False if the slice of work ends before that."""
     if progress.next_thread == 0:
         threads.archive_if_crowded(run)
@@ -164,7 +164,7 @@ def _is_held(run: Run, thread: ThreadRun) -> bool:
     return thread.status == RUNNING and run.node_plan(run.node_run(thread)).kind in _WAITS_FOR_WAKE_UP
 
 
-def _start_queued(run: Run, progress: Progress) -> bool:
+def _start_queued(run: Run, progress: AdvanceState) -> bool:
     """Starts queued threads while slots are free. Returns False if the slice of work ends before that."""
     while run.wf_run.thread_run_queue:
         if run.context.has_spent_slice():

@@ -21,7 +21,7 @@ _STORED: Final = struct.Struct(">II??")
 
 
 @dataclass(slots=True)
-class Progress:
+class AdvanceState:
     """How far an advance has come."""
 
     passes: int = 0
@@ -34,13 +34,13 @@ class Progress:
     """Whether the WfRun was woken while it was suspended. Another advance then follows this one."""
 
 
-def find(run: Run) -> Progress | None:
+def find(run: Run) -> AdvanceState | None:
     """Returns the progress of a suspended WfRun, or None."""
     raw = run.context.txn.get(run.prefix + keys.PART_SUSPENSION)
-    return None if raw is None else Progress(*_STORED.unpack(raw))
+    return None if raw is None else AdvanceState(*_STORED.unpack(raw))
 
 
-def save(run: Run, progress: Progress) -> None:
+def save(run: Run, progress: AdvanceState) -> None:
     raw = _STORED.pack(progress.passes, progress.next_thread, progress.needs_pass, progress.is_woken)
     run.context.txn.put(run.prefix + keys.PART_SUSPENSION, raw)
 
