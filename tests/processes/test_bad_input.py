@@ -97,7 +97,7 @@ def is_precise(rpc: Rpc, answer: Answer) -> bool:
     return answer.code in PRECISE or (rpc is AWAIT and answer.code is Code.DEADLINE_EXCEEDED)
 
 
-class Door:
+class RawApi:
     """The node as somebody sees it who sends bytes."""
 
     def __init__(self, address: str) -> None:
@@ -161,39 +161,39 @@ def waiting(wf: WorkflowThread) -> None:
 
 
 @pytest.fixture(scope="module")
-def door(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Door]:
+def raw_api(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RawApi]:
     """One node with a WfSpec and two WfRuns. It must outlive all tests, and meet nothing that it did not expect."""
     with client_cluster(tmp_path_factory.mktemp("cluster"), size=1) as cluster:
         cluster.bootstrap()
         (node,) = cluster.nodes
-        door = Door(node.client)
+        raw_api = RawApi(node.client)
         task, event = PutTaskDefRequest(name="task"), PutExternalEventDefRequest(name="event")
         task.input_vars.add(name="text").type_def.primitive_type = VariableType.STR
         event.correlated_event_config.SetInParent()
         compiled = Workflow("waiting", waiting).compile()
         for rpc, definition in (("PutTaskDef", task), ("PutExternalEventDef", event), ("PutWfSpec", compiled)):
-            assert door.call(BY_NAME[rpc], definition.SerializeToString()).code is Code.OK
-        assert door.call(BY_NAME["PutWfSpec"], spec("everything").SerializeToString()).code is Code.OK
+            assert raw_api.call(BY_NAME[rpc], definition.SerializeToString()).code is Code.OK
+        assert raw_api.call(BY_NAME["PutWfSpec"], spec("everything").SerializeToString()).code is Code.OK
         for id in ("it", KEPT):
             start = RunWfRequest(wf_spec_name="waiting", id=id).SerializeToString()
-            assert door.call(BY_NAME["RunWf"], start).code is Code.OK
-        yield door
-        assert door.call(BY_NAME["GetWfRun"], WfRunId(id=KEPT).SerializeToString()).code is Code.OK
+            assert raw_api.call(BY_NAME["RunWf"], start).code is Code.OK
+        yield raw_api
+        assert raw_api.call(BY_NAME["GetWfRun"], WfRunId(id=KEPT).SerializeToString()).code is Code.OK
         assert not node.logged("unexpected error"), node.tail()
         assert cluster.is_whole()
-        door.close()
+        raw_api.close()
 
 
 @pytest.mark.parametrize("raw", UNREADABLE, ids=bytes.hex)
-def test_bytes_that_are_no_message_are_refused_by_every_rpc(door: Door, raw: bytes) -> None:
-    before = door.everything()
+def test_bytes_that_are_no_message_are_refused_by_every_rpc(raw_api: RawApi, raw: bytes) -> None:
+    before = raw_api.everything()
     for rpc in UNARY:
-        answer = door.call(rpc, raw)
+        answer = raw_api.call(rpc, raw)
         assert answer.code is Code.INVALID_ARGUMENT, f"{rpc.name}: {answer}"
-        assert rpc.name in answer.text
+        assert f"cannot be read as {rpc.request.DESCRIPTOR.name}:" in answer.text
     for path in STREAMS:
-        assert door.stream(path, raw).code is Code.INVALID_ARGUMENT
-    assert door.everything() == before
+        assert raw_api.stream(path, raw).code is Code.INVALID_ARGUMENT
+    assert raw_api.everything() == before
 
 
 @pytest.mark.thorough
@@ -205,16 +205,16 @@ def test_bytes_that_are_no_message_are_refused_by_every_rpc(door: Door, raw: byt
     is_message=st.booleans(),
 )
 def test_whatever_a_worker_sends_its_stream_ends_with_a_precise_status(
-    door: Door, path: str, raw: bytes, random: Random, is_message: bool
+    raw_api: RawApi, path: str, raw: bytes, random: Random, is_message: bool
 ) -> None:
     request = Garbage(random).message(STREAMS[path].DESCRIPTOR).SerializeToString() if is_message else raw
-    assert door.stream(path, request).code in {*PRECISE, Code.CANCELLED}, "CANCELLED: the worker has closed its side"
+    assert raw_api.stream(path, request).code in {*PRECISE, Code.CANCELLED}, "CANCELLED: the worker has closed its side"
 
 
 @settings(max_examples=300)
 @given(rpc=st.sampled_from(UNARY), raw=st.binary(max_size=48))
-def test_random_bytes_get_a_precise_answer(door: Door, rpc: Rpc, raw: bytes) -> None:
-    answer = door.call(rpc, raw)
+def test_random_bytes_get_a_precise_answer(raw_api: RawApi, rpc: Rpc, raw: bytes) -> None:
+    answer = raw_api.call(rpc, raw)
     assert is_precise(rpc, answer), f"{rpc.name}: {answer}"
 
 
@@ -222,29 +222,29 @@ def test_random_bytes_get_a_precise_answer(door: Door, rpc: Rpc, raw: bytes) -> 
 @settings(max_examples=300, suppress_health_check=[HealthCheck.too_slow])
 @given(rpc=st.sampled_from(UNARY), random=st.randoms(use_true_random=False))
 def test_garbage_gets_a_precise_answer_and_what_is_refused_changes_nothing(
-    door: Door, rpc: Rpc, random: Random
+    raw_api: RawApi, rpc: Rpc, random: Random
 ) -> None:
-    before = door.everything()
-    answer = door.call(rpc, Garbage(random).message(rpc.request.DESCRIPTOR).SerializeToString())
+    before = raw_api.everything()
+    answer = raw_api.call(rpc, Garbage(random).message(rpc.request.DESCRIPTOR).SerializeToString())
     assert is_precise(rpc, answer), f"{rpc.name}: {answer}"
     if answer.code is not Code.OK:
         assert answer.text, "a refusal says why"
-        assert door.everything() == before
+        assert raw_api.everything() == before
 
 
 @pytest.mark.thorough
 @settings(max_examples=200)
 @given(random=st.randoms(use_true_random=False))
-def test_a_damaged_definition_is_refused_or_can_be_run(door: Door, random: Random) -> None:
-    before = door.everything()
+def test_a_damaged_definition_is_refused_or_can_be_run(raw_api: RawApi, random: Random) -> None:
+    before = raw_api.everything()
     definition = spec("damaged")
     _damage(definition, random)
-    answer = door.call(BY_NAME["PutWfSpec"], definition.SerializeToString())
+    answer = raw_api.call(BY_NAME["PutWfSpec"], definition.SerializeToString())
     assert answer.code in PRECISE, f"{answer}"
     if answer.code is not Code.OK:
-        assert door.everything() == before
+        assert raw_api.everything() == before
         return
-    ran = door.call(BY_NAME["RunWf"], RunWfRequest(wf_spec_name="damaged").SerializeToString())
+    ran = raw_api.call(BY_NAME["RunWf"], RunWfRequest(wf_spec_name="damaged").SerializeToString())
     assert ran.code in PRECISE, f"{ran}"
 
 
@@ -277,8 +277,8 @@ OF_NO_OBJECT = ("GetServerVersion", "GetMachineVersion", "GetTaskDefMetricsWindo
 
 
 @pytest.mark.parametrize("rpc", [rpc for rpc in UNARY if rpc.name.startswith("Get") and rpc.name not in OF_NO_OBJECT])
-def test_an_id_that_nobody_has_is_not_found(door: Door, rpc: Rpc) -> None:
-    answer = door.call(rpc, _of_nobody(rpc.request.DESCRIPTOR).SerializeToString())
+def test_an_id_that_nobody_has_is_not_found(raw_api: RawApi, rpc: Rpc) -> None:
+    answer = raw_api.call(rpc, _of_nobody(rpc.request.DESCRIPTOR).SerializeToString())
     assert answer.code is Code.NOT_FOUND, f"{rpc.name}: {answer}"
 
 
@@ -294,73 +294,73 @@ def _of_nobody(descriptor: Any) -> Any:
 
 
 @pytest.mark.parametrize("name", INVALID_NAMES, ids=ascii)
-def test_an_invalid_name_is_refused(door: Door, name: str) -> None:
-    is_refused_as_a_name(door, name)
+def test_an_invalid_name_is_refused(raw_api: RawApi, name: str) -> None:
+    is_refused_as_a_name(raw_api, name)
 
 
 @pytest.mark.thorough
 @settings(max_examples=40)
 @given(name=st.text(max_size=12).filter(lambda text: HOST_NAME.fullmatch(text) is None))
-def test_no_text_that_is_not_a_host_name_is_a_name(door: Door, name: str) -> None:
-    is_refused_as_a_name(door, name)
+def test_no_text_that_is_not_a_host_name_is_a_name(raw_api: RawApi, name: str) -> None:
+    is_refused_as_a_name(raw_api, name)
 
 
-def is_refused_as_a_name(door: Door, name: str) -> None:
-    before = door.everything()
+def is_refused_as_a_name(raw_api: RawApi, name: str) -> None:
+    before = raw_api.everything()
     requests: dict[str, Any] = {rpc.name: rpc.request(name=name) for rpc in UNARY if rpc.name in NAMING}
     requests["PutWfSpec"] = spec(name)
     requests["RunWf"] = RunWfRequest(wf_spec_name="waiting", id=name)
     for rpc, request in requests.items():
-        answer = door.call(BY_NAME[rpc], request.SerializeToString())
+        answer = raw_api.call(BY_NAME[rpc], request.SerializeToString())
         assert answer.code is Code.INVALID_ARGUMENT, f"{rpc}: {answer}"
-    assert door.everything() == before
+    assert raw_api.everything() == before
 
 
 @settings(max_examples=100)
 @given(rpc=st.sampled_from(UNARY), tenant=st.text(st.characters(min_codepoint=33, max_codepoint=126), min_size=1))
-def test_a_tenant_that_does_not_exist_is_refused(door: Door, rpc: Rpc, tenant: str) -> None:
-    answer = door.call(rpc, b"", ("tenantid", f"no-{tenant}"))
+def test_a_tenant_that_does_not_exist_is_refused(raw_api: RawApi, rpc: Rpc, tenant: str) -> None:
+    answer = raw_api.call(rpc, b"", ("tenantid", f"no-{tenant}"))
     assert (answer.code, answer.text) == (Code.PERMISSION_DENIED, "Tenant not allowed"), rpc.name
 
 
 @pytest.mark.parametrize("path", STREAMS)
-def test_a_worker_of_a_tenant_that_does_not_exist_is_refused(door: Door, path: str) -> None:
-    answer = door.stream(path, b"", ("tenantid", "nobody"))
+def test_a_worker_of_a_tenant_that_does_not_exist_is_refused(raw_api: RawApi, path: str) -> None:
+    answer = raw_api.stream(path, b"", ("tenantid", "nobody"))
     assert (answer.code, answer.text) == (Code.PERMISSION_DENIED, "Tenant not allowed")
 
 
 @pytest.mark.parametrize("name", ["PutWfSpec", "RunWf", "ReportTask", "GetWfRun", "Whoami"])
-def test_a_message_above_the_limit_is_refused_unread(door: Door, name: str) -> None:
-    answer = door.call(BY_NAME[name], bytes(RECEIVE_BYTES_MAX + 1))
+def test_a_message_above_the_limit_is_refused_unread(raw_api: RawApi, name: str) -> None:
+    answer = raw_api.call(BY_NAME[name], bytes(RECEIVE_BYTES_MAX + 1))
     assert answer.code is Code.RESOURCE_EXHAUSTED
     assert str(RECEIVE_BYTES_MAX) in answer.text
 
 
 @pytest.mark.parametrize("path", STREAMS)
-def test_a_request_above_the_limit_ends_a_stream(door: Door, path: str) -> None:
-    assert door.stream(path, bytes(RECEIVE_BYTES_MAX + 1)).code is Code.RESOURCE_EXHAUSTED
+def test_a_request_above_the_limit_ends_a_stream(raw_api: RawApi, path: str) -> None:
+    assert raw_api.stream(path, bytes(RECEIVE_BYTES_MAX + 1)).code is Code.RESOURCE_EXHAUSTED
 
 
-def test_an_object_that_is_too_large_is_not_stored(door: Door) -> None:
-    before = door.everything()
+def test_an_object_that_is_too_large_is_not_stored(raw_api: RawApi) -> None:
+    before = raw_api.everything()
     large = VariableValue(str="x" * OBJECT_BYTES_MAX)
-    answer = door.call(
+    answer = raw_api.call(
         BY_NAME["RunWf"], RunWfRequest(wf_spec_name="waiting", variables={"text": large}).SerializeToString()
     )
     assert answer.code is Code.RESOURCE_EXHAUSTED, answer
-    assert door.everything() == before
+    assert raw_api.everything() == before
 
 
-def test_depth_is_refused_before_it_hurts(door: Door) -> None:
-    before = door.everything()
+def test_depth_is_refused_before_it_hurts(raw_api: RawApi) -> None:
+    before = raw_api.everything()
     json = VariableValue(json_obj='{"a":' * 50_000 + "1" + "}" * 50_000)
     deep = RunWfRequest(wf_spec_name="waiting", variables={"object": json})
-    assert door.call(BY_NAME["RunWf"], deep.SerializeToString()).code is Code.INVALID_ARGUMENT
+    assert raw_api.call(BY_NAME["RunWf"], deep.SerializeToString()).code is Code.INVALID_ARGUMENT
     id = b""
     for _ in range(500):
         id = b"\x12" + _length(id) + id
-    assert door.call(BY_NAME["GetWfRun"], id).code is Code.INVALID_ARGUMENT
-    assert door.everything() == before
+    assert raw_api.call(BY_NAME["GetWfRun"], id).code is Code.INVALID_ARGUMENT
+    assert raw_api.everything() == before
 
 
 def _length(raw: bytes) -> bytes:

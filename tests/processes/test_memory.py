@@ -14,7 +14,8 @@ from konik.cluster.config.resources import MINIMUM_BYTES
 from tests.processes.published_client import PublishedClient, value
 from tests.processes.server_processes import NOT_FORKED, Cluster, Node, eventually
 
-LARGE = value("x" * (7 << 20))
+LARGE = {f"part{number}": value("x" * 917_504) for number in range(8)}
+"""7 MiB of inputs, each within the limit of one value."""
 
 
 @pytest.fixture
@@ -42,7 +43,7 @@ def test_large_calls_that_change_nothing_do_not_fill_the_log_for_good(cluster: C
     with PublishedClient(cluster.addresses[0]) as client:
         for _ in range(12):
             with pytest.raises(grpc.RpcError) as refusal:
-                client.stub.RunWf(RunWfRequest(wf_spec_name="nothing", variables={"large": LARGE}), timeout=10)
+                client.stub.RunWf(RunWfRequest(wf_spec_name="nothing", variables=LARGE), timeout=10)
             assert refusal.value.code() is grpc.StatusCode.NOT_FOUND, refusal.value
         client.deploy("small", lambda wf: None)
 
@@ -50,7 +51,7 @@ def test_large_calls_that_change_nothing_do_not_fill_the_log_for_good(cluster: C
 def test_a_node_that_can_answer_nobody_takes_no_more_calls_than_fit(cluster: Cluster) -> None:
     node, other = cluster.nodes
     other.kill()
-    request = RunWfRequest(wf_spec_name="nothing", variables={"large": LARGE}).SerializeToString()
+    request = RunWfRequest(wf_spec_name="nothing", variables=LARGE).SerializeToString()
     calls: list[Any] = []
 
     def arrived() -> bool:
