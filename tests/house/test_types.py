@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[2]
 
 RIGHT = """
@@ -77,6 +79,7 @@ def test_users_may_check_their_programs_strictly(tmp_path: Path) -> None:
     assert found == {("wrong.py", number) for number in wrong}, said
 
 
+@pytest.mark.thorough
 def test_what_users_import_and_copy_passes_pyright_too(tmp_path: Path) -> None:
     packages = [ROOT / ".mypy" / "konik" / name for name in ("sdk", "testing")]
     examples = [ROOT / "examples" / name for name in ("orders", "quickstart", "workflows")]
