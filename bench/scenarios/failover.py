@@ -130,6 +130,10 @@ class Load:
         """Directs the callers to these nodes."""
         self._nodes = list(nodes)
 
+    async def connect(self, node: str) -> None:
+        """Waits until the callers reach a node that has restarted."""
+        await self._wire.connect(node)
+
     def start(self) -> None:
         """Starts the callers, or starts them again after `stop`."""
         self._sending = True

@@ -88,6 +88,7 @@ async def test_a_cluster_splits_and_a_node_restarts_with_both_partitions_without
                     pass
             await asyncio.to_thread(restarted.terminate)
             await asyncio.to_thread(cluster.start)
+            await load.connect(restarted.client)
             load.use([restarted.client])
         assert [each.slots for each in restarted.figures.partitions] == [2048, 2048]
         assert children_of(restarted).keys() == {0, 1}
