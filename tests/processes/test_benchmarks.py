@@ -1,6 +1,7 @@
 """Every benchmark runs against real nodes, briefly. The tests check counts and reports, never the measured times."""
 
 import json
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -11,6 +12,9 @@ pytestmark = pytest.mark.thorough
 
 ROOT = Path(__file__).parents[2]
 SECONDS_MAX = 900
+
+EARLY_CUTS = {"KONIK_CHECKPOINT_SECONDS": "5", "KONIK_LOG_TAIL_ENTRIES": "10"}
+"""A measurement of throughput lasts until each node has cut its log, which takes a busy machine minutes by default."""
 
 # The arguments of `konik bench`, and a figure that its report must have.
 COMMANDS = {
@@ -33,7 +37,9 @@ COMMANDS = {
 def test_a_benchmark_reports_its_figure_and_loses_nothing(arguments, figure, tmp_path):
     file = tmp_path / "report.json"
     command = (sys.executable, "-m", "konik.sdk.cli", "bench", *arguments.split(), "--data-dir", tmp_path)
-    ran = subprocess.run((*command, "--json", file), capture_output=True, text=True, timeout=SECONDS_MAX)
+    ran = subprocess.run(
+        (*command, "--json", file), capture_output=True, text=True, timeout=SECONDS_MAX, env=os.environ | EARLY_CUTS
+    )
     assert ran.returncode == 0, ran.stdout + ran.stderr
     report = json.loads(file.read_text())
     assert report[figure]
