@@ -107,7 +107,7 @@ class PendingCommand:
     @property
     def until(self) -> float:
         """The time at which the caller is told that there is no result."""
-        return self.sent_deadline if self.sent else self.unsent_deadline
+        return self.sent_deadline if self.send_count > 0 else self.unsent_deadline
 
     @property
     def is_wanted(self) -> bool:

@@ -31,8 +31,16 @@ def data_directory(config: Config, number: int) -> Path:
 
 def stored_partitions(config: Config) -> list[int]:
     """Returns the partitions other than 0 that have a directory on this node, in order."""
-    names = (path.name for path in (config.data_dir / PARTITIONS_DIRECTORY).glob("*"))
+    names = names_in(os.path.join(config.data_dir, PARTITIONS_DIRECTORY))
     return sorted(int(name) for name in names if name.isascii() and name.isdigit())
+
+
+def names_in(directory: Path | str) -> list[str]:
+    """Lists a directory that need not exist. The supervisor polls this, and `Path.glob` costs several times as much."""
+    try:
+        return os.listdir(directory)
+    except (FileNotFoundError, NotADirectoryError, PermissionError):
+        return []
 
 
 def peer_address(node_peer: Address, number: int) -> Address:

@@ -48,7 +48,9 @@ class Overlay:
         """
         pairs, waiting, size, vanished = self.pairs, self._waiting, self.bytes, []
         for key, value in changes.items():
-            if value is None and not is_below(key):
+            if value is not None:
+                size += len(value)
+            elif not is_below(key):
                 vanished.append(key)
                 if key in pairs:
                     size -= len(key) + len(pairs.pop(key) or b"")
@@ -56,11 +58,11 @@ class Overlay:
                     (unsorted if key in unsorted else self._sorted[key[0]]).remove(key)
                 continue
             if key in pairs:
-                size += len(value or b"") - len(pairs[key] or b"")
+                size -= len(pairs[key] or b"")
             else:
                 assert 0 < len(key) <= KEY_BYTES_MAX and key[0] < 255, f"{key!r:.200} cannot be a key"
                 waiting[key[0]].add(key)
-                size += len(key) + len(value or b"")
+                size += len(key)
             pairs[key] = value
         self.bytes = size
         return vanished

@@ -174,7 +174,8 @@ def _create(run: Run, thread: ThreadRun, declared: ThreadVarDef, given: Variable
     variable.masked = declared.var_def.type_def.masked or run.wf_run.masked
     key = run.prefix + variable_part(thread.number, name)
     run.context.create(VARIABLES, key, variable)
-    _expect_indexing(run, key, name, variable.value)
+    if run.plan.has_indexed_documents:
+        _expect_indexing(run, key, name, variable.value)
 
 
 def _expect_indexing(run: Run, key: bytes, name: str, value: VariableValue) -> None:
@@ -253,7 +254,8 @@ def assign(run: Run, scope: Scope, values: Mapping[str, VariableValue]) -> None:
         binding.variable.ClearField("value")
         binding.variable.value.CopyFrom(value)
         run.context.save(VARIABLES, binding.key, binding.variable)
-        _expect_indexing(binding.run, binding.key, name, value)
+        if binding.run.plan.has_indexed_documents:
+            _expect_indexing(binding.run, binding.key, name, value)
         engine_of(binding.run.plan).on_assigned(binding.run, name, by=run)
         if not binding.is_private:
             variable_waiters.notify(run.context, binding.variable.id)

@@ -47,7 +47,7 @@ def is_pending(config: Config, child: int) -> bool:
     Ask this before looking for the partition's own directory, because the one becomes the other.
     """
     parents = (layout.data_directory(config, number) for number in (0, *layout.stored_partitions(config)))
-    return any(any(parent.glob(f"fork-{child}-*")) for parent in parents)
+    return any(name.startswith(f"fork-{child}-") for parent in parents for name in layout.names_in(parent))
 
 
 class ForkDirectory:
