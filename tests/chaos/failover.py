@@ -32,7 +32,8 @@ WATCH_SECONDS = 3.0
 """How long the callers are observed after the fault."""
 
 RECOVERY_SECONDS_MAX = 60.0
-CALLERS = steady.Settings(kills=0, rate=200.0, callers=8, graceful=False)
+CALLERS = steady.Settings(kills=0, rate=50.0, callers=8, graceful=False)
+"""Two cores must carry this load and a restarting node. Otherwise the gaps measure the machine's backlog."""
 
 
 @dataclass(frozen=True)
