@@ -70,6 +70,13 @@ def test_a_sample_of_filled_fields_is_cheap():
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("method", [name for name in PUBLIC if sized_fields(METHODS[name].request.DESCRIPTOR)])
+@pytest.mark.parametrize(
+    "method",
+    [
+        pytest.param(name, marks=pytest.mark.soak if METHODS[name].kind is Kind.QUERY else ())
+        for name in PUBLIC
+        if sized_fields(METHODS[name].request.DESCRIPTOR)
+    ],
+)
 def test_every_filled_field_is_cheap(method):
     assert_cheap([case for case in cases(world()[1]) if case.method == method])

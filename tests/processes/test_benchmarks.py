@@ -33,7 +33,14 @@ COMMANDS = {
 }
 
 
-@pytest.mark.parametrize(("arguments", "figure"), COMMANDS.items())
+SATURATING = ("departure", "neighbours", "failover", "--tls", "instructions")
+"""These use both cores for a long time, or need the machine to themselves. `make soak` runs them."""
+
+
+@pytest.mark.parametrize(
+    ("arguments", "figure"),
+    [pytest.param(*each, marks=[pytest.mark.soak] * each[0].startswith(SATURATING)) for each in COMMANDS.items()],
+)
 def test_a_benchmark_reports_its_figure_and_loses_nothing(arguments, figure, tmp_path):
     file = tmp_path / "report.json"
     command = (sys.executable, "-m", "konik.sdk.cli", "bench", *arguments.split(), "--data-dir", tmp_path)
@@ -50,6 +57,7 @@ def test_a_benchmark_reports_its_figure_and_loses_nothing(arguments, figure, tmp
         assert report["refused_commands"] == []
 
 
+@pytest.mark.soak
 def test_the_scaling_benchmark_reports_every_process_and_loses_nothing(tmp_path):
     file = tmp_path / "report.json"
     arguments = "--partitions 1 --partitions 4 --in-flight 20 --seconds 3 --runs 2 --kills 1"
@@ -61,6 +69,7 @@ def test_the_scaling_benchmark_reports_every_process_and_loses_nothing(tmp_path)
     assert all(each["failover"]["acknowledged"] and each["next_task_ms"] for each in clusters.values())
 
 
+@pytest.mark.soak
 def test_the_comparison_measures_the_last_release_and_every_kind_of_authentication():
     command = (sys.executable, "-m", "scripts.benchmark", "--rounds", "1", "--seconds", "1")
     ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=SECONDS_MAX)

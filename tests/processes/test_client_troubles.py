@@ -196,7 +196,7 @@ def test_a_client_whose_certificate_has_expired_is_let_in_when_it_has_read_the_n
         assert is_served(configuration(relay.address, **settings).stub())
 
 
-@pytest.mark.thorough
+@pytest.mark.soak
 def test_a_worker_whose_tokens_live_for_a_minute_works_on(tmp_path: Path) -> None:
     with (
         IdentityProvider(tmp_path / "provider", minutes=1) as provider,

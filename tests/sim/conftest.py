@@ -1,7 +1,7 @@
 """Runs each test that has the parameter `seed` with 100 seeds.
 
-`@pytest.mark.seeds(quick=1, thorough=100)` says how many of them `make test` and `make thorough` run. `make soak` runs
-the rest. KONIK_SEEDS and KONIK_FIRST_SEED select other seeds, none of which is marked.
+`@pytest.mark.seeds(quick=1, thorough=100)` says how many of them `make test` and `make thorough` run. `thorough` can
+also be a range. `make soak` runs the rest. KONIK_SEEDS and KONIK_FIRST_SEED select other seeds, which are not marked.
 """
 
 import os
@@ -28,8 +28,11 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         metafunc.parametrize("seed", [pytest.param(seed, marks=mark) for seed, mark in enumerate(marks, first)])
 
 
-def _marks(quick: int = 1, thorough: int = SEEDS) -> list[list[pytest.MarkDecorator]]:
-    return [[]] * quick + [[pytest.mark.thorough]] * (thorough - quick) + [[pytest.mark.soak]] * (SEEDS - thorough)
+def _marks(quick: int = 1, thorough: int | range = SEEDS) -> list[list[pytest.MarkDecorator]]:
+    chosen = range(thorough) if isinstance(thorough, int) else thorough
+    return [[]] * quick + [
+        [pytest.mark.thorough if seed in chosen else pytest.mark.soak] for seed in range(quick, SEEDS)
+    ]
 
 
 @pytest.fixture

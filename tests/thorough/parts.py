@@ -39,7 +39,7 @@ def _thorough(*options: str) -> tuple[str, ...]:
 THOROUGH = (
     Part("gate", "`make test`", Lane.ALONE, _make("test")),
     Part("mutants", "`make mutants`", Lane.ALONE, _make("mutants")),
-    Part("chaos", "each kind of fault once, and a full load", Lane.ALONE, _thorough(), ("tests/chaos",)),
+    Part("chaos", "each kind of fault once", Lane.ALONE, _thorough(), ("tests/chaos",)),
     Part("processes", "real nodes", Lane.WAITING, _thorough(*BY_FILE), ("tests/processes",)),
     Part("clients", "`make partitioned`", Lane.WAITING, _make("partitioned")),
     Part("releases", "upgrades from each release", Lane.WAITING, _thorough(*BY_FILE), ("tests/releases",)),
@@ -56,7 +56,7 @@ THOROUGH = (
     Part("other", "the slow tests that no other part has", Lane.WAITING, _thorough(*BY_FILE), ("tests",)),
     Part(
         "partitions",
-        "100 seeds of each simulation of partitions",
+        "100 seeds of the simulation of partitions",
         Lane.COMPUTING,
         _thorough(*BY_TEST),
         ("tests/sim/partitions", "tests/sim/tickets"),
@@ -80,6 +80,7 @@ def soak(seconds: int) -> tuple[Part, ...]:
 
     return (
         Part("soak-tests", "the tests that are marked `soak`", Lane.ALONE, (*PYTEST, "-m", "soak"), ("tests",)),
+        Part("soak-console", "those in a browser", Lane.ALONE, (*PYTEST, "-m", "soak"), ("tests/console",)),
         Part("soak-chaos", "`make chaos`", Lane.ALONE, _make("chaos", f"MINUTES={seconds / 60:g}")),
         Part("soak-raft", "more seeds of the Raft simulation", Lane.COMPUTING, seeds("tests.sim.run_raft")),
         Part("soak-nodes", "more seeds of whole nodes", Lane.COMPUTING, seeds("tests.sim.run_nodes")),

@@ -42,5 +42,5 @@ def test_the_parts_collect_every_slow_test_once_and_a_hundred_seeds_of_partition
     commands = [command_line(part, parts) for parts in (THOROUGH, SOAK) for part in parts if part.paths]
     in_parts = Counter(test for command in commands for test in collected(command))
     assert in_parts == Counter(collected([*PYTEST, "-m", "thorough or soak"]))
-    seeds = Counter(test.partition("[")[0] for test in collected([*PYTEST, "-m", "", "tests/sim/partitions"]))
-    assert [count for test, count in seeds.items() if "nothing_is_lost" in test] == [100, 100, 100]
+    simulations = collected([*PYTEST, "-m", "not soak", "-k", "nothing_is_lost", "tests/sim/partitions"])
+    assert {test.partition("[")[2] for test in simulations} == {f"{seed}]" for seed in range(100)}

@@ -16,5 +16,6 @@ def test_they_do_so_with_an_abort_an_interrupt_or_a_pause_at_every_step(seed):
 
 
 @pytest.mark.thorough
-def test_many_more_do_so():
-    assert [found for seed in range(1_000, 2_000) if (found := difference(seed, everywhere=seed % 5 == 0))] == []
+@pytest.mark.parametrize("seeds", [range(1_000, 1_400), pytest.param(range(1_400, 2_000), marks=pytest.mark.soak)])
+def test_many_more_do_so(seeds):
+    assert [found for seed in seeds if (found := difference(seed, everywhere=seed % 5 == 0))] == []

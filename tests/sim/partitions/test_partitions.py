@@ -1,4 +1,7 @@
-"""Clusters with several partitions keep their guarantees during faults."""
+"""Clusters with several partitions keep their guarantees during faults.
+
+`make thorough` deals 100 seeds out to the three simulations. `make soak` gives each of them the other seeds.
+"""
 
 from collections import Counter
 from pathlib import Path
@@ -13,14 +16,17 @@ from tests.sim.partitions.steps import steps_of
 SECONDS = 6.0
 
 
+@pytest.mark.seeds(thorough=range(0, 100, 3))
 def test_nothing_is_lost_or_applied_twice_between_partitions(seed: int, tmp_path: Path) -> None:
     run(seed, SECONDS, tmp_path)
 
 
+@pytest.mark.seeds(thorough=range(1, 100, 3))
 def test_nothing_is_lost_or_applied_twice_while_partitions_split(seed: int, tmp_path: Path) -> None:
     run(seed, SECONDS, tmp_path, kind=Splitting)
 
 
+@pytest.mark.seeds(thorough=range(2, 100, 3))
 def test_nothing_is_lost_or_applied_twice_while_replicas_move(seed: int, tmp_path: Path) -> None:
     run(seed, SECONDS, tmp_path, kind=Moving)
 

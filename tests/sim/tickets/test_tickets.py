@@ -11,6 +11,7 @@ from tests.sim.tickets.worker import Worker
 SECONDS = 5.0
 
 
+@pytest.mark.seeds(thorough=25)
 def test_no_task_is_lost_or_waits_for_an_idle_worker(seed: int, tmp_path: Path) -> None:
     with started(seed, tmp_path) as simulation:
         simulation.simulate(SECONDS)

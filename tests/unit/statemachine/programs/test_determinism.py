@@ -56,7 +56,9 @@ def test_other_interpreters_agree_on_a_sample(version):
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("version", ["3.11", "3.12", "3.13", "3.14"])
+@pytest.mark.parametrize(
+    "version", ["3.13", *(pytest.param(each, marks=pytest.mark.soak) for each in ("3.11", "3.12", "3.14"))]
+)
 def test_other_interpreters_and_hash_seeds_agree(version):
     assert_agrees(version, Size(random_cases=20_000, hostile=tuple(HOSTILE.values()), unicode_step=1))
 
