@@ -13,6 +13,7 @@ from typing import Any, Final
 import structlog
 
 from konik.cluster.replica.frontend import DRAINING
+from konik.cluster.store.errors import CorruptState
 from konik.statemachine.entry import DONE, Result, refused, rejected
 from konik.statemachine.rejection import Code, RefusalCause, Rejection
 
@@ -186,9 +187,12 @@ def serve(stream: Stream, work: Coroutine[Any, Any, None]) -> None:
 
 
 def refusal_for(error: BaseException) -> Result:
-    """Converts a handler's exception to a refusal. Anything but a Rejection is logged, and becomes INTERNAL."""
+    """Converts a handler's exception to a refusal. An unexpected one is logged, and becomes INTERNAL."""
     if isinstance(error, Rejection):
         return rejected(error)._replace(retry_ms=error.retry_ms)
+    if isinstance(error, CorruptState):  # The replica stops, and another one can answer.
+        log.error("a call has found damage in the state", reason=str(error))
+        return DRAINING
     log.error("unexpected error in a call from another process", exc_info=error)
     return INTERNAL
 

@@ -15,6 +15,7 @@ from konik.cluster.links.endpoints import TcpEndpoint, UnixEndpoint
 from konik.cluster.partitions.streams import INTERNAL, decode_result, encode_result
 from konik.cluster.raft.membership import Membership
 from konik.cluster.replica.frontend import DRAINING, Call
+from konik.cluster.store.errors import CorruptState
 from konik.statemachine.entry import DONE, ClientId, Result, ok, refused
 from konik.statemachine.rejection import Code, RefusalCause, not_found
 from konik.statemachine.topology import routing
@@ -96,6 +97,14 @@ async def test_the_requests_of_one_iteration_leave_in_one_write(link, replica):
         link.submit(CALL, bytes([number]), lambda _: None)
     assert [(await replica.next()).request for _ in range(100)] == [bytes([number]) for number in range(100)]
     assert len(writes) == 1
+
+
+async def test_a_call_that_finds_damage_is_referred_to_another_replica(link, replica):
+    async def operation(request):
+        raise CorruptState("wrong checksum")
+
+    replica.operations["read"] = operation
+    assert await link.operate("read", b"") == DRAINING
 
 
 async def test_an_operation_answers_refuses_or_fails_without_harming_the_link(link, replica):
