@@ -97,6 +97,8 @@ ROOT_MODEL_DUMP: Final = Change(3)
 """`model_dump` of a root model gives its root."""
 FROMHEX_POSITION: Final = Change(3)
 """The error of `bytes.fromhex` names the position of the wrong digit."""
+RARE_TYPE_ERRORS: Final = Change(3)
+"""As in CPython, `int` with only a base, and `*=` between a member of an int enum and a sequence, raise TypeError."""
 
 
 class UnknownVersion(Exception):

@@ -8,6 +8,7 @@ from datetime import timedelta
 from decimal import Decimal
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import Raised, raised, type_error, unsupported, value_error
 from konik.statemachine.programs.library.tables import ABSENT, function, method
 from konik.statemachine.programs.meter import INT_BITS_MAX
@@ -45,7 +46,11 @@ def _numeral(runtime: Runtime, text: str | bytes) -> str:
 
 
 @function("int")
-def _int(runtime: Runtime, value: Value = 0, /, base: int = ABSENT) -> int:
+def _int(runtime: Runtime, value: Value = ABSENT, /, base: int = ABSENT) -> int:
+    if value is ABSENT:
+        if base is not ABSENT and version.RARE_TYPE_ERRORS.is_in(runtime.language):
+            raise type_error("int() missing string argument")
+        value = 0
     source = plain(runtime, value)
     if base is not ABSENT and base != 0 and not 2 <= base <= 36:
         raise value_error("int() base must be >= 2 and <= 36, or 0")

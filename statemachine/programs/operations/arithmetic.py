@@ -7,6 +7,7 @@ from datetime import date, datetime, timedelta
 from decimal import Decimal
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import Raised, raised, type_error, unsupported, value_error
 from konik.statemachine.programs.meter import INT_BITS_MAX
 from konik.statemachine.programs.objects import Value
@@ -144,9 +145,17 @@ def _in_place(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
         _update_counter(runtime, symbol, a, b)
     elif isinstance(a, Dict) and symbol == "|":
         containers.update_dict(runtime, a, b)
+    elif type(a) is EnumMember and symbol == "*" and _cannot_repeat(runtime, a, b):
+        raise type_error(f"unsupported operand type(s) for *=: '{type_name(a)}' and '{type_name(b)}'")
     else:
         return NotImplemented
     return a
+
+
+def _cannot_repeat(runtime: Runtime, count: EnumMember, b: Value) -> bool:
+    """In `count *= b`, CPython repeats `b` only if `count` is of a built-in class."""
+    is_checked = count.cls.mixin == "int" and version.RARE_TYPE_ERRORS.is_in(runtime.language)
+    return is_checked and isinstance(plain(runtime, b), str | bytes | Sequence)
 
 
 def _others(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:

@@ -84,3 +84,10 @@ def test_fromhex_names_the_position_from_language_version_3_on(text, position):
     assert in_evaluator(source, stored=False).text == f"{error} at position {position}"
     assert in_python(source).text.endswith((f"position {position}", "even number of hexadecimal digits"))
     assert PythonRun(link_module("{}")).step(source).text == error
+
+
+@pytest.mark.parametrize("source", ["int(base=1)", "a = Level.HIGH; a *= 'ab'", "a = Level.HIGH; a *= [1]"])
+def test_rare_type_errors_are_raised_from_language_version_3_on(source):
+    assert in_evaluator(source, stored=False).classes == in_python(source).classes
+    old = PythonRun(link_module(json.dumps({"classes": CLASSES}))).step(source)
+    assert old == 0 or old.text.startswith("int() base")

@@ -13,6 +13,8 @@ LOUD = (("Unsupported", "BaseException"), ("LimitExceeded", "BaseException"))
 # CPython's behaviour here depends on its version, on the C library, or on whether a string is copied.
 VARIES = re.compile(r"is_integer|splitlines|log10|exclude_none|r = (map|filter)\(")
 STRING_ENUM = re.compile(r"Size\.|Mode\.")
+# Python does not define whether two equal tuple literals are one object.
+EQUAL_LITERALS = re.compile(r"= \((\(.*\))\), \(\1\), .*\nr = a is ")
 
 
 def check(setup, source, stored):
@@ -23,6 +25,8 @@ def check(setup, source, stored):
     theirs = in_python(setup, source)
     if ours.classes[:1] == ("TypeError",) and theirs.classes and ours.names == theirs.names:
         return False  # With an argument of a wrong type, CPython may meet another error first.
+    if EQUAL_LITERALS.search(f"{setup}\n{source}"):
+        return False
     if not VARIES.search(source) and not (STRING_ENUM.search(setup) and re.search("split|partition|format|%", source)):
         assert (ours.names, ours.classes[:1]) == (theirs.names, theirs.classes[:1]), f"{setup}\n{source}"
     return not ours.classes
