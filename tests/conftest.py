@@ -1,5 +1,6 @@
 """For all tests."""
 
+import gc
 import os
 import signal
 import socket
@@ -19,6 +20,11 @@ for variable in ("grpc_proxy", "https_proxy", "http_proxy"):
 
 # In a background job SIGINT is ignored, also by whatever it starts; tests send it, and mean it.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_collection_finish():
+    """Keeps the collected tests and their modules, which live until the end, out of every later garbage collection."""
+    gc.freeze()
 
 
 @pytest.fixture(scope="session")

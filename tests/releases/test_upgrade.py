@@ -83,7 +83,8 @@ def sagas(commit, cluster):
 
 @pytest.mark.thorough
 @pytest.mark.parametrize(
-    ("commit", "version", "partitions"), [(FORMAT_1, 1, 1), (LAST_RELEASE, 2, 1), (LAST_RELEASE, 2, 2)]
+    ("commit", "version", "partitions"),
+    [(FORMAT_1, 1, 1), pytest.param(LAST_RELEASE, 2, 1, marks=pytest.mark.soak), (LAST_RELEASE, 2, 2)],
 )
 def test_three_nodes_of_a_release_are_upgraded_one_at_a_time_under_load(commit, version, partitions, tmp_path):
     def versions():
