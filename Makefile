@@ -53,7 +53,7 @@ layers: setup ## import-linter: the order of packages
 # Tests that wait for real processes, sockets and timers leave CPU time unused. The checks that only compute run
 # concurrently with them, at a low priority, so that they cannot cause a timeout.
 COMPUTING := tests/engine tests/limits tests/sim tests/workflows tests/house tests/contract tests/scenarios tests/hazards \
-	tests/mutants tests/linearisability tests/unit/statemachine
+	tests/mutants tests/linearisability tests/unit/statemachine tests/explorer
 
 test: lint layers ## Everything that CI checks
 	@$(MAKE) --no-print-directory -j2 test-waiting test-computing
@@ -155,6 +155,9 @@ bars: ## The former name of `benchmark WRITE=--write`
 
 sim: setup ## Simulate whole nodes: SEED=1 SEEDS=200 STEPS=20000
 	$(V)/python -m tests.sim.run_nodes $(or $(SEED),1) $(or $(SEEDS),200) inf $(or $(STEPS),20000)
+
+explore: setup ## Check the laws of a run in every small history, and print the violations: OPTIONS=--help
+	$(V)/python -m tests.explorer $(OPTIONS)
 
 mutants: setup ## Break each safety rule, and check that its test fails: ONLY=text
 	$(V)/python -m tests.mutants $(if $(ONLY),--only "$(ONLY)")

@@ -68,6 +68,14 @@ class MemoryView:
         """Returns all pairs in key order."""
         return [(key, self.pairs[key]) for key in self._keys]
 
+    def snapshot(self) -> dict[bytes, bytes]:
+        """Returns a copy of the content, for `restore`."""
+        return {key: self.pairs[key] for key in self._keys}  # Sorted keys are quick to sort again.
+
+    def restore(self, snapshot: Mapping[bytes, bytes]) -> None:
+        """Replaces the content."""
+        self.pairs, self._keys = dict(snapshot), SortedList(snapshot)
+
 
 class Refused(Exception):
     """The state machine has rejected a call, with this `code` and `message`."""

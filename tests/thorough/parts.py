@@ -40,6 +40,7 @@ THOROUGH = (
     Part("gate", "`make test`", Lane.ALONE, _make("test")),
     Part("mutants", "`make mutants`", Lane.ALONE, _make("mutants")),
     Part("chaos", "each kind of fault once", Lane.ALONE, _thorough(), ("tests/chaos",)),
+    Part("explorer", "the laws of a run in every small history", Lane.ALONE, _thorough(), ("tests/explorer",)),
     Part("processes", "real nodes", Lane.WAITING, _thorough(*BY_FILE), ("tests/processes",)),
     Part("clients", "`make partitioned`", Lane.WAITING, _make("partitioned")),
     Part("releases", "upgrades from each release", Lane.WAITING, _thorough(*BY_FILE), ("tests/releases",)),

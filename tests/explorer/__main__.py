@@ -1,0 +1,54 @@
+"""Explores workflows, and prints one shrunk script for each kind of violation. Exits with 1 if there is any.
+
+python -m tests.explorer                     what `make thorough` explores; also --bounds gate or --bounds soak
+python -m tests.explorer --size 2 --depth 4  every workflow of one size
+python -m tests.explorer --seeds 100 200     larger workflows, by seed
+python -m tests.explorer --replay "Script([Wait()], [Start(), Pause(), Send('a'), Abort()])"
+"""
+
+import argparse
+import sys
+
+from tests.explorer import bounds, campaigns, clusters, scripts
+
+CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.TwoPartitions, clusters.SmallBatches)}
+
+
+def _arguments():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    chosen = parser.add_mutually_exclusive_group()
+    chosen.add_argument("--bounds", choices=("gate", "thorough", "soak"), default="thorough")
+    chosen.add_argument("--size", type=int, help="the number of constructs")
+    chosen.add_argument("--seeds", type=int, nargs=2, metavar=("FIRST", "END"))
+    chosen.add_argument("--replay", metavar="SCRIPT")
+    parser.add_argument("--depth", type=int, default=3, help="with --size: the number of stimuli")
+    parser.add_argument("--stride", type=int, default=1, help="with --size: explore only every nth workflow")
+    parser.add_argument("--basic", action="store_true", help="with --size: only basic constructs and stimuli")
+    parser.add_argument("--cluster", choices=CLUSTERS, default="OnePartition", help="with --size or --seeds")
+    parser.add_argument("--rule", default="", help="print only the violations of rules whose names contain this")
+    parser.add_argument("--processes", type=int, default=2)
+    return parser.parse_args()
+
+
+def _parts(given):
+    if given.size:
+        return [campaigns.Exhaustive(given.size, given.depth, CLUSTERS[given.cluster], given.stride, given.basic)]
+    if given.seeds:
+        return [campaigns.Sampled(range(*given.seeds), CLUSTERS[given.cluster])]
+    return getattr(bounds, given.bounds.upper())
+
+
+def main():
+    given = _arguments()
+    if given.replay:
+        script = scripts.parse(given.replay)
+        print(script.described())
+        return bool(script.replay()[1])
+    found = campaigns.run(_parts(given), given.processes).of_rules(lambda rule: given.rule in rule)
+    for rule, script in found.kinds():
+        print(f"\n{rule}\n{script.described()}", flush=True)
+    return bool(found.failures)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

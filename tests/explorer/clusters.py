@@ -1,0 +1,188 @@
+"""The clusters that are explored: real state machines in memory, whose state can be saved and restored."""
+
+from contextlib import contextmanager
+from itertools import count
+from unittest.mock import patch
+
+from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId
+from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
+from konik.api.pb.task_requests_pb2 import PollTaskResponse
+from konik.sdk.client.deployment.registration import register_workflows
+from konik.statemachine import limits
+from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.storage import keys
+from konik.statemachine.topology import slots
+from konik.testing.client import EngineClient, finish
+from konik.testing.engine import Engine
+from tests.engine.partitions import routed
+from tests.engine.partitions.harness import Partitioned
+from tests.explorer import library
+
+LIMITS = {"INTERRUPT_HANDLERS_MAX": 2, "REQUESTS_QUEUED_MAX": 2}
+"""The limits that users meet, low enough for a few stimuli to reach them."""
+
+TICKETS = 4
+
+_BOOKKEEPING = frozenset(
+    table[0]
+    for table in (
+        *(keys.META, keys.SESSION, keys.SESSION_RESULT, keys.METRIC_COUNT, keys.METRIC_WINDOW),
+        *(keys.TICKET, keys.TICKET_PLACE, keys.ASSIGNED),
+    )
+)
+"""Tables that record how a state was reached, and that no run reads."""
+
+
+class OnePartition:
+    """Each call returns when the cluster has nothing left to do."""
+
+    limits = LIMITS
+    run_id, key = "run", "key"
+    is_connected = True
+
+    def __init__(self, program):
+        self.program = program
+        self.engines = self._start()
+        finish(register_workflows(EngineClient(self.engines[0]), [library.next_waiter.compiled, *program.workflows]))
+        self._settle()
+        self.start_worker()
+
+    def _start(self):
+        return [Engine()]
+
+    @classmethod
+    def lowered_limits(cls):
+        """A context manager. It must be active while such a cluster is used."""
+        return patch.multiple(limits, **cls.limits)
+
+    @property
+    def home(self):
+        """The partition of the run."""
+        return self.engines[-1]
+
+    @property
+    def now_ms(self):
+        return self.home.now_ms
+
+    def call(self, method, request, response=None):
+        """Runs a command or a query. Raises Refused."""
+        if METHODS[method].kind is Kind.QUERY:
+            return self.get(method, request, response)
+        answer = self._command(method, request, response)
+        self._settle()
+        return answer
+
+    def get(self, method, request, response):
+        """Answers a query about a run."""
+        return self.home.get(method, request, response)
+
+    def _command(self, method, request, response):
+        return self.home.call(method, request, response)
+
+    def _settle(self):
+        self.home.settle()
+
+    def incidents(self):
+        return self.get("ListIncidents", ListIncidentsRequest(), IncidentList).results
+
+    def advance(self, until_ms):
+        """Moves the clock. Each timer fires at its own time."""
+        while self.now_ms < until_ms:
+            time_ms = min([until_ms, *filter(None, (each.next_due_ms() for each in self.engines))])
+            for each in self.engines:
+                each.wait_until(max(time_ms, each.now_ms + 1))
+            self._settle()
+
+    def start_worker(self):
+        self.home.offer(*self.program.tasks * TICKETS, revision=limits.TASK_DEF_REVISIONS_MAX)
+
+    def stop_worker(self):
+        self.home.begin_term(self.home.machine.term + 1)  # A term starts without tickets.
+
+    def deliveries(self):
+        """Returns the attempts that the worker has received since the last call, and polls again."""
+        found, engine = [], self.home
+        while engine.deliveries:
+            new = [PollTaskResponse.FromString(each.response()).result for each in engine.deliveries]
+            engine.deliveries.clear()
+            engine.offer(*(each.task_def_id.name for each in new), revision=limits.TASK_DEF_REVISIONS_MAX)
+            found += new
+        return found
+
+    def snapshot(self):
+        engines = [(each.view.snapshot(), each.index, each.now_ms, each.number, each.tickets) for each in self.engines]
+        return engines, self.is_connected
+
+    def restore(self, snapshot):
+        """The machines keep their caches, which hold only definitions. No stimulus changes those."""
+        engines, self.is_connected = snapshot
+        for engine, (view, *counters) in zip(self.engines, engines, strict=True):
+            engine.view.restore(view)
+            engine.index, engine.now_ms, engine.number, engine.tickets = counters
+            engine.deliveries.clear()
+            engine.effects.clear()
+
+    @contextmanager
+    def fork(self):
+        """Undoes everything that the block does."""
+        snapshot = self.snapshot()
+        try:
+            yield
+        finally:
+            self.restore(snapshot)
+
+    def state(self):
+        """A value that is equal for two clusters that will behave alike."""
+        return tuple(
+            frozenset([pair for pair in each.view.pairs.items() if pair[0][0] not in _BOOKKEEPING])
+            for each in self.engines
+        )
+
+
+class SmallBatches(OnePartition):
+    """Splits all work into the smallest portions, so that each kind of continuation is needed."""
+
+    limits = LIMITS | {
+        "FUEL_PER_SHARE": 1_500,
+        "SENT_PER_ENTRY_MAX": 1,
+        "WOKEN_PER_TRANSACTION_MAX": 1,
+        "FORWARDED_PER_TRANSACTION_MAX": 1,
+        "DELETED_PER_TRANSACTION_MAX": 4,
+    }
+
+
+class TwoPartitions(OnePartition):
+    """The run is in one partition, and the key of its events is in the other."""
+
+    def _start(self):
+        self._cluster = cluster = Partitioned(2)
+        self.run_id = cluster.run_id(1)
+        self.key = next(key for number in count() if self._is_in_first_partition(key := f"key-{number}"))
+        return cluster.partitions
+
+    def _is_in_first_partition(self, key):
+        ids = (CorrelatedEventId(key=key, external_event_def_id=ExternalEventDefId(name=e)) for e in library.EVENTS)
+        return all(self._cluster.routing.owner(slots.of_correlation("default", id)) == 0 for id in ids)
+
+    def _command(self, method, request, response):
+        answer = routed.call(self._cluster, method, request, response)
+        for each in self.engines:
+            if each.unexpected:
+                raise each.unexpected.pop()
+        return answer
+
+    def _settle(self):
+        if self.is_connected:
+            self._cluster.deliver()
+        for each in self.engines:
+            each.settle()
+
+    def connect(self, is_connected):
+        """While the partitions are not connected, their messages to each other stay in their outboxes."""
+        self.is_connected = is_connected
+        self._settle()
+
+    def carry(self, sender):
+        """Delivers the outbox of one partition, but not the answers."""
+        self._cluster.carry(sender)
+        self._settle()

@@ -1,0 +1,37 @@
+"""The rules that the engine still violates, each with one script that shows it.
+
+The tests ignore violations of these rules, and fail if a script no longer violates its rule. Remove the rule then, and
+the search shows whether other scripts still violate it. Delete this module with its last rule.
+"""
+
+VIOLATIONS = {
+    "events.aborted_wait_takes_no_event": "Script([Wait()], [Start(), Pause(), Send('a'), Abort()])",
+    "events.event_outlives_the_run": "Script([Wait()], [Start(), Pause(), Send('a'), Terminate()])",
+    "events.waiting_step_gets_the_event": "Script([Wait()], [Start(), Pause(), Send('a'), Replace()])",
+    "events.first_drops_no_event": "Script([First([Wait()], [Wait('b')])], [Start(), Pause(), Send('a'), Send('b')])",
+    "events.interrupt_is_handled_once": "Script([OnInterrupt('returns'), Wait()], [Interrupt('returns'), Start()])",
+    "calls.call_keeps_its_key": "Script([Task()], [Start(), Fail(0), Rescue()])",
+    "calls.calls_share_no_key": "Script([Task()], [Start(), DeleteAndStart()])",
+    "calls.only_a_failed_call_is_repeated": "Script([Form()], [Start(), Replace(), Time()])",
+    "calls.step_returns_its_own_result": "Script([RetriedTask()], [Start(), Fail(0), Time(), Succeed(0)])",
+    "calls.failed_call_can_be_rescued": (
+        "Script([OnInterrupt('calls'), Wait()], [Start(), Interrupt('calls'), Fail(0), Rescue()])"
+    ),
+    "compensation.failed_compensation_is_an_incident": "Script([Undo(), Wait()], [Start(), Abort(), Fail(0)])",
+    "holding.paused_run_starts_no_attempt": "Script([RetriedTask()], [Start(), Fail(0), Pause(), Time()])",
+    "holding.hold_changes_only_timing": "Script([First([Task()], [Wait()])], [Start(), Pause(), Send('a'), Fail(0)])",
+    "stopping.abort_is_raised": "Script([Swallow([Wait()]), Wait()], [Start(), Abort(), Abort()])",
+    "stopping.cleanup_is_not_cancelled": "Script([Timeout([Reraise([Wait()], [Task()])])], [Start(), Time()])",
+    "stopping.deadline_stops_handlers": (
+        "Script([OnInterrupt('waits'), Deadline([Wait()])], [Start(), Interrupt('waits'), Time()])"
+    ),
+    "stopping.terminate_ends_the_run": "Script([Form()], [StopWorker(), Start(), Time(), Terminate(), StartWorker()])",
+    "exceptions.exception_of_handler_is_raised": (
+        "Script([OnInterrupt('raises'), Catch([Wait()])], [Start(), Pause(), Interrupt('raises'), Interrupt('raises')])"
+    ),
+    "exceptions.exception_of_handler_is_raised_where_the_body_waits": (
+        "Script([OnInterrupt('waits_and_raises'), Wait()], [Start(), Interrupt('waits_and_raises'), Send('a')])"
+    ),
+    "progress.due_attempt_starts": "Script([Task()], [Start(), Abort(), Pause(), Abort(), Succeed(0)])",
+    "progress.stuck_run_is_an_incident": "Script([OnInterrupt('blocks'), Wait()], [Start(), Interrupt('blocks')])",
+}

@@ -1,0 +1,94 @@
+"""Law 4: holding changes only timing. After a pause or a handler, each wait ends as the times of its arrivals decide.
+A paused run starts no attempt and sends no reminder."""
+
+from tests.explorer import stimuli
+from tests.explorer.constructs import OnRequest
+from tests.explorer.laws.rules import history_rule, rule
+from tests.explorer.ledger import CANCELLATIONS, LEAVES, OK
+from tests.explorer.stimuli import Answer, Interrupt, Pause, Report, Resume, Send, Time
+
+
+def _stays_paused(t):
+    return t.before.is_paused and t.after.is_paused
+
+
+@rule
+def paused_run_starts_no_attempt(t):
+    own = {t.after.scope, *(each.scope for each in t.after.handlers)}
+    for attempt in t.new_attempts if _stays_paused(t) else ():
+        if attempt.call.partition("/")[0] in own:
+            yield f"attempt {attempt.number} of {attempt.task}({attempt.call}) has started during a pause"
+
+
+@rule
+def paused_run_runs_no_code(t):
+    for mark in t.new_marks if _stays_paused(t) else ():
+        yield f"{mark.site} has run during a pause"
+
+
+@history_rule
+def hold_changes_only_timing(space, history):
+    """Compares a hold that has just ended with its twin: the same arrivals, in the same order, without the hold.
+
+    The comparison ends where the twin starts a new step, because the held run starts that step later.
+    """
+    ledgers = [edge.node.ledger for edge in history]
+    if len(history) < 3 or ledgers[-1].is_held or not ledgers[-2].is_held:
+        return
+    start = max(index for index, each in enumerate(ledgers[:-1]) if not each.is_held)
+    held = ledgers[-1]
+    if any(each.outcome != OK and not each.site.is_a(OnRequest) for each in held.handlers):
+        return  # Its exception changes more than timing.
+    if not held.is_connected or not all(isinstance(each.stimulus, _OF_A_HOLD) for each in history[start + 1 :]):
+        return
+    twin = _twin(space, history[start:])
+    if twin is None:
+        return
+    seen = {(each.site, each.word, each.value) for each in held.marks}
+    for mark in twin.marks:
+        if (mark.site, mark.word, mark.value) not in seen and not mark.value.startswith(CANCELLATIONS):
+            yield f"without the hold, {mark.site} {mark.word} {mark.value}".rstrip()
+    outcomes = {each.id: each.outcome for each in held.steps}
+    for step in twin.steps:
+        was_open = any(each.id == step.id for each in ledgers[start].open_steps)
+        if was_open and step.kind == "external_event" and step.outcome not in (None, OK) and outcomes[step.id] == OK:
+            yield f"without the hold, {step.site} takes no event"
+
+
+_OF_A_HOLD = Pause | Resume | Interrupt | Send | Report | Answer | Time
+
+
+def _twin(space, history):
+    """Returns the twin's last comparable ledger, or None if one arrival ends two waits in an open order."""
+    twin = history[0].node
+    known = {each.id for each in twin.ledger.steps}
+    for earlier, edge in zip(history, history[1:], strict=False):
+        while (stimulus := _counterpart(earlier.node.ledger, edge, twin.ledger)) is not None:
+            if _is_tie(stimulus, twin.ledger):
+                return None
+            twin = space.after(twin, stimulus).node
+            if any(each.id not in known and each.kind in (*LEAVES, "compensation") for each in twin.ledger.steps):
+                return twin.ledger
+            if not isinstance(stimulus, Time):
+                break
+    return twin.ledger
+
+
+def _is_tie(stimulus, ledger):
+    if isinstance(stimulus, Send):
+        return len(ledger.waiting_for(stimulus.event)) > 1
+    return isinstance(stimulus, Time) and ledger.timers_ms().count(ledger.next_timer_ms()) > 1
+
+
+def _counterpart(before, edge, twin):
+    """The stimulus of the twin that stands for an edge of the held history, or None."""
+    stimulus = edge.stimulus
+    if isinstance(stimulus, Time):
+        due_ms = twin.next_timer_ms()
+        return stimulus if due_ms is not None and due_ms <= edge.node.ledger.now_ms else None
+    if isinstance(stimulus, Send):
+        is_acknowledged = edge.node.ledger.sent != before.sent
+        return stimulus if is_acknowledged and stimulus in stimuli.choices(twin) else None
+    if isinstance(stimulus, Report | Answer):
+        return next((each for each in stimulus.choices(twin) if each.subject(twin) == stimulus.subject(before)), None)
+    return None

@@ -1,0 +1,320 @@
+"""The ledger: what the cluster has acknowledged, what the worker has done, and what the public API shows.
+
+The laws see nothing else of a history. Two histories with equal ledgers and equal states therefore have equal futures.
+"""
+
+from typing import NamedTuple
+
+from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
+from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
+from konik.api.pb.wf_run_pb2 import INTERRUPT, WfRun
+from konik.sdk import from_value
+from konik.sdk.language.task_context import TaskContext
+from tests.explorer.constructs import Child, Deadline, OnInterrupt, RetriedTask, Timeout
+from tests.explorer.library import BACKOFF_S
+from tests.explorer.programs import Program, Site
+
+WAITS = frozenset(("external_event", "sleep", "user_task", "wait_for_condition"))
+LEAVES = WAITS | {"task"}
+STEPS = LEAVES | {"compensation", "start_multiple_threads", "wait_for_child_wf"}
+CANCELLATIONS = ("Aborted", "DeadlineReached")
+
+
+class Outcome(NamedTuple):
+    """How something has ended. Both fields are empty if it has succeeded."""
+
+    exception: str = ""
+    text: str = ""
+
+
+OK = Outcome()
+
+
+class Sent(NamedTuple):
+    """An acknowledged event, interrupt or request. Its content is unique."""
+
+    name: str
+    content: str
+    waiters: int = 0
+    """How many steps waited for it."""
+    after: frozenset[str] = frozenset()
+    """The interrupts that were sent before it, and whose handlers had not finished."""
+    scope: str | None = None
+    """The run that it is addressed to, or None if it has a key."""
+
+
+class Attempt(NamedTuple):
+    call: str
+    number: int
+    task: str
+    key: str
+    scheduled: bytes
+    has_succeeded: bool | None = None
+    """None while the worker has it."""
+    ended_ms: int = 0
+
+
+class Mark(NamedTuple):
+    """One call of `library.mark`."""
+
+    site: Site
+    scope: str
+    word: str
+    value: str
+    time_ms: int
+
+    @property
+    def call(self):
+        return f"{self.scope}/{self.site.number}"
+
+
+class Step(NamedTuple):
+    """A NodeRun that is a step, or that has failed."""
+
+    thread: tuple[Site | None, int]
+    """The site of its child workflow or None, and the number of its thread."""
+    position: int
+    kind: str
+    site: Site | None
+    scope: str
+    started_ms: int
+    outcome: Outcome | None
+    work: bytes
+    """The id of its task or form."""
+
+    @property
+    def id(self):
+        return self.thread, self.position
+
+    @property
+    def call(self):
+        return f"{self.scope}/{self.site.number}"
+
+    @property
+    def is_in_handler(self):
+        return self.site is not None and bool(self.site.inside(OnInterrupt))
+
+    @property
+    def is_cleanup(self):
+        return self.site is None or self.site.is_cleanup
+
+
+MAIN = (None, 0)
+
+
+class Run(NamedTuple):
+    id: bytes
+    site: Site | None
+    """The site that has started it, or None for the root."""
+    status: int
+    outcome: Outcome | None
+
+
+class Handler(NamedTuple):
+    """One call of a handler."""
+
+    site: Site
+    scope: str
+    thread: int
+    outcome: Outcome | None
+
+
+class Ledger(NamedTuple):
+    program: Program
+    now_ms: int
+
+    generation: int = 0
+    """How many runs have had the id. The fields about a run are about the latest."""
+    is_paused: bool = False
+    has_worker: bool = True
+    partitions: int = 1
+    is_connected: bool = True
+    aborts: int = 0
+    aborted: frozenset = frozenset()
+    """The threads that have yet to raise the last abort."""
+    is_terminated: bool = False
+    sent: tuple[Sent, ...] = ()
+    answered: frozenset[str] = frozenset()
+    attempts: tuple[Attempt, ...] = ()
+    parts: tuple[str, ...] = ()
+    """Each execution of a checkpointed part of a task."""
+
+    runs: tuple[Run, ...] = ()
+    """The root, and then its children."""
+    orphans: tuple[bytes, ...] = ()
+    """The unfinished children of earlier roots."""
+    steps: tuple[Step, ...] = ()
+    marks: frozenset[Mark] = frozenset()
+    handlers: tuple[Handler, ...] = ()
+    receipts: frozenset[Mark] = frozenset()
+    """The marks of all waits that have received an event, also in earlier runs."""
+
+    @property
+    def scope(self):
+        return f"run{self.generation}"
+
+    @property
+    def outcome(self):
+        return self.runs[0].outcome if self.runs else None
+
+    @property
+    def is_live(self):
+        return bool(self.runs) and self.outcome is None
+
+    @property
+    def open_steps(self):
+        return [each for each in self.steps if each.outcome is None]
+
+    @property
+    def open_attempts(self):
+        return [each for each in self.attempts if each.has_succeeded is None]
+
+    @property
+    def open_handlers(self):
+        return [each for each in self.handlers if each.outcome is None]
+
+    @property
+    def is_held(self):
+        return self.is_paused or bool(self.open_handlers)
+
+    @property
+    def free_steps(self):
+        """The open steps that nothing holds: no pause, no handler, and no partition that cannot be reached."""
+        if self.is_paused:
+            return []
+        steps = [each for each in self.open_steps if each.is_in_handler or not self.is_held]
+        return [each for each in steps if self.is_connected or each.kind != "external_event"]
+
+    def waiting_for(self, event):
+        return [
+            each for each in self.open_steps if each.kind == "external_event" and each.site.construct.event == event
+        ]
+
+    def attempts_of(self, call):
+        return [each for each in self.attempts if each.call == call]
+
+    def marked(self, word, site=None):
+        return [each for each in self.marks if each.word == word and site in (None, each.site)]
+
+    def run_of(self, site):
+        """The run that executes a site."""
+        child = next(iter(site.inside(Child)), None)
+        return next(each for each in self.runs if each.site is child)
+
+    def limit_ms(self, site):
+        """When a timeout or a deadline that has started is over."""
+        return self.marked("begins", site)[0].time_ms + site.construct.limit_s(site) * 1000
+
+    def timers_ms(self):
+        """The times at which something is due for an open step, including those that have passed."""
+        steps = [each for each in self.open_steps if each.site is not None]
+        found = [step.started_ms + 1000 * each for step in steps for each in step.site.construct.timers_s(step.site)]
+        limits = {site for step in steps for site in step.site.cancellers if site.is_a(Timeout)}
+        found += [self.limit_ms(site) for site in limits]
+        for step in steps:
+            if step.site.is_a(RetriedTask):
+                last = self.attempts_of(step.call)[-1:]
+                found += [each.ended_ms + BACKOFF_S * 1000 for each in last if each.has_succeeded is False]
+        return found
+
+    def next_timer_ms(self):
+        return min((each for each in self.timers_ms() if each > self.now_ms), default=None)
+
+
+def observed(ledger, cluster):
+    """Returns the ledger with what the worker has received, and with what the API shows now."""
+    attempts = sorted([*ledger.attempts, *map(_attempt, cluster.deliveries())], key=lambda each: each.call)
+    ledger = ledger._replace(now_ms=cluster.now_ms, attempts=tuple(attempts))
+    if not ledger.generation:
+        return ledger
+    root = WfRunId(id=cluster.run_id)
+    current, earlier = _Reader(ledger, cluster), _Reader(ledger, cluster)
+    current.read_handlers(root)
+    current.read(root, None)
+    for orphan in ledger.orphans:
+        earlier.read(WfRunId.FromString(orphan), None)
+    ended = {each.id for each in ledger.steps if each.outcome is not None}
+    raised = {each.thread for each in current.steps if each.id not in ended and _is_aborted(each)}
+    ledger = ledger._replace(
+        runs=tuple(current.runs),
+        orphans=tuple(sorted({each.id for each in earlier.runs if each.outcome is None})),
+        steps=tuple(current.steps),
+        marks=frozenset(current.marks),
+        handlers=tuple(current.handlers),
+        receipts=ledger.receipts | {each for each in current.marks + earlier.marks if each.word == "received"},
+        aborted=ledger.aborted - raised,
+    )
+    if not ledger.is_live or _has_deadline_ended_pause(ledger):
+        return ledger._replace(is_paused=False)
+    return ledger
+
+
+def _is_aborted(step):
+    return step.outcome is not None and step.outcome.exception == "Aborted"
+
+
+def _has_deadline_ended_pause(ledger):
+    """Law 5 leaves open whether a workflow's deadline ends a pause, as an abort does, or waits for its end."""
+    deadlines = (ledger.limit_ms(each.site) for each in ledger.marked("begins") if each.site.is_a(Deadline))
+    return ledger.runs[0].status != HALTED and any(each <= ledger.now_ms for each in deadlines)
+
+
+def _attempt(scheduled):
+    call, key = from_value(scheduled.variables[0].value), TaskContext(scheduled).idempotency_key
+    return Attempt(call, scheduled.attempt_number, scheduled.task_def_id.name, key, scheduled.SerializeToString())
+
+
+def _outcome(status, failure):
+    if status in (ERROR, EXCEPTION):
+        return Outcome(failure.classes[0] if failure.classes else failure.failure_name, failure.text)
+    return OK if status == COMPLETED else None
+
+
+class _Reader:
+    """Reads a run and its children through the public API."""
+
+    def __init__(self, ledger, cluster):
+        self.runs, self.steps, self.marks, self.handlers = [], [], [], []
+        self._program, self._scope, self._cluster = ledger.program, ledger.scope, cluster
+
+    def read_handlers(self, id):
+        if not self._program.handlers:
+            return
+        for each in self._cluster.get("ListThreadRuns", ListThreadRunsRequest(wf_run_id=id), ThreadRunList).results:
+            if each.type == INTERRUPT:
+                trigger = each.interrupt_trigger_id
+                site = self._program.handlers[trigger.external_event_def_id.name.replace("-", "_")]
+                self.handlers.append(Handler(site, trigger.guid, each.number, _outcome(each.status, each.failure)))
+
+    def read(self, id, started_by):
+        run = self._cluster.get("GetWfRun", id, WfRun)
+        self.runs.append(Run(id.SerializeToString(), started_by, run.status, _outcome(run.status, run.failure)))
+        scopes = {} if started_by else {each.thread: each.scope for each in self.handlers}
+        name, sites = run.wf_spec_id.name, self._program.site_of_node
+        for node in self._cluster.get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList).results:
+            kind, failures = node.WhichOneof("node_type"), node.failures
+            for line in node.logs:
+                site, scope, word, value = line.text.split(" ", 3)
+                time_ms = node.arrival_time.ToMilliseconds()
+                self.marks.append(Mark(self._program.sites[int(site)], scope, word, value, time_ms))
+            if kind == "run_child_wf" and not failures:
+                self.read(node.run_child_wf.child_wf_run_id, sites[name, node.node_name])
+            elif kind in STEPS or failures:
+                site, thread = sites.get((name, node.node_name)), node.id.thread_run_number
+                if kind == "task" and "compensate" in node.node_name:
+                    kind, site = "compensation", None  # All compensations of one task share a graph node.
+                work = node.user_task.user_task_run_id if kind == "user_task" else node.task.task_run_id
+                self.steps.append(
+                    Step(
+                        (started_by, thread),
+                        node.id.position,
+                        kind,
+                        site,
+                        scopes.get(thread, self._scope),
+                        node.arrival_time.ToMilliseconds(),
+                        _outcome(node.status, failures[-1] if failures else None),
+                        work.SerializeToString(),
+                    )
+                )

@@ -1,0 +1,71 @@
+"""What every generated workflow imports: its tasks, its form, and the function that leaves a mark in its log.
+
+The explorer plays the worker, so the tasks have no bodies. The argument of a task names the call, as in `run1/3`: the
+scope, which is one run or one call of a handler, and the number of the site in the source.
+"""
+
+import logging
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import timedelta
+
+from konik.sdk import Event, task, workflow
+
+BACKOFF_S = 2
+NEVER = timedelta(days=30)
+
+EVENTS = {
+    "a": Event("a", str),
+    "b": Event("b", str),
+    "queued": Event("queued", str, queue=2),
+    "reply": Event("reply", str),
+}
+"""Only handlers wait for `reply`."""
+a, b, queued, reply = EVENTS.values()
+
+
+@dataclass
+class Approval:
+    text: str
+
+
+@task(retries=0, timeout=NEVER)
+def work(call: str) -> str:
+    raise NotImplementedError
+
+
+@task(retries=1, backoff=timedelta(seconds=BACKOFF_S), timeout=NEVER)
+def retried(call: str) -> str:
+    raise NotImplementedError
+
+
+@task(retries=0, timeout=NEVER)
+def compensate(call: str) -> str:
+    raise NotImplementedError
+
+
+@task(retries=0, timeout=NEVER)
+def remind(call: str) -> str:
+    raise NotImplementedError
+
+
+def mark(site: int, scope: str, word: str, value: object = "") -> None:
+    logging.info("%s %s %s %s", site, scope, word, value)
+
+
+@workflow
+def next_waiter(key: str, names: list[str]) -> list[str]:
+    """Takes the events with these names that the key still has."""
+    found: list[str] = []
+    for name in names:
+        with suppress(TimeoutError):
+            while True:
+                if name == "a":
+                    found.append(a.wait(key, timeout=timedelta()))
+                elif name == "b":
+                    found.append(b.wait(key, timeout=timedelta()))
+                elif name == "queued":
+                    found.append(queued.wait(key, timeout=timedelta()))
+                else:
+                    found.append(reply.wait(key, timeout=timedelta()))
+    return found

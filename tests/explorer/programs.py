@@ -1,0 +1,149 @@
+"""Turns a list of constructs into Python source, compiles it, and maps the steps of its runs back to the constructs."""
+
+import linecache
+import sys
+import types
+from contextlib import contextmanager
+from functools import cached_property
+from itertools import count
+
+from konik.sdk.language.workflows import with_children
+from tests.explorer.constructs import Deadline, OnInterrupt, Release, Until
+
+IMPORTS = """\
+from datetime import timedelta
+from konik.sdk import Event, Request, ask, first, interrupt, parallel, reminder, sleep, timeout, undo, wait_until
+from konik.sdk import workflow
+from tests.explorer.library import Approval, a, b, compensate, mark, queued, remind, reply, retried, work
+"""
+
+_numbers = count()
+
+
+class Site:
+    """One construct at its place in a program. Sites are numbered in the order of the source, from 1."""
+
+    def __init__(self, construct, sites, parent=None, branch=0):
+        self.construct, self.number = construct, len(sites) + 1
+        sites[self.number] = self
+        self.path = () if parent is None else ((parent, branch), *parent.path)
+        """The enclosing sites, the innermost first, each with the index of the block that contains this one."""
+        self.blocks = [
+            [Site(each, sites, self, index) for each in block] for index, block in enumerate(construct.blocks)
+        ]
+
+    @property
+    def call(self):
+        """The source of the name of this site's call."""
+        return f'scope + "/{self.number}"'
+
+    def is_a(self, kind):
+        return isinstance(self.construct, kind)
+
+    def inside(self, kind):
+        """The enclosing sites of this class of constructs."""
+        return [site for site, _ in self.path if site.is_a(kind)]
+
+    @cached_property
+    def cancellers(self):
+        """The enclosing sites up to the nearest clean-up block. Only they may cancel this site's step."""
+        for depth, (site, branch) in enumerate(self.path):
+            if site.construct.has_cleanup and branch == 1:
+                return [site for site, _ in self.path[:depth]]
+        return [site for site, _ in self.path]
+
+    @property
+    def is_cleanup(self):
+        return len(self.cancellers) < len(self.path)
+
+    def __repr__(self):
+        return f"{type(self.construct).__name__} {self.number}"
+
+
+class Writer:
+    """Collects the source. Each line is kept with the site whose step it starts."""
+
+    def __init__(self, prefix):
+        self.lines, self._function, self._depth, self._prefix = [], [], 0, prefix
+
+    def line(self, text, site=None):
+        self._function.append(("    " * self._depth + text, site))
+
+    def mark(self, site, word, value=None):
+        self.line(f'mark({site.number}, scope, "{word}"{"" if value is None else f", {value}"})', site)
+
+    def declare(self, text):
+        """Adds a line to the top of the module."""
+        self.lines.insert(0, (text, None))
+
+    @contextmanager
+    def indented(self, header, site=None):
+        self.line(header, site)
+        self._depth += 1
+        yield
+        self._depth -= 1
+
+    def block(self, sites):
+        for site in sites:
+            site.construct.write(site, self)
+
+    def workflow(self, name, sites, has_flag=False):
+        outer, self._function, self._depth = (self._function, self._depth), [], 0
+        options = [f'name="{self._prefix}{name.replace("_", "-")}"'] if self._prefix else []
+        options += [f"deadline=timedelta(seconds={s.construct.limit_s(s)})" for s in sites if s.is_a(Deadline)]
+        self.line("")
+        self.line(f"@workflow({', '.join(options)})" if options else "@workflow")
+        with self.indented(f"def {name}(scope: str, key: str) -> None:"):
+            if has_flag:
+                self.line("is_released = False")
+            self.block(sites)
+            if has_flag:
+                self.line("is_released = True")
+        self.lines += self._function
+        self._function, self._depth = outer
+
+
+class Program:
+    """A workflow with its children. `prefix` makes their names unique in a cluster that has other programs."""
+
+    def __init__(self, constructs, prefix=""):
+        self.sites = {}
+        self.body = [Site(each, self.sites) for each in constructs]
+        self.handlers = {site.construct.action: site for site in self.find(OnInterrupt)}
+        writer = Writer(prefix)
+        writer.workflow("flow", self.body, has_flag=bool(self.find(Until | Release)))
+        self._lines = writer.lines
+        self.source = "".join(f"{text}\n" for text, _ in self._lines)
+
+    def find(self, kind):
+        return [site for site in self.sites.values() if site.is_a(kind)]
+
+    @cached_property
+    def workflows(self):
+        """The compiled workflows, children first. Raises WorkflowSyntaxError."""
+        name, text = f"explored_{next(_numbers)}", IMPORTS + self.source
+        linecache.cache[f"{name}.py"] = (len(text), None, text.splitlines(keepends=True), f"{name}.py")
+        sys.modules[name] = module = types.ModuleType(name)
+        try:
+            exec(compile(text, f"{name}.py", "exec"), vars(module))
+            return [each.compiled for each in with_children(module.flow)]
+        finally:
+            del sys.modules[name], linecache.cache[f"{name}.py"]
+
+    @property
+    def name(self):
+        return self.workflows[-1].request.name
+
+    @cached_property
+    def tasks(self):
+        return sorted({task.name for each in self.workflows for task in each.tasks})
+
+    @cached_property
+    def site_of_node(self):
+        """Maps the names of a workflow and of one of its graph nodes to a site."""
+        first_line = IMPORTS.count("\n") + 1
+        return {
+            (each.request.name, node): self._lines[int(place.rpartition(" ")[2]) - first_line][1]
+            for each in self.workflows
+            for node, place in each.places.items()
+        }

@@ -1,0 +1,470 @@
+"""What the world can do to a run. Each stimulus makes public calls, and records what the cluster has acknowledged."""
+
+import asyncio
+import copy
+from contextlib import suppress
+from dataclasses import astuple, dataclass
+from functools import cache
+from unittest.mock import patch
+
+from google.protobuf.empty_pb2 import Empty
+
+from konik.api.pb.bulk_job_pb2 import BulkJob
+from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS, LHErrorType
+from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventRequest
+from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
+from konik.api.pb.ids_pb2 import ExternalEventDefId, UserTaskRunId, WfRunId
+from konik.api.pb.incidents_pb2 import Incident, ResolveIncidentRequest
+from konik.api.pb.run_requests_pb2 import (
+    IF_EXISTS_FAIL,
+    IF_EXISTS_REPLACE,
+    DeleteWfRunRequest,
+    ResumeWfRunRequest,
+    RunWfRequest,
+    StopWfRunRequest,
+)
+from konik.api.pb.runs_pb2 import AbortWfRunRequest, PutRequestRequest, TerminateWfRunRequest
+from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
+from konik.api.pb.user_task_pb2 import DONE, CompleteUserTaskRunRequest, UserTaskRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk import task_context
+from konik.sdk.worker import attempts
+from konik.testing.engine import Refused
+from konik.testing.worker import _Checkpoints
+from tests.explorer import library
+from tests.explorer.constructs import OnRequest, Wait
+from tests.explorer.ledger import OK, Ledger, Sent
+
+SENDS_MAX = 3
+ABORTS_MAX = 2
+GENERATIONS_MAX = 2
+RESCUE_MS = 200
+"""Enough for the bulk job of a rescue."""
+
+KINDS = []
+
+
+@dataclass(frozen=True)
+class Stimulus:
+    """Its `repr` is the Python expression that builds it."""
+
+    is_basic = True
+    """False if the largest exhaustive search leaves it out, because it doubles the histories of every workflow."""
+    weight = 1.0
+    """How likely it is in a random history. One that ends the run is rare, so that runs get far."""
+
+    def __init_subclass__(cls, is_abstract=False):
+        if not is_abstract:
+            KINDS.append(cls)
+
+    @classmethod
+    def choices(cls, ledger):
+        """The stimuli of this class that can come next."""
+        return [cls()] if cls.is_possible(ledger) else []
+
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.is_live
+
+    def apply(self, ledger, cluster):
+        """Acts on the cluster, and returns the new ledger."""
+        raise NotImplementedError
+
+    def subject(self, ledger):
+        """The call that it answers, or None."""
+        return None
+
+    def __repr__(self):
+        return f"{type(self).__name__}({', '.join(map(repr, astuple(self)))})"
+
+
+stimulus = dataclass(frozen=True, repr=False)
+
+
+def choices(ledger):
+    return [each for kind in KINDS for each in kind.choices(ledger)]
+
+
+def settling(ledger):
+    """The next stimulus of a history's epilogue, which ends all holds and lets all attempts succeed, or None."""
+    for each in (Start(), Reconnect(), Resume(), StartWorker(), Send("reply"), Succeed(0)):
+        if each in each.choices(ledger):
+            return each
+    return None
+
+
+def _id(cluster):
+    return WfRunId(id=cluster.run_id)
+
+
+# Starting
+
+
+class Start(Stimulus):
+    if_exists = IF_EXISTS_FAIL
+    weight = 4.0
+
+    @staticmethod
+    def is_possible(ledger):
+        return not ledger.generation
+
+    def apply(self, ledger, cluster):
+        kept = ("has_worker", "partitions", "is_connected", "sent", "attempts", "parts", "receipts")
+        ledger = Ledger(
+            ledger.program,
+            ledger.now_ms,
+            generation=ledger.generation + 1,
+            orphans=(*ledger.orphans, *(each.id for each in ledger.runs[1:] if each.outcome is None)),
+            **{name: getattr(ledger, name) for name in kept},
+        )
+        variables = {"scope": VariableValue(str=ledger.scope), "key": VariableValue(str=cluster.key)}
+        request = RunWfRequest(
+            wf_spec_name=ledger.program.name, id=cluster.run_id, if_exists=self.if_exists, variables=variables
+        )
+        cluster.call("RunWf", request, WfRun)
+        return ledger
+
+
+class Replace(Start):
+    if_exists = IF_EXISTS_REPLACE
+    is_basic = False
+    weight = 0.1
+
+    @staticmethod
+    def is_possible(ledger):
+        return 0 < ledger.generation < GENERATIONS_MAX
+
+
+class DeleteAndStart(Replace):
+    if_exists = IF_EXISTS_FAIL
+
+    def apply(self, ledger, cluster):
+        cluster.call("DeleteWfRun", DeleteWfRunRequest(id=_id(cluster)), Empty)
+        return super().apply(ledger, cluster)
+
+
+# Events, forms and time
+
+
+def _count(ledger, name):
+    return sum(each.name == name for each in ledger.sent)
+
+
+def _with_sent(ledger, sent):
+    """Only the order among events of one name is kept, so that more histories have equal ledgers."""
+    return ledger._replace(sent=tuple(sorted((*ledger.sent, sent), key=lambda each: each.name)))
+
+
+@stimulus
+class Send(Stimulus):
+    """Publishes an event to the key, also before the start."""
+
+    event: str
+
+    @classmethod
+    def choices(cls, ledger):
+        if ledger.outcome is not None:
+            return []
+        names = {site.construct.event for site in ledger.program.find(Wait)} - {"reply"}
+        found = [cls(name) for name in sorted(names) if _count(ledger, name) < SENDS_MAX]
+        is_pending = _count(ledger, "reply") > sum(each.value.startswith("reply") for each in ledger.receipts)
+        return [*found, cls("reply")] if ledger.waiting_for("reply") and not is_pending else found
+
+    def apply(self, ledger, cluster):
+        content = f"{self.event}{_count(ledger, self.event) + 1}"
+        request = PutCorrelatedEventRequest(
+            key=cluster.key,
+            external_event_def_id=ExternalEventDefId(name=self.event),
+            content=VariableValue(str=content),
+        )
+        try:
+            cluster.call("PutCorrelatedEvent", request, CorrelatedEvent)
+        except Refused:
+            return ledger
+        finished = {each.scope for each in ledger.handlers if each.outcome is not None}
+        after = frozenset(each.content for each in ledger.sent if each.scope == ledger.scope) - finished
+        return _with_sent(ledger, Sent(self.event, content, len(ledger.waiting_for(self.event)), after))
+
+
+@stimulus
+class Interrupt(Stimulus):
+    """Sends the interrupt or the request of a handler, also before the run's start and after its end."""
+
+    action: str
+
+    @classmethod
+    def choices(cls, ledger):
+        return [cls(action) for action in ledger.program.handlers if _count(ledger, action) < SENDS_MAX]
+
+    def apply(self, ledger, cluster):
+        site, content = ledger.program.handlers[self.action], f"{self.action}{_count(ledger, self.action) + 1}"
+        method, kind = (
+            ("PutRequest", PutRequestRequest) if site.is_a(OnRequest) else ("PutExternalEvent", PutExternalEventRequest)
+        )
+        request = kind(
+            wf_run_id=_id(cluster),
+            external_event_def_id=ExternalEventDefId(name=site.construct.event),
+            guid=content,
+            content=VariableValue(str=content),
+        )
+        try:
+            cluster.call(method, request, ExternalEvent)
+        except Refused:
+            return ledger
+        return _with_sent(ledger, Sent(self.action, content, scope=f"run{ledger.generation or 1}"))
+
+
+@stimulus
+class Answer(Stimulus):
+    """Completes one of the forms that the run waits for."""
+
+    index: int
+
+    @staticmethod
+    def _forms(ledger):
+        return [each for each in ledger.open_steps if each.kind == "user_task" and each.call not in ledger.answered]
+
+    @classmethod
+    def choices(cls, ledger):
+        return [cls(index) for index in range(len(cls._forms(ledger)))]
+
+    def subject(self, ledger):
+        return self._forms(ledger)[self.index].call
+
+    def apply(self, ledger, cluster):
+        step = self._forms(ledger)[self.index]
+        id, results = UserTaskRunId.FromString(step.work), {"text": VariableValue(str=step.call)}
+        request = CompleteUserTaskRunRequest(user_task_run_id=id, results=results, user_id="ada")
+        cluster.call("CompleteUserTaskRun", request, Empty)
+        if cluster.get("GetUserTaskRun", id, UserTaskRun).status != DONE:
+            return ledger  # A timeout has closed the form while its run was held.
+        return ledger._replace(answered=ledger.answered | {step.call})
+
+
+class Time(Stimulus):
+    """Advances the clock to the next timer. All other stimuli take no time, so only the log has their order."""
+
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.next_timer_ms() is not None
+
+    def apply(self, ledger, cluster):
+        cluster.advance(ledger.next_timer_ms())
+        return ledger
+
+
+# The worker
+
+
+@stimulus
+class Report(Stimulus, is_abstract=True):
+    """Ends one of the worker's attempts, even if its task was cancelled or its run is gone."""
+
+    index: int
+    succeeds = True
+
+    @classmethod
+    def choices(cls, ledger):
+        return [cls(index) for index in range(len(ledger.open_attempts))]
+
+    def subject(self, ledger):
+        return ledger.open_attempts[self.index].call
+
+    def apply(self, ledger, cluster):
+        attempt, parts = ledger.open_attempts[self.index], []
+        scheduled = ScheduledTask.FromString(attempt.scheduled)
+        if attempt.task == library.retried.name:
+            report = _with_checkpoints(scheduled, cluster, self.succeeds, parts)
+        else:
+            report = _plain_report(scheduled, attempt.call, self.succeeds)
+        with suppress(Refused):  # A worker logs that, and continues.
+            cluster.call("ReportTask", report, Empty)
+        ended = attempt._replace(has_succeeded=report.status == TASK_SUCCESS, ended_ms=cluster.now_ms)
+        return ledger._replace(
+            attempts=tuple(ended if each is attempt else each for each in ledger.attempts),
+            parts=tuple(sorted((*ledger.parts, *parts))),
+        )
+
+
+class Succeed(Report):
+    pass
+
+
+class Fail(Report):
+    succeeds = False
+    weight = 0.6
+
+
+def _plain_report(scheduled, call, succeeds):
+    report = ReportTaskRun(task_run_id=scheduled.task_run_id, attempt_number=scheduled.attempt_number)
+    if succeeds:
+        report.status, report.output.str = TASK_SUCCESS, call
+    else:
+        report.status, report.error.type, report.error.text = TASK_FAILED, LHErrorType.TASK_FAILURE, call
+        report.error.classes.extend(("ConnectionError", "OSError", "Exception", "BaseException"))
+    return report
+
+
+def checkpointed_result(call):
+    """What `library.retried` returns if each of its parts has its own result."""
+    return f"{call}:slow,{call}:quick"
+
+
+def _with_checkpoints(scheduled, cluster, succeeds, parts):
+    """Runs an attempt with the SDK's own code, because that decides which checkpoint is which."""
+
+    async def part(name: str, turns: int) -> str:
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        parts.append(name)
+        return name
+
+    async def function(call):
+        save = task_context().checkpoint
+        both = save(part, f"{call}:slow", 2), save(part, f"{call}:quick", 0)
+        results = await asyncio.gather(*both, return_exceptions=True)
+        if not succeeds or any(isinstance(each, Exception) for each in results):
+            raise ConnectionError(call)
+        return ",".join(results)
+
+    task = copy.copy(library.retried)
+    task.function, task.is_async = function, True
+    with patch.object(attempts.log, "disabled", True):
+        report = _loop().run_until_complete(attempts.run(task, scheduled, _Checkpoints(cluster)))
+    report.ClearField("time")
+    report.ClearField("log_output")
+    return report
+
+
+@cache
+def _loop():
+    return asyncio.new_event_loop()
+
+
+class StopWorker(Stimulus):
+    """The run starts without a worker, so its tasks wait in their queues."""
+
+    is_basic = False
+
+    @staticmethod
+    def is_possible(ledger):
+        return not ledger.generation and ledger.has_worker and bool(ledger.program.tasks)
+
+    def apply(self, ledger, cluster):
+        cluster.stop_worker()
+        return ledger._replace(has_worker=False)
+
+
+class StartWorker(Stimulus):
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.generation > 0 and not ledger.has_worker
+
+    def apply(self, ledger, cluster):
+        cluster.start_worker()
+        return ledger._replace(has_worker=True)
+
+
+# The network between partitions
+
+
+class Disconnect(Stimulus):
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.partitions > 1 and ledger.is_connected and ledger.outcome is None and ledger.program.find(Wait)
+
+    def apply(self, ledger, cluster):
+        cluster.connect(False)
+        return ledger._replace(is_connected=False)
+
+
+class Reconnect(Stimulus):
+    @staticmethod
+    def is_possible(ledger):
+        return not ledger.is_connected
+
+    def apply(self, ledger, cluster):
+        cluster.connect(True)
+        return ledger._replace(is_connected=True)
+
+
+@stimulus
+class Carry(Stimulus):
+    """Delivers the messages of one partition, while the partitions stay disconnected."""
+
+    sender: int
+
+    @classmethod
+    def choices(cls, ledger):
+        return [] if ledger.is_connected else [cls(sender) for sender in range(ledger.partitions)]
+
+    def apply(self, ledger, cluster):
+        cluster.carry(self.sender)
+        return ledger
+
+
+# The operator
+
+
+class Pause(Stimulus):
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.is_live and not ledger.is_paused
+
+    def apply(self, ledger, cluster):
+        cluster.call("StopWfRun", StopWfRunRequest(wf_run_id=_id(cluster)), Empty)
+        return ledger._replace(is_paused=True)
+
+
+class Resume(Stimulus):
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.is_paused
+
+    def apply(self, ledger, cluster):
+        cluster.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=_id(cluster)), Empty)
+        return ledger._replace(is_paused=False)
+
+
+class Abort(Stimulus):
+    weight = 0.4
+
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.is_live and ledger.aborts < ABORTS_MAX
+
+    def apply(self, ledger, cluster):
+        cluster.call("AbortWfRun", AbortWfRunRequest(wf_run_id=_id(cluster)), Empty)
+        threads = frozenset(each.thread for each in ledger.open_steps)
+        return ledger._replace(is_paused=False, aborts=ledger.aborts + 1, aborted=threads)
+
+
+class Terminate(Stimulus):
+    is_basic = False
+    weight = 0.1
+
+    def apply(self, ledger, cluster):
+        cluster.call("TerminateWfRun", TerminateWfRunRequest(wf_run_id=_id(cluster)), Empty)
+        return ledger._replace(is_terminated=True)
+
+
+class Rescue(Stimulus):
+    """Rescues every incident of failed runs and compensations."""
+
+    @staticmethod
+    def is_possible(ledger):
+        has_failed_run = any(each.outcome not in (None, OK) for each in ledger.runs)
+        failed = [each.task for each in ledger.attempts if each.has_succeeded is False]
+        has_failure = bool(failed) and (has_failed_run or library.compensate.name in failed)
+        return has_failure and ledger.is_connected and not ledger.is_terminated
+
+    def apply(self, ledger, cluster):
+        for each in cluster.incidents():
+            if each.state != Incident.RETRYING:
+                action = ResolveIncidentRequest.RESCUE
+                request = ResolveIncidentRequest(wf_spec_name=each.wf_spec_name, id=each.id, action=action)
+                with suppress(Refused):
+                    cluster.call("ResolveIncident", request, BulkJob)
+                    cluster.advance(cluster.now_ms + RESCUE_MS)
+        return ledger if ledger.is_live else ledger._replace(aborted=frozenset())
