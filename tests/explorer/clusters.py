@@ -13,7 +13,7 @@ from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import slots
 from konik.testing.client import EngineClient, finish
-from konik.testing.engine import Engine
+from konik.testing.engine import Endless, Engine
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
 from tests.explorer import library
@@ -22,6 +22,7 @@ LIMITS = {"INTERRUPT_HANDLERS_MAX": 2, "REQUESTS_QUEUED_MAX": 2}
 """The limits that users meet, low enough for a few stimuli to reach them."""
 
 TICKETS = 4
+SETTLING_MS_MAX = 100
 
 _BOOKKEEPING = frozenset(
     table[0]
@@ -80,7 +81,23 @@ class OnePartition:
         return self.home.call(method, request, response)
 
     def _settle(self):
+        """The engine starts a timer for the next millisecond where it means "at once, but in a later entry"."""
+        for _ in range(SETTLING_MS_MAX):
+            self._deliver()
+            if self._next_due_ms() > self.now_ms + 1:
+                return
+            self._set_clock(self.now_ms + 1)
+        raise Endless(f"the cluster still has work after {SETTLING_MS_MAX} ms")
+
+    def _deliver(self):
         self.home.settle()
+
+    def _next_due_ms(self):
+        return min(each.next_due_ms() or limits.TIME_MS_MAX for each in self.engines)
+
+    def _set_clock(self, time_ms):
+        for each in self.engines:
+            each.wait_until(time_ms)
 
     def incidents(self):
         return self.get("ListIncidents", ListIncidentsRequest(), IncidentList).results
@@ -88,9 +105,7 @@ class OnePartition:
     def advance(self, until_ms):
         """Moves the clock. Each timer fires at its own time."""
         while self.now_ms < until_ms:
-            time_ms = min([until_ms, *filter(None, (each.next_due_ms() for each in self.engines))])
-            for each in self.engines:
-                each.wait_until(max(time_ms, each.now_ms + 1))
+            self._set_clock(min(until_ms, self._next_due_ms()))
             self._settle()
 
     def start_worker(self):
@@ -171,7 +186,7 @@ class TwoPartitions(OnePartition):
                 raise each.unexpected.pop()
         return answer
 
-    def _settle(self):
+    def _deliver(self):
         if self.is_connected:
             self._cluster.deliver()
         for each in self.engines:

@@ -32,7 +32,11 @@ class Construct:
         return ()
 
     def __repr__(self):
-        given = (repr(value) for each in fields(self) if (value := getattr(self, each.name)) != each.default)
+        given = [
+            f"{each.name}={value!r}" if index else repr(value)
+            for index, each in enumerate(fields(self))
+            if (value := getattr(self, each.name)) != each.default
+        ]
         return f"{type(self).__name__}({', '.join(given)})"
 
 

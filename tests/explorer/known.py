@@ -17,6 +17,9 @@ VIOLATIONS = {
     "calls.failed_call_can_be_rescued": (
         "Script([OnInterrupt('calls'), Wait()], [Start(), Interrupt('calls'), Fail(0), Rescue()])"
     ),
+    "compensation.owed_compensation_is_called": (
+        "Script([First([Wait()], [Task(), Undo()])], [Start(), Send('a'), Succeed(0)])"
+    ),
     "compensation.failed_compensation_is_an_incident": "Script([Undo(), Wait()], [Start(), Abort(), Fail(0)])",
     "holding.paused_run_starts_no_attempt": "Script([RetriedTask()], [Start(), Fail(0), Pause(), Time()])",
     "holding.hold_changes_only_timing": "Script([First([Task()], [Wait()])], [Start(), Pause(), Send('a'), Fail(0)])",
@@ -33,5 +36,8 @@ VIOLATIONS = {
         "Script([OnInterrupt('waits_and_raises'), Wait()], [Start(), Interrupt('waits_and_raises'), Send('a')])"
     ),
     "progress.due_attempt_starts": "Script([Task()], [Start(), Abort(), Pause(), Abort(), Succeed(0)])",
+    "progress.step_ends_when_its_wait_is_over": (
+        "Script([Finally([Wait()], [Form()])], [Start(), Abort(), Pause(), Answer(0), Abort()])"
+    ),
     "progress.stuck_run_is_an_incident": "Script([OnInterrupt('blocks'), Wait()], [Start(), Interrupt('blocks')])",
 }

@@ -222,6 +222,11 @@ class Ledger(NamedTuple):
     def next_timer_ms(self):
         return min((each for each in self.timers_ms() if each > self.now_ms), default=None)
 
+    def is_next_timer_tied(self):
+        """Whether another timer is due in the same second, so that either may take effect first."""
+        next_ms = self.next_timer_ms()
+        return sum(next_ms <= each < next_ms + 1000 for each in self.timers_ms()) > 1
+
 
 def observed(ledger, cluster):
     """Returns the ledger with what the worker has received, and with what the API shows now."""

@@ -116,7 +116,7 @@ class _Model:
         self.calls.pop(call).set_result(stimulus.succeeds)
 
     def on_time(self, stimulus, before, after):
-        if before.timers_ms().count(after.now_ms) > 1:
+        if before.is_next_timer_tied():
             self.decline("two timers are due at once")
         self.loop.now_s += (after.now_ms - before.now_ms) / 1000
 

@@ -92,7 +92,6 @@ def event_outlives_the_run(t):
         request.id = f"{t.cluster.run_id}_next"  # It shares the run's home.
         request.if_exists = IF_EXISTS_FAIL
         t.cluster.call("RunWf", request, WfRun)
-        t.cluster.advance(t.cluster.now_ms + len(names))  # A timeout of zero ends after a millisecond.
         run = t.cluster.get("GetWfRun", WfRunId(id=request.id), WfRun)
     available, unreceived = from_value(run.thread_runs[0].output, list[str]), _unreceived(t.after)
     for sent in unreceived:

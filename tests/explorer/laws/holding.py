@@ -77,7 +77,7 @@ def _twin(space, history):
 def _is_tie(stimulus, ledger):
     if isinstance(stimulus, Send):
         return len(ledger.waiting_for(stimulus.event)) > 1
-    return isinstance(stimulus, Time) and ledger.timers_ms().count(ledger.next_timer_ms()) > 1
+    return isinstance(stimulus, Time) and ledger.is_next_timer_tied()
 
 
 def _counterpart(before, edge, twin):
