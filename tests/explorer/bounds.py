@@ -1,9 +1,33 @@
 """How much `make test`, `make thorough` and `make soak` explore."""
 
-from tests.explorer.campaigns import Exhaustive
+from tests.explorer.campaigns import Exhaustive, Sampled
+from tests.explorer.clusters import SmallBatches, TwoPartitions
 
-GATE = (Exhaustive(size=1, depth=3), Exhaustive(size=2, depth=2, stride=5))
+GATE = (
+    Exhaustive(size=1, depth=3),
+    Exhaustive(size=2, depth=2, stride=11),
+    Sampled(range(20)),
+    Sampled(range(30, 40), TwoPartitions),
+    Sampled(range(40, 50), SmallBatches),
+)
 
-THOROUGH = (Exhaustive(size=1, depth=3), Exhaustive(size=2, depth=2))
+THOROUGH = (
+    Exhaustive(size=1, depth=4),
+    Exhaustive(size=2, depth=3),
+    Exhaustive(size=3, depth=3, only_basic=True),
+    Exhaustive(size=1, depth=4, cluster=TwoPartitions),
+    Sampled(range(100, 200)),
+    Sampled(range(200, 250), TwoPartitions),
+    Sampled(range(250, 300), SmallBatches),
+)
 
-SOAK = THOROUGH
+SOAK = (
+    Exhaustive(size=1, depth=5),
+    Exhaustive(size=2, depth=4),
+    Exhaustive(size=3, depth=3),
+    Exhaustive(size=2, depth=3, cluster=TwoPartitions),
+    Exhaustive(size=2, depth=3, cluster=SmallBatches),
+    Sampled(range(1_000, 4_000)),
+    Sampled(range(4_000, 5_000), TwoPartitions),
+    Sampled(range(5_000, 6_000), SmallBatches),
+)
