@@ -17,7 +17,7 @@ from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs import dispatch, wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.events import broadcasts, external_events, queues, remote_waits
+from konik.statemachine.runs.events import broadcasts, external_events, offers, queues, remote_waits
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
@@ -35,7 +35,7 @@ def wait(context: Context, node_run: NodeRun) -> None:
 def stop_waiting(context: Context, node_run: NodeRun) -> None:
     """Unregisters a NodeRun that has finished or was deleted."""
     if node_run.external_event.offered_guid:
-        queues.answer_offer(context, node_run)
+        offers.answer_offer(context, node_run)
     elif node_run.external_event.HasField("correlation_key"):
         context.send(_on_stop_waiting, external_events.wait_request(node_run))
 
@@ -189,4 +189,4 @@ def _waiting_run(context: Context, offer: EventOffer) -> wf_runs.Run | None:
     """Returns the WfRun that the event is for, if its NodeRun still waits for it."""
     event, run = offer.event, wf_runs.find(context, offer.event.id.wf_run_id)
     node_run = None if run is None else run.find_node_run(event.thread_run_number, event.node_run_position)
-    return run if run is not None and node_run is not None and queues.accepts(run, node_run, offer) else None
+    return run if run is not None and node_run is not None and offers.accepts(run, node_run, offer) else None

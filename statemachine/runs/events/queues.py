@@ -19,31 +19,24 @@ searches find it, and the others are in QUEUED_EVENTS. A queue is in one of four
 
 `advance` is the only way out of the idle state, and does nothing while an answer is due, so it is safe to call at any
 time. An answer names the offer that it is for. It is ignored if a client has deleted the event meanwhile.
-
-Each offer gets exactly one answer. A NodeRun that no longer waits declines at once (`accepts`). Otherwise it answers
-when it ends, if its engine holds events, and at once if not.
 """
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
-from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventId, NodeRunId
+from konik.api.pb.ids_pb2 import CorrelatedEventId, NodeRunId
 from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer, EventQueue, Timer
-from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.runs import dispatch, wf_runs
-from konik.statemachine.runs.events import broadcasts, external_events, remote_waits
+from konik.statemachine.runs.events import broadcasts, external_events, offers
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
     EVENT_QUEUES,
-    EXTERNAL_EVENTS,
     QUEUED_EVENTS,
     correlated_event_key,
     correlation_waiters_prefix,
     event_queue_key,
-    external_event_key,
 )
 from konik.statemachine.timing import timers
 
@@ -55,9 +48,6 @@ def full(name: str, place: str, limit: int) -> Rejection:
         f"the queue of {name} for {place} is full: its limit is {limit}. "
         "Send the event again after a run has taken one, or declare a longer queue",
     )
-
-
-# The key's side
 
 
 def find(context: Context, id: CorrelatedEventId) -> EventQueue | None:
@@ -201,7 +191,7 @@ def _offer(context: Context, queue: EventQueue, head: CorrelatedEvent, to: NodeR
     head.external_events.append(offer.event.id)
     context.save(CORRELATED_EVENTS, correlated_event_key(context.tenant, head.id), head)
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, head.id), queue)
-    context.send(_on_offer, offer)
+    context.send(offers.OFFER, offer)
 
 
 @messages.on("AdvanceEventQueue", CorrelatedEventId)
@@ -210,7 +200,7 @@ def _on_advance(context: Context, id: CorrelatedEventId) -> None:
         advance(context, id, queue)
 
 
-@messages.on("AnswerEventOffer", EventOfferAnswer)
+@offers.ANSWER.on_receipt()
 def _on_answer(context: Context, answer: EventOfferAnswer) -> None:
     queue, head_key = find(context, answer.id), correlated_event_key(context.tenant, answer.id)
     head = context.load(CORRELATED_EVENTS, head_key)
@@ -224,66 +214,3 @@ def _on_answer(context: Context, answer: EventOfferAnswer) -> None:
     context.save(CORRELATED_EVENTS, head_key, head)
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, answer.id), queue)
     advance(context, answer.id, queue)
-
-
-# The WfRun's side
-
-
-def _decline(context: Context, offer: EventOffer) -> None:
-    context.send(_on_answer, EventOfferAnswer(id=offer.id, guid=offer.event.id.guid))
-
-
-def _on_undeliverable(context: Context, offer: EventOffer, reason: str) -> None:
-    """Fails the NodeRun that the event was offered to. It is no longer registered, so it would wait forever."""
-    event = offer.event
-    _decline(context, offer)
-    dispatch.fail_node_run(context, event.id.wf_run_id, event.thread_run_number, event.node_run_position, reason)
-
-
-@messages.on("OfferEvent", EventOffer, otherwise=_on_undeliverable)
-def _on_offer(context: Context, offer: EventOffer) -> None:
-    event, run = offer.event, wf_runs.find(context, offer.event.id.wf_run_id)
-    node_run = None if run is None else run.find_node_run(event.thread_run_number, event.node_run_position)
-    if run is None or node_run is None or not accepts(run, node_run, offer):
-        _decline(context, offer)
-        return
-    external_events.store(context, event, expires=False)
-    dispatch.announce(context, event.id)
-    if run.plan.semantics.holds_events:
-        node_run.external_event.offered_guid = event.id.guid
-        run.save_node_run(node_run)
-    else:  # The thread could stay halted forever, which would block the queue.
-        context.send(_on_answer, EventOfferAnswer(id=offer.id, guid=event.id.guid, taken=True))
-
-
-def accepts(run: wf_runs.Run, node_run: NodeRun, offer: EventOffer) -> bool:
-    """Returns whether the NodeRun still waits for this key. Its WfRun may be a later one with the same id."""
-    waiting = node_run.external_event
-    if (waiting.external_event_def_id, waiting.correlation_key) != (offer.id.external_event_def_id, offer.id.key):
-        return False
-    if node_run.status in wf_runs.TERMINAL or node_run.HasField("cancellation") or waiting.timed_out:
-        return False
-    if offer.broadcast_id or remote_waits.are_possible(run.context):
-        # A migration leaves the NodeRun HALTED, like a pause, but its thread has moved on.
-        thread = run.active_thread(node_run.id.thread_run_number)
-        if thread is None or thread.current_node_position != node_run.id.position:
-            return False
-        # A later WfRun with the same id may have a copy that was meant for the earlier one.
-        if external_events.has_backlog(run.context, offer.event, 1):
-            return False
-    return not waiting.offered_guid
-
-
-def answer_offer(context: Context, node_run: NodeRun) -> None:
-    """Tells the queue whether a NodeRun that stops waiting has taken the offered event. If not, its copy is deleted."""
-    waiting = node_run.external_event
-    taken = waiting.external_event_id.guid == waiting.offered_guid
-    if not taken:
-        def_id = waiting.external_event_def_id
-        copy_id = ExternalEventId(
-            wf_run_id=node_run.id.wf_run_id, external_event_def_id=def_id, guid=waiting.offered_guid
-        )
-        if (copy := context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, copy_id))) is not None:
-            external_events.forget_unclaimed(context, copy)
-    id = CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
-    context.send(_on_answer, EventOfferAnswer(id=id, guid=waiting.offered_guid, taken=taken))
