@@ -340,6 +340,10 @@ class Context(Reader):
         self.counter += 1
         return self.counter
 
+    def next_arrival(self) -> bytes:
+        """Returns bytes that sort by time, and within one millisecond by the order of the log."""
+        return keys.long(self.now_ms) + keys.long(self.index) + keys.number(self.next_number())
+
     def new_id(self) -> str:
         """Returns a unique id of 32 hexadecimal digits.
 

@@ -127,6 +127,9 @@ WORK_PER_PHASE_MAX = 2_000_000
 It is also the slice after which a transaction leaves the remaining steps of a WfRun to a later one.
 """
 
+ORDERED_WAIT_MS_MAX = 1_000
+"""How long deferred messages can delay ordered ones. Without a limit, an endless chain of messages would stop them."""
+
 SUSPENDED_LOOK_MS = 1_000
 """The interval at which a timer checks whether a suspended WfRun has continued."""
 
@@ -242,6 +245,12 @@ THREADS_SHOWN_MAX = 64
 
 REQUESTS_QUEUED_MAX = 1_000
 """Requests and interrupts that may wait for a handler in one WfRun before a further request is refused."""
+
+THREADS_REVIEWED_MAX = 1_000
+"""Threads that are read to find out whether a WfRun is stuck. A run in which more wait for conditions is not."""
+
+HELD_EVENT_LOOK_MS = 3_600_000
+"""The interval between checks of whether the WfRun of an expired event is still held."""
 
 INTERRUPT_HANDLERS_MAX = 64
 """Handlers that run at once in one WfRun. Further interrupts wait."""

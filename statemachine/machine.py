@@ -9,6 +9,7 @@ changes nothing, and the next one still runs.
 
 import importlib
 import pkgutil
+from bisect import insort
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -332,7 +333,7 @@ class Machine:
         progress.begin_phase()
         while self._may_deliver(progress) and (found := self._first_deferred()) is not None:
             key, raw = found
-            self._view.delete(key)
+            messages.remove_deferred(self._view, key)
             deferred = DEFERRED.parse(raw)
             request = messages.KINDS[deferred.kind].request.FromString(deferred.request)
             sent = Sent(deferred.tenant, deferred.kind, request)
@@ -340,13 +341,13 @@ class Machine:
             # A split leaves a deferred message in both halves. Only the one with its home delivers it.
             if context.routing is routing.SINGLE or outbox.foreign_slot(context, sent) is None:
                 context.sent.append(sent)
-                yield from self._deliver(progress, context)
+                yield from self._deliver(progress, context, deferred=sent)
 
     def _first_deferred(self) -> tuple[bytes, bytes] | None:
-        """Returns the oldest deferred message. There rarely is one, so a flag saves the lookup."""
+        """Returns the next deferred message. There rarely is one, so a flag saves the lookup."""
         if not self._may_have_deferred:
             return None
-        found = self._view.first(keys.DEFERRED, keys.after(keys.DEFERRED))
+        found = messages.first_deferred(self._view)
         self._may_have_deferred = found is not None
         return found
 
@@ -397,21 +398,33 @@ class Machine:
         shown: bytes = visible(answer.table.parse(found)).SerializeToString(deterministic=True)
         return shown
 
-    def _deliver(self, progress: "_Progress", context: Context) -> Iterator[TransactionOutput]:
+    def _deliver(
+        self, progress: "_Progress", context: Context, deferred: Sent | None = None
+    ) -> Iterator[TransactionOutput]:
         """Delivers the messages that the last transaction sent, and those that they cause, breadth first.
 
         Messages beyond the entry's limit are stored, and a later entry delivers them. This bounds the time that one
         entry takes, even if the chain of messages never ends.
+
+        Ordered messages follow the others. Those that a `deferred` message causes are stored too, because messages of
+        the same cause may still be deferred.
         """
-        pending = deque(context.sent)
+        pending, due = deque(context.sent), deferred
+        ordered: list[Sent] = []
         while pending and self._may_deliver(progress):
-            progress.messages_left -= 1
-            tenant, name, request = pending.popleft()
+            tenant, name, request = sent = pending.popleft()
             kind = messages.KINDS[name]
-            context = self._transact_or_recover(progress, context.reuse(tenant), kind.receive, request, kind.otherwise)
-            pending.extend(context.sent)
-            yield TransactionOutput(None, None, tuple(context.effects))
-        for sent in pending:
+            if kind.order is None or sent is due:
+                progress.messages_left -= 1
+                context = context.reuse(tenant)
+                context = self._transact_or_recover(progress, context, kind.receive, request, kind.otherwise)
+                pending.extend(context.sent)
+                yield TransactionOutput(None, None, tuple(context.effects))
+            else:
+                insort(ordered, sent, key=lambda each: messages.order_of(each) or b"")
+            if ordered and not pending and deferred is None:
+                pending.append(due := ordered.pop(0))
+        for sent in (*pending, *ordered):
             self._may_have_deferred = True
             progress.used += 1
             messages.defer(self._view, progress.index, progress.used, sent)

@@ -8,15 +8,19 @@ another partition (`partitions/outbox.py`).
 
 Messages from one partition to another keep their order. Within a partition, a new message overtakes deferred ones,
 because one long chain of messages would otherwise delay every WfRun.
+
+An *ordered* message waits until the other messages of the same cause, and all that they cause, are delivered. The
+waiting ones are then delivered one at a time, by their `order`, each followed by the messages that it causes.
 """
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any, Final, Generic, TypeVar
 
 from google.protobuf.message import Message
 
 from konik.api.pb.internal_pb2 import DeferredMessage
+from konik.statemachine import limits, meta
 from konik.statemachine.context import Context, Sent
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import View
@@ -44,6 +48,8 @@ class MessageKind(Generic[R]):
     request: type[R]
     receive: Callable[[Context, R], None] = _no_handler
     otherwise: Callable[[Context, R, str], None] | None = None
+    order: Callable[[R], bytes] | None = None
+    """Returns the sort key of an ordered message. Its sender must be in the home of its receiver."""
 
     def __post_init__(self) -> None:
         if self.name in KINDS:
@@ -71,8 +77,37 @@ def on(
     return MessageKind(name, request).on_receipt(otherwise)
 
 
+def order_of(sent: Sent) -> bytes | None:
+    """Returns the sort key of an ordered message, and None for any other."""
+    order = KINDS[sent.kind].order
+    return None if order is None else order(sent.request)
+
+
+_ORDERED: Final = keys.DEFERRED + b"\xff"
+"""Deferred ordered messages sort after all others."""
+_ORDERED_SINCE: Final = keys.META + b"ordered"
+"""Since when there have been deferred ordered messages."""
+
+
 def defer(view: View, index: int, number: int, sent: Sent) -> None:
     """Stores a message for a later entry to deliver. `number` must be unique within entry `index`."""
-    raw = sent.request.SerializeToString(deterministic=True)
+    raw, place = sent.request.SerializeToString(deterministic=True), keys.DEFERRED
+    if (order := order_of(sent)) is not None:
+        place = _ORDERED + order
+        if view.get(_ORDERED_SINCE) is None:
+            view.put(_ORDERED_SINCE, keys.long(meta.now_ms(view)))
     deferred = DeferredMessage(tenant=sent.tenant, kind=sent.kind, request=raw)
-    view.put(keys.DEFERRED + keys.long(index) + keys.number(number), deferred.SerializeToString(deterministic=True))
+    view.put(place + keys.long(index) + keys.number(number), deferred.SerializeToString(deterministic=True))
+
+
+def first_deferred(view: View) -> tuple[bytes, bytes] | None:
+    """Returns the key and the value of the deferred message that is to be delivered next, or None."""
+    since = view.get(_ORDERED_SINCE)
+    is_overdue = since is not None and meta.now_ms(view) - int.from_bytes(since, "big") > limits.ORDERED_WAIT_MS_MAX
+    return view.first(_ORDERED if is_overdue else keys.DEFERRED, keys.after(keys.DEFERRED))
+
+
+def remove_deferred(view: View, key: bytes) -> None:
+    view.delete(key)
+    if key.startswith(_ORDERED) and view.first(_ORDERED, keys.after(keys.DEFERRED)) is None:
+        view.delete(_ORDERED_SINCE)
