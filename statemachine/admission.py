@@ -74,7 +74,7 @@ _FIELDS_BY_LIMIT: Final = {
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
     RUN_ID_BYTES_MAX: "RunWfRequest.id",
     ID_BYTES_MAX: """
-        RunWfRequest.event_guid ScheduleWfRequest.id CreateBulkJobRequest.id
+        RunWfRequest.event_guid ScheduleWfRequest.id CreateBulkJobRequest.id PutCorrelatedEventRequest.guid
         PutExternalEventRequest.guid PutRequestRequest.guid ResolveIncidentRequest.id ListIncidentRunsRequest.id
         PutWfSpecRequest.thread_specs[] PutWfSpecRequest.entrypoint_thread_name ThreadGroup.branches[]
         StartThreadNode.thread_spec_name StartMultipleThreadsNode.thread_spec_name

@@ -77,7 +77,10 @@ _ADDED_IN_2: Final = {
     "WorkflowRetentionPolicy": "steps_kept",
 }
 
-_ADDED_IN_3: Final[dict[str, str]] = {}
+_ADDED_IN_3: Final = {
+    "InterruptDef": "concurrent",
+    "PutCorrelatedEventRequest": "guid",
+}
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(
     {

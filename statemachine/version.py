@@ -82,6 +82,16 @@ WORK_LIMITS: Final = Change(3)
 """The work of a transaction outside programs has a limit. An entry defers what follows much work, also within a run."""
 LANGUAGE_VERSIONS: Final = Change(3)
 """A module can state its language version. See `programs/language.py`."""
+HELD_EVENTS: Final = Change(3)
+"""A key keeps an event until a wait has taken it, also if the run is held, and a wait that is aborted takes none."""
+ORDERED_TURNS: Final = Change(3)
+"""After a hold, and in a race, threads and interrupts take their turns in the order of their arrivals."""
+KEPT_INTERRUPTS: Final = Change(3)
+"""An interrupt waits for its run's start or rescue, and one that is dropped records the reason."""
+SUCCESSORS: Final = Change(3)
+"""An event of `IF_EXISTS_USE_RUNNING` that its run finishes without goes to a new run."""
+STUCK_RUNS: Final = Change(3)
+"""A run that waits only for itself is in an incident."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

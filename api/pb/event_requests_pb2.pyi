@@ -46,14 +46,16 @@ class PutExternalEventRequest(_message.Message):
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., guid: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ...) -> None: ...
 
 class PutCorrelatedEventRequest(_message.Message):
-    __slots__ = ("key", "external_event_def_id", "content")
+    __slots__ = ("key", "external_event_def_id", "content", "guid")
     KEY_FIELD_NUMBER: _ClassVar[int]
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
+    GUID_FIELD_NUMBER: _ClassVar[int]
     key: str
     external_event_def_id: _ids_pb2.ExternalEventDefId
     content: _values_pb2.VariableValue
-    def __init__(self, key: _Optional[str] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
+    guid: str
+    def __init__(self, key: _Optional[str] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., guid: _Optional[str] = ...) -> None: ...
 
 class DeleteExternalEventRequest(_message.Message):
     __slots__ = ("id",)

@@ -27,7 +27,7 @@ from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dkonik/v1/external_event.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xcc\x02\n\rExternalEvent\x12%\n\x02id\x18\x01 \x01(\x0b\x32\x19.konik.v1.ExternalEventId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12(\n\x07\x63ontent\x18\x03 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x1e\n\x11thread_run_number\x18\x04 \x01(\x05H\x00\x88\x01\x01\x12\x1e\n\x11node_run_position\x18\x05 \x01(\x05H\x01\x88\x01\x01\x12\x0f\n\x07\x63laimed\x18\x06 \x01(\x08\x12#\n\x15handler_thread_number\x18\x86\x08 \x01(\x05H\x02\x88\x01\x01\x42\x14\n\x12_thread_run_numberB\x14\n\x12_node_run_positionB\x18\n\x16_handler_thread_number\"\xdb\x02\n\x10\x45xternalEventDef\x12(\n\x02id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12@\n\x10retention_policy\x18\x03 \x01(\x0b\x32&.konik.v1.ExternalEventRetentionPolicy\x12\x33\n\x10type_information\x18\x04 \x01(\x0b\x32\x14.konik.v1.ReturnTypeH\x00\x88\x01\x01\x12\x45\n\x17\x63orrelated_event_config\x18\x05 \x01(\x0b\x32\x1f.konik.v1.CorrelatedEventConfigH\x01\x88\x01\x01\x42\x13\n\x11_type_informationB\x1a\n\x18_correlated_event_config\"\x7f\n\x15\x43orrelatedEventConfig\x12\x18\n\x0bttl_seconds\x18\x01 \x01(\x03H\x00\x88\x01\x01\x12&\n\x1e\x64\x65lete_after_first_correlation\x18\x02 \x01(\x08\x12\x14\n\x0bqueue_limit\x18\xfc\x07 \x01(\x05\x42\x0e\n\x0c_ttl_seconds\"\xdf\x01\n\x0f\x43orrelatedEvent\x12\'\n\x02id\x18\x01 \x01(\x0b\x32\x1b.konik.v1.CorrelatedEventId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12(\n\x07\x63ontent\x18\x03 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x32\n\x0f\x65xternal_events\x18\x04 \x03(\x0b\x32\x19.konik.v1.ExternalEventId\x12\x15\n\x0c\x65vents_ahead\x18\xfc\x07 \x01(\x05\"P\n\x1c\x45xternalEventRetentionPolicy\x12\x1b\n\x11seconds_after_put\x18\x01 \x01(\x03H\x00\x42\x13\n\x11\x65xt_evt_gc_policyb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dkonik/v1/external_event.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xfc\x02\n\rExternalEvent\x12%\n\x02id\x18\x01 \x01(\x0b\x32\x19.konik.v1.ExternalEventId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12(\n\x07\x63ontent\x18\x03 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x1e\n\x11thread_run_number\x18\x04 \x01(\x05H\x00\x88\x01\x01\x12\x1e\n\x11node_run_position\x18\x05 \x01(\x05H\x01\x88\x01\x01\x12\x0f\n\x07\x63laimed\x18\x06 \x01(\x08\x12#\n\x15handler_thread_number\x18\x86\x08 \x01(\x05H\x02\x88\x01\x01\x12\x17\n\x0e\x64ropped_reason\x18\x9a\x08 \x01(\t\x12\x15\n\x0coutlives_run\x18\x9b\x08 \x01(\x08\x42\x14\n\x12_thread_run_numberB\x14\n\x12_node_run_positionB\x18\n\x16_handler_thread_number\"\xdb\x02\n\x10\x45xternalEventDef\x12(\n\x02id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12@\n\x10retention_policy\x18\x03 \x01(\x0b\x32&.konik.v1.ExternalEventRetentionPolicy\x12\x33\n\x10type_information\x18\x04 \x01(\x0b\x32\x14.konik.v1.ReturnTypeH\x00\x88\x01\x01\x12\x45\n\x17\x63orrelated_event_config\x18\x05 \x01(\x0b\x32\x1f.konik.v1.CorrelatedEventConfigH\x01\x88\x01\x01\x42\x13\n\x11_type_informationB\x1a\n\x18_correlated_event_config\"\x7f\n\x15\x43orrelatedEventConfig\x12\x18\n\x0bttl_seconds\x18\x01 \x01(\x03H\x00\x88\x01\x01\x12&\n\x1e\x64\x65lete_after_first_correlation\x18\x02 \x01(\x08\x12\x14\n\x0bqueue_limit\x18\xfc\x07 \x01(\x05\x42\x0e\n\x0c_ttl_seconds\"\x93\x02\n\x0f\x43orrelatedEvent\x12\'\n\x02id\x18\x01 \x01(\x0b\x32\x1b.konik.v1.CorrelatedEventId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12(\n\x07\x63ontent\x18\x03 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x32\n\x0f\x65xternal_events\x18\x04 \x03(\x0b\x32\x19.konik.v1.ExternalEventId\x12\x15\n\x0c\x65vents_ahead\x18\xfc\x07 \x01(\x05\x12\x10\n\x07\x61rrival\x18\x9a\x08 \x01(\x0c\x12\r\n\x04guid\x18\x9b\x08 \x01(\t\x12\x11\n\x08repeated\x18\x9c\x08 \x01(\x08\"P\n\x1c\x45xternalEventRetentionPolicy\x12\x1b\n\x11seconds_after_put\x18\x01 \x01(\x03H\x00\x42\x13\n\x11\x65xt_evt_gc_policyb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,13 +35,13 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.external_event
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_EXTERNALEVENT']._serialized_start=120
-  _globals['_EXTERNALEVENT']._serialized_end=452
-  _globals['_EXTERNALEVENTDEF']._serialized_start=455
-  _globals['_EXTERNALEVENTDEF']._serialized_end=802
-  _globals['_CORRELATEDEVENTCONFIG']._serialized_start=804
-  _globals['_CORRELATEDEVENTCONFIG']._serialized_end=931
-  _globals['_CORRELATEDEVENT']._serialized_start=934
-  _globals['_CORRELATEDEVENT']._serialized_end=1157
-  _globals['_EXTERNALEVENTRETENTIONPOLICY']._serialized_start=1159
-  _globals['_EXTERNALEVENTRETENTIONPOLICY']._serialized_end=1239
+  _globals['_EXTERNALEVENT']._serialized_end=500
+  _globals['_EXTERNALEVENTDEF']._serialized_start=503
+  _globals['_EXTERNALEVENTDEF']._serialized_end=850
+  _globals['_CORRELATEDEVENTCONFIG']._serialized_start=852
+  _globals['_CORRELATEDEVENTCONFIG']._serialized_end=979
+  _globals['_CORRELATEDEVENT']._serialized_start=982
+  _globals['_CORRELATEDEVENT']._serialized_end=1257
+  _globals['_EXTERNALEVENTRETENTIONPOLICY']._serialized_start=1259
+  _globals['_EXTERNALEVENTRETENTIONPOLICY']._serialized_end=1339
 # @@protoc_insertion_point(module_scope)

@@ -12,7 +12,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class ExternalEvent(_message.Message):
-    __slots__ = ("id", "created_at", "content", "thread_run_number", "node_run_position", "claimed", "handler_thread_number")
+    __slots__ = ("id", "created_at", "content", "thread_run_number", "node_run_position", "claimed", "handler_thread_number", "dropped_reason", "outlives_run")
     ID_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
@@ -20,6 +20,8 @@ class ExternalEvent(_message.Message):
     NODE_RUN_POSITION_FIELD_NUMBER: _ClassVar[int]
     CLAIMED_FIELD_NUMBER: _ClassVar[int]
     HANDLER_THREAD_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    DROPPED_REASON_FIELD_NUMBER: _ClassVar[int]
+    OUTLIVES_RUN_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.ExternalEventId
     created_at: _timestamp_pb2.Timestamp
     content: _values_pb2.VariableValue
@@ -27,7 +29,9 @@ class ExternalEvent(_message.Message):
     node_run_position: int
     claimed: bool
     handler_thread_number: int
-    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., claimed: bool = ..., handler_thread_number: _Optional[int] = ...) -> None: ...
+    dropped_reason: str
+    outlives_run: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., claimed: bool = ..., handler_thread_number: _Optional[int] = ..., dropped_reason: _Optional[str] = ..., outlives_run: bool = ...) -> None: ...
 
 class ExternalEventDef(_message.Message):
     __slots__ = ("id", "created_at", "retention_policy", "type_information", "correlated_event_config")
@@ -54,18 +58,24 @@ class CorrelatedEventConfig(_message.Message):
     def __init__(self, ttl_seconds: _Optional[int] = ..., delete_after_first_correlation: bool = ..., queue_limit: _Optional[int] = ...) -> None: ...
 
 class CorrelatedEvent(_message.Message):
-    __slots__ = ("id", "created_at", "content", "external_events", "events_ahead")
+    __slots__ = ("id", "created_at", "content", "external_events", "events_ahead", "arrival", "guid", "repeated")
     ID_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
     EXTERNAL_EVENTS_FIELD_NUMBER: _ClassVar[int]
     EVENTS_AHEAD_FIELD_NUMBER: _ClassVar[int]
+    ARRIVAL_FIELD_NUMBER: _ClassVar[int]
+    GUID_FIELD_NUMBER: _ClassVar[int]
+    REPEATED_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     created_at: _timestamp_pb2.Timestamp
     content: _values_pb2.VariableValue
     external_events: _containers.RepeatedCompositeFieldContainer[_ids_pb2.ExternalEventId]
     events_ahead: int
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ...) -> None: ...
+    arrival: bytes
+    guid: str
+    repeated: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: bool = ...) -> None: ...
 
 class ExternalEventRetentionPolicy(_message.Message):
     __slots__ = ("seconds_after_put",)

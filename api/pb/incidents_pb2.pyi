@@ -93,8 +93,10 @@ class Incident(_message.Message):
         __slots__ = ()
         FAILED: _ClassVar[Incident.State]
         RETRYING: _ClassVar[Incident.State]
+        STUCK: _ClassVar[Incident.State]
     FAILED: Incident.State
     RETRYING: Incident.State
+    STUCK: Incident.State
     ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]

@@ -188,50 +188,88 @@ class CorrelationWait(_message.Message):
     def __init__(self, external_event_def: _Optional[str] = ..., key: _Optional[str] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ...) -> None: ...
 
 class EventQueue(_message.Message):
-    __slots__ = ("first", "end", "offered_guid", "expiry_ms", "broadcast")
+    __slots__ = ("first", "end", "offered_guid", "expiry_ms", "broadcast", "is_held")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     OFFERED_GUID_FIELD_NUMBER: _ClassVar[int]
     EXPIRY_MS_FIELD_NUMBER: _ClassVar[int]
     BROADCAST_FIELD_NUMBER: _ClassVar[int]
+    IS_HELD_FIELD_NUMBER: _ClassVar[int]
     first: int
     end: int
     offered_guid: str
     expiry_ms: int
     broadcast: EventBroadcast
-    def __init__(self, first: _Optional[int] = ..., end: _Optional[int] = ..., offered_guid: _Optional[str] = ..., expiry_ms: _Optional[int] = ..., broadcast: _Optional[_Union[EventBroadcast, _Mapping]] = ...) -> None: ...
+    is_held: bool
+    def __init__(self, first: _Optional[int] = ..., end: _Optional[int] = ..., offered_guid: _Optional[str] = ..., expiry_ms: _Optional[int] = ..., broadcast: _Optional[_Union[EventBroadcast, _Mapping]] = ..., is_held: bool = ...) -> None: ...
 
 class EventBroadcast(_message.Message):
-    __slots__ = ("id", "unanswered", "taken", "next_waiter")
+    __slots__ = ("id", "unanswered", "taken", "next_waiter", "holders")
     ID_FIELD_NUMBER: _ClassVar[int]
     UNANSWERED_FIELD_NUMBER: _ClassVar[int]
     TAKEN_FIELD_NUMBER: _ClassVar[int]
     NEXT_WAITER_FIELD_NUMBER: _ClassVar[int]
+    HOLDERS_FIELD_NUMBER: _ClassVar[int]
     id: str
     unanswered: int
     taken: bool
     next_waiter: bytes
-    def __init__(self, id: _Optional[str] = ..., unanswered: _Optional[int] = ..., taken: bool = ..., next_waiter: _Optional[bytes] = ...) -> None: ...
+    holders: int
+    def __init__(self, id: _Optional[str] = ..., unanswered: _Optional[int] = ..., taken: bool = ..., next_waiter: _Optional[bytes] = ..., holders: _Optional[int] = ...) -> None: ...
+
+class EventLoan(_message.Message):
+    __slots__ = ("event", "holders")
+    EVENT_FIELD_NUMBER: _ClassVar[int]
+    HOLDERS_FIELD_NUMBER: _ClassVar[int]
+    event: _external_event_pb2.CorrelatedEvent
+    holders: int
+    def __init__(self, event: _Optional[_Union[_external_event_pb2.CorrelatedEvent, _Mapping]] = ..., holders: _Optional[int] = ...) -> None: ...
+
+class SentGuid(_message.Message):
+    __slots__ = ("id", "guid")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    GUID_FIELD_NUMBER: _ClassVar[int]
+    id: _ids_pb2.CorrelatedEventId
+    guid: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ...) -> None: ...
 
 class EventOffer(_message.Message):
-    __slots__ = ("id", "event", "broadcast_id")
+    __slots__ = ("id", "event", "broadcast_id", "arrival", "sent_guid")
     ID_FIELD_NUMBER: _ClassVar[int]
     EVENT_FIELD_NUMBER: _ClassVar[int]
     BROADCAST_ID_FIELD_NUMBER: _ClassVar[int]
+    ARRIVAL_FIELD_NUMBER: _ClassVar[int]
+    SENT_GUID_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     event: _external_event_pb2.ExternalEvent
     broadcast_id: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., event: _Optional[_Union[_external_event_pb2.ExternalEvent, _Mapping]] = ..., broadcast_id: _Optional[str] = ...) -> None: ...
+    arrival: bytes
+    sent_guid: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., event: _Optional[_Union[_external_event_pb2.ExternalEvent, _Mapping]] = ..., broadcast_id: _Optional[str] = ..., arrival: _Optional[bytes] = ..., sent_guid: _Optional[str] = ...) -> None: ...
 
 class EventOfferAnswer(_message.Message):
-    __slots__ = ("id", "guid", "taken")
+    __slots__ = ("id", "guid", "taken", "held", "was_held", "sent_guid")
     ID_FIELD_NUMBER: _ClassVar[int]
     GUID_FIELD_NUMBER: _ClassVar[int]
     TAKEN_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    WAS_HELD_FIELD_NUMBER: _ClassVar[int]
+    SENT_GUID_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     guid: str
     taken: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taken: bool = ...) -> None: ...
+    held: bool
+    was_held: bool
+    sent_guid: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taken: bool = ..., held: bool = ..., was_held: bool = ..., sent_guid: _Optional[str] = ...) -> None: ...
+
+class Turn(_message.Message):
+    __slots__ = ("node_run_id", "order")
+    NODE_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    ORDER_FIELD_NUMBER: _ClassVar[int]
+    node_run_id: _ids_pb2.NodeRunId
+    order: bytes
+    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., order: _Optional[bytes] = ...) -> None: ...
 
 class RunInputs(_message.Message):
     __slots__ = ("id", "wf_spec_name", "start_time", "inputs")

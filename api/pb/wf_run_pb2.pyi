@@ -28,7 +28,7 @@ INTERRUPT: ThreadType
 FAILURE_HANDLER: ThreadType
 
 class WfRun(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "old_wf_spec_versions", "status", "greatest_threadrun_number", "start_time", "end_time", "thread_runs", "pending_interrupts", "pending_failures", "parent_trigger", "workflow_migration_plan_id", "migration_variables", "thread_run_queue", "failure", "compensations", "compensations_succeeded", "compensations_failed", "rescuable", "masked", "handlers_kept", "handlers_dropped", "trace_parent", "generation", "scheduled_by")
+    __slots__ = ("id", "wf_spec_id", "old_wf_spec_versions", "status", "greatest_threadrun_number", "start_time", "end_time", "thread_runs", "pending_interrupts", "pending_failures", "parent_trigger", "workflow_migration_plan_id", "migration_variables", "thread_run_queue", "failure", "compensations", "compensations_succeeded", "compensations_failed", "rescuable", "masked", "handlers_kept", "handlers_dropped", "trace_parent", "generation", "scheduled_by", "concurrent_handlers", "has_stored_interrupts", "may_have_successor")
     class ParentTriggerReference(_message.Message):
         __slots__ = ("triggering_node_run", "waiting_node_run")
         TRIGGERING_NODE_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -68,6 +68,9 @@ class WfRun(_message.Message):
     TRACE_PARENT_FIELD_NUMBER: _ClassVar[int]
     GENERATION_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_BY_FIELD_NUMBER: _ClassVar[int]
+    CONCURRENT_HANDLERS_FIELD_NUMBER: _ClassVar[int]
+    HAS_STORED_INTERRUPTS_FIELD_NUMBER: _ClassVar[int]
+    MAY_HAVE_SUCCESSOR_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     wf_spec_id: _ids_pb2.WfSpecId
     old_wf_spec_versions: _containers.RepeatedCompositeFieldContainer[_ids_pb2.WfSpecId]
@@ -93,7 +96,10 @@ class WfRun(_message.Message):
     trace_parent: str
     generation: int
     scheduled_by: _schedules_pb2.ScheduledBy
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., generation: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ...) -> None: ...
+    concurrent_handlers: _containers.RepeatedScalarFieldContainer[int]
+    has_stored_interrupts: bool
+    may_have_successor: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., generation: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., concurrent_handlers: _Optional[_Iterable[int]] = ..., has_stored_interrupts: bool = ..., may_have_successor: bool = ...) -> None: ...
 
 class Compensation(_message.Message):
     __slots__ = ("task_name", "succeeded", "failure", "thread_run_number", "node_run_position")
@@ -205,14 +211,16 @@ class FailureBeingHandled(_message.Message):
     def __init__(self, thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., failure_number: _Optional[int] = ...) -> None: ...
 
 class PendingInterrupt(_message.Message):
-    __slots__ = ("external_event_id", "handler_spec_name", "interrupted_thread_id")
+    __slots__ = ("external_event_id", "handler_spec_name", "interrupted_thread_id", "turn")
     EXTERNAL_EVENT_ID_FIELD_NUMBER: _ClassVar[int]
     HANDLER_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     INTERRUPTED_THREAD_ID_FIELD_NUMBER: _ClassVar[int]
+    TURN_FIELD_NUMBER: _ClassVar[int]
     external_event_id: _ids_pb2.ExternalEventId
     handler_spec_name: str
     interrupted_thread_id: int
-    def __init__(self, external_event_id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., handler_spec_name: _Optional[str] = ..., interrupted_thread_id: _Optional[int] = ...) -> None: ...
+    turn: bytes
+    def __init__(self, external_event_id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., handler_spec_name: _Optional[str] = ..., interrupted_thread_id: _Optional[int] = ..., turn: _Optional[bytes] = ...) -> None: ...
 
 class PendingFailureHandler(_message.Message):
     __slots__ = ("failed_thread_run", "handler_spec_name")

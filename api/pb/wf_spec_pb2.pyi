@@ -178,14 +178,16 @@ class ThreadRetentionPolicy(_message.Message):
     def __init__(self, seconds_after_thread_termination: _Optional[int] = ...) -> None: ...
 
 class InterruptDef(_message.Message):
-    __slots__ = ("external_event_def_id", "handler_spec_name", "replies")
+    __slots__ = ("external_event_def_id", "handler_spec_name", "replies", "concurrent")
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     HANDLER_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     REPLIES_FIELD_NUMBER: _ClassVar[int]
+    CONCURRENT_FIELD_NUMBER: _ClassVar[int]
     external_event_def_id: _ids_pb2.ExternalEventDefId
     handler_spec_name: str
     replies: bool
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., handler_spec_name: _Optional[str] = ..., replies: bool = ...) -> None: ...
+    concurrent: bool
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., handler_spec_name: _Optional[str] = ..., replies: bool = ..., concurrent: bool = ...) -> None: ...
 
 class StartThreadNode(_message.Message):
     __slots__ = ("thread_spec_name", "variables")

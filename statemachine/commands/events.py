@@ -23,7 +23,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid
 from konik.statemachine.runs import dispatch, wf_runs
-from konik.statemachine.runs.events import correlation, external_events, queues
+from konik.statemachine.runs.events import correlation, external_events, guids, loans, queues
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -77,17 +77,23 @@ def put_external_event(context: Context, request: PutExternalEventRequest) -> St
 def put_correlated_event(context: Context, request: PutCorrelatedEventRequest) -> CorrelatedEvent:
     """Stores an event under a correlation key, and forwards it to every NodeRun that waits for that key.
 
-    If its definition has a queue, it joins the key's queue instead.
+    If its definition has a queue, it joins the key's queue instead. An event whose guid the key knows is only returned.
     """
     event_def = _require_def(context, request.external_event_def_id.name)
     if not event_def.HasField("correlated_event_config"):
         raise invalid(f"ExternalEventDef {event_def.id.name} has no correlated_event_config; put it with one first")
-    event = CorrelatedEvent()
+    event = CorrelatedEvent(guid=request.guid)
     event.id.key = request.key
     event.id.external_event_def_id.CopyFrom(request.external_event_def_id)
     event.content.CopyFrom(_content(context, event_def, request.content))
     set_timestamp(event.created_at, context.now_ms)
+    if guids.is_known(context, event.id, event.guid):
+        event.repeated = True
+        return visible(event)
+    guids.retain(context, event.id, event.guid)
     config = event_def.correlated_event_config
+    if (config.queue_limit or config.delete_after_first_correlation) and version.HELD_EVENTS.is_active(context.txn):
+        event.arrival = context.next_arrival()
     if config.queue_limit:
         ahead = queues.append(context, event, config.queue_limit)
         answer = visible(deepcopy(event))
@@ -108,12 +114,14 @@ def put_correlated_event(context: Context, request: PutCorrelatedEventRequest) -
 def delete_correlated_event(context: Context, request: DeleteCorrelatedEventRequest) -> Empty:
     """Deletes a CorrelatedEvent, but not the ExternalEvents forwarded from it. Succeeds if it does not exist.
 
-    Of a queue, it deletes the earliest event.
+    Of a declared queue, it deletes the earliest event. Otherwise no earlier event of the key returns to it either.
     """
+    if not external_events.config_of(context, request.id.external_event_def_id.name).queue_limit:
+        loans.cancel(context, request.id)
     if (queue := queues.find(context, request.id)) is not None:
         queues.pop(context, request.id, queue)
-    else:
-        context.remove(CORRELATED_EVENTS, correlated_event_key(context.tenant, request.id))
+    elif (event := context.load(CORRELATED_EVENTS, correlated_event_key(context.tenant, request.id))) is not None:
+        correlation.remove(context, event)
     return Empty()
 
 
@@ -139,11 +147,18 @@ def _on_event_expired(context: Context, subject: ExternalEventId, created_ms: in
     event = context.load(EXTERNAL_EVENTS, key)
     if event is None or event.claimed or milliseconds(event.created_at) != created_ms:
         return
+    timer = Timer(event_retention=subject, subject_created_ms=created_ms)
     if wf_runs.is_suspended(context, subject.wf_run_id):
-        timer = Timer(event_retention=subject, subject_created_ms=created_ms)
         timers.start(context, context.now_ms + limits.SUSPENDED_LOOK_MS, key, timer)
+    elif version.HELD_EVENTS.is_active(context.txn) and _is_held(wf_runs.find(context, subject.wf_run_id)):
+        timers.start(context, context.now_ms + limits.HELD_EVENT_LOOK_MS, key, timer)
     else:
         external_events.forget_unclaimed(context, event)
+
+
+def _is_held(run: Run | None) -> bool:
+    """Whether a pause or a handler may be all that keeps the run from taking an event."""
+    return run is not None and run.plan.semantics.holds_events and bool(run.threads[0].halt_reasons)
 
 
 @timers.on("correlated_event_expiry")
@@ -153,7 +168,7 @@ def _on_correlated_event_expired(context: Context, subject: CorrelatedEventId, c
     if (queue := queues.find(context, subject)) is not None:
         queues.advance(context, subject, queue)
     elif event is not None and milliseconds(event.created_at) == created_ms:
-        context.remove(CORRELATED_EVENTS, event_key)
+        correlation.remove(context, event)
 
 
 @command(
@@ -183,7 +198,7 @@ def _require_handler(run: Run, name: str) -> None:
         raise failed_precondition(f"WfRun {id} of {run.wf_run.wf_spec_id.name} has no handler for the request {name}")
     if main.status in TERMINAL:
         raise failed_precondition(f"WfRun {id} has finished, so it cannot answer the request {name}")
-    if len(run.wf_run.pending_interrupts) >= limits.REQUESTS_QUEUED_MAX:
+    if len(run.wf_run.pending_interrupts) >= limits.REQUESTS_QUEUED_MAX or run.wf_run.has_stored_interrupts:
         message = f"WfRun {id} has {limits.REQUESTS_QUEUED_MAX} requests and interrupts that wait; try again later"
         raise Rejection(Code.RESOURCE_EXHAUSTED, message)
 
@@ -205,12 +220,15 @@ def has_delivered_start_event(run: Run, request: RunWfRequest) -> bool:
     return run.context.load(EXTERNAL_EVENTS, external_event_key(run.context.tenant, id)) is not None
 
 
-def deliver_start_event(run: Run, request: RunWfRequest) -> None:
-    """Stores the request's event for a new or existing run. A run that can never take it is refused."""
+def deliver_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None:
+    """Stores the request's event for a new or existing run, and returns it unless the run already had it.
+
+    A run that can never take it is refused.
+    """
     name, id = request.event_def_id.name, run.wf_run.id
     run.context.require((ACL_EXTERNAL_EVENT, RUN), name)
     if has_delivered_start_event(run, request):
-        return
+        return None
     if not _takes(run.plan, name):
         spec = run.plan.spec.id
         raise invalid(
@@ -228,7 +246,7 @@ def deliver_start_event(run: Run, request: RunWfRequest) -> None:
         content=request.event_content,
         guid=request.event_guid if request.HasField("event_guid") else None,
     )
-    put_external_event(run.context, event)
+    return run.context.load(EXTERNAL_EVENTS, put_external_event(run.context, event).key)
 
 
 def _takes(plan: Plan, name: str) -> bool:

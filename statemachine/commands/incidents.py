@@ -40,6 +40,8 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
         raise not_found(
             f"workflow {request.wf_spec_name} has no incident {request.id}; its runs may have recovered since"
         )
+    if incident.state == Incident.STUCK and request.action != ResolveIncidentRequest.ABORT:
+        raise failed_precondition(f"incident {request.id} has no failed step: its runs are stuck. Abort them instead")
     if incident.state == Incident.RETRYING:
         if request.action == ResolveIncidentRequest.SKIP:
             raise failed_precondition(f"incident {request.id} has no failed step to skip: its runs are still retrying")

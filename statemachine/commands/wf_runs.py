@@ -5,6 +5,7 @@ from typing import Final
 
 from google.protobuf.empty_pb2 import Empty
 
+from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import (
     IF_EXISTS_FAIL,
@@ -27,6 +28,7 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.runs import deletion, ids, starts, termination, variables, wf_runs
+from konik.statemachine.runs.events import successors
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.topology import routing, slots
@@ -56,15 +58,35 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     if (existing := context.load(WF_RUNS, wf_run_key(context.tenant, id))) is not None:
         _require_reusable(request, existing)
         if _uses(context, request, existing):
-            answer = _started(context, request, existing.id)
+            answer = _started(context, request, existing.id, is_first=False)
             return answer if _may_read(context, request) else _without_data(existing)
+    inherited = _start(context, request, plan, wf_run, existing)
+    return _started(context, request, id, is_first=not inherited)
+
+
+def _start(context: Context, request: RunWfRequest, plan: Plan, wf_run: WfRun, existing: WfRun | None) -> int:
+    """Starts the run in place of the existing one. Returns how many events it has inherited from that."""
+    id, inherited = wf_run.id, []
     _check_parent(context, plan.spec, id)
     inputs = variables.check_inputs(plan.entrypoint, request.variables, context)
     if existing is not None:
+        if request.if_exists == IF_EXISTS_USE_RUNNING:
+            inherited = successors.left_by(wf_runs.require(context, id))
         wf_run.generation = existing.generation + 1
         termination.replace(wf_runs.require(context, id))
     starts.start_wf_run(context, plan, wf_run, inputs)
-    return _started(context, request, id)
+    if inherited:
+        successors.inherit(wf_runs.require(context, id), request, inherited)
+    return len(inherited)
+
+
+@wf_runs.START_SUCCESSOR.on_receipt(otherwise=lambda context, id, reason: None)
+def _on_finished(context: Context, id: WfRunId) -> None:
+    """If the start is refused, the run stays, and shows its events as dropped."""
+    run = wf_runs.find(context, id)
+    if run is not None and run.wf_run.status == COMPLETED and successors.left_by(run):
+        request = successors.request_of(run)
+        _start(context, request, _plan(context, request), WfRun(id=id, trace_parent=request.trace_parent), run.wf_run)
 
 
 def _uses(context: Context, request: RunWfRequest, existing: WfRun) -> bool:
@@ -88,10 +110,13 @@ def _without_data(wf_run: WfRun) -> WfRun:
     return WfRun(id=wf_run.id, wf_spec_id=wf_run.wf_spec_id, status=wf_run.status, start_time=wf_run.start_time)
 
 
-def _started(context: Context, request: RunWfRequest, id: WfRunId) -> StoredAnswer:
+def _started(context: Context, request: RunWfRequest, id: WfRunId, *, is_first: bool) -> StoredAnswer:
     """Gives the new or existing run the request's event, if it has one, and answers with the run."""
     if events.has_start_event(request):
-        events.deliver_start_event(wf_runs.require(context, id), request)
+        event = events.deliver_start_event(run := wf_runs.require(context, id), request)
+        outlives = request.if_exists == IF_EXISTS_USE_RUNNING and not is_first
+        if event is not None and outlives and version.SUCCESSORS.is_active(context.txn):
+            successors.provide(run, request, event)
     return StoredAnswer(WF_RUNS, wf_run_key(context.tenant, id))
 
 

@@ -110,6 +110,10 @@ class Plan:
         for thread in self.threads.values():
             self.variables.update(thread.variables)
         self.has_conditions = any("wait_for_condition" in thread.kinds for thread in self.threads.values())
+        self.concurrent_handlers = frozenset(
+            each.handler_spec_name for each in self.entrypoint.spec.interrupt_defs if each.concurrent
+        )
+        """The names of the handlers that do not hold the other threads."""
         self.has_retention = any(thread.retention_ms is not None for thread in self.threads.values())
         self.has_indexed_documents = any(thread.indexed_documents for thread in self.threads.values())
         self.steps_kept = spec.retention_policy.steps_kept

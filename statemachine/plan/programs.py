@@ -4,6 +4,7 @@ from functools import cached_property
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import version
+from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
@@ -36,6 +37,10 @@ class Programs:
     def dataflow(self) -> Dataflow:
         """Only migrations need it. Raises FAILED_PRECONDITION."""
         return Dataflow(self._spec, self.module.definitions.inputs)
+
+    @cached_property
+    def conditions(self) -> Conditions:
+        return Conditions(self._spec, self.owned[self._spec.entrypoint_thread_name])
 
     def statements(self, text: str) -> Program:
         """Links a program of statements. An empty string is a program that does nothing."""

@@ -32,6 +32,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import created, everything, fill, is_empty
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, not_yet
+from konik.statemachine.runs.events import drops
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
@@ -50,14 +51,18 @@ from konik.statemachine.storage.tables import (
 
 @query("GetExternalEvent", ExternalEventId, (ACL_EXTERNAL_EVENT, READ), "external_event_def_id")
 def get_external_event(reader: Reader, request: ExternalEventId) -> ExternalEvent:
-    return visible(get(reader, EXTERNAL_EVENTS, external_event_key(reader.tenant, request)))
+    event = get(reader, EXTERNAL_EVENTS, external_event_key(reader.tenant, request))
+    drops.explain(reader, [event])
+    return visible(event)
 
 
 @query("ListExternalEvents", ListExternalEventsRequest, (ACL_EXTERNAL_EVENT, READ))
 def list_external_events(reader: Reader, request: ListExternalEventsRequest) -> ExternalEventList:
     """Lists a WfRun's events, including those that arrived before it started."""
     prefix = keys.wf_run(reader.tenant, request.wf_run_id) + keys.PART_EXTERNAL_EVENT
-    return visible(fill(reader, request, ExternalEventList(), everything(prefix)))
+    page = fill(reader, request, ExternalEventList(), everything(prefix))
+    drops.explain(reader, page.results)
+    return visible(page)
 
 
 @query("SearchExternalEvent", SearchExternalEventRequest, (ACL_EXTERNAL_EVENT, READ), "external_event_def_id")

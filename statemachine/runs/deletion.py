@@ -13,7 +13,7 @@ from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.events import correlation
+from konik.statemachine.runs.events import correlation, guids
 from konik.statemachine.runs.incidents import records
 from konik.statemachine.runs.tasks import attempts
 from konik.statemachine.runs.tasks.task_runs import Task
@@ -145,6 +145,7 @@ def _stop_waiting(context: Context, key: bytes, node_run: NodeRun) -> None:
     del key
     if node_run.status not in TERMINAL:
         correlation.stop_waiting(context, node_run)
+    guids.on_node_run_deleted(context, node_run)
 
 
 def _forget_attempt(context: Context, key: bytes, task_run: TaskRun) -> None:

@@ -31,6 +31,8 @@ class At:
     node_run: NodeRun
     plan: NodePlan
     work: Any = None
+    turn: bytes = b""
+    """The `NodeRun.turn` that the thread is taking, if it had to wait for one."""
 
 
 def at_node(context: Context, id: NodeRunId) -> At | None:

@@ -197,6 +197,8 @@ class Run:
             wake_parent(self.context, self.wf_run.id, self.wf_run)
         if self.wf_run.HasField("scheduled_by"):
             report_to_schedule(self.context, self.wf_run, status)
+        if self.wf_run.may_have_successor:
+            self.context.send(START_SUCCESSOR, self.wf_run.id)
 
     def thread(self, number: int) -> ThreadRun:
         """Returns a thread, whether active or not."""
@@ -293,6 +295,9 @@ def report_to_schedule(context: Context, wf_run: WfRun, status: LHStatus) -> Non
     report = ScheduledRunReport(schedule_id=wf_run.scheduled_by.schedule_id, run=wf_run.id.id, status=status)
     context.send(REPORT_TO_SCHEDULE, report)
 
+
+START_SUCCESSOR = messages.MessageKind("StartSuccessorOfWfRun", WfRunId)
+"""Replaces a completed WfRun if it has left events (`events/successors.py`)."""
 
 DELETE_WITH_CHILDREN = messages.MessageKind("DeleteWfRunWithChildren", NodeRunId)
 """Deletes a finished WfRun, after the children that its NodeRuns from this one on have waited for."""

@@ -30,6 +30,7 @@ from konik.api.pb.incidents_pb2 import Incident
 from konik.api.pb.internal_pb2 import (
     AttemptRef,
     DeferredMessage,
+    EventLoan,
     EventQueue,
     IncidentMembership,
     RunInputs,
@@ -99,6 +100,7 @@ CORRELATED_EVENTS = Table(CorrelatedEvent)
 EVENT_QUEUES = Table(EventQueue)
 QUEUED_EVENTS = Table(CorrelatedEvent)
 """The events of a queue after the earliest. They are not indexed."""
+EVENT_LOANS = Table(EventLoan)
 RUN_INPUTS = Table(RunInputs, keys.PART_INPUTS)
 INACTIVE_THREAD_RUNS = Table(InactiveThreadRun, keys.PART_INACTIVE_THREAD_RUN)
 USER_TASK_RUNS = Table(UserTaskRun, keys.PART_USER_TASK_RUN)

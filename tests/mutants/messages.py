@@ -123,8 +123,8 @@ _MESSAGES = (
     Mutant(
         "a correlated event that no wait has taken returns to its key",
         "konik.statemachine.runs.events.queues",
-        "    if not is_taken:\n",
-        "    if False:\n",
+        "    if is_taken:\n",
+        "    if True:\n",
         "engine/partitions/test_ended_waits.py::test_an_event_that_returns_goes_before_a_newer_one",
     ),
     Mutant(

@@ -1,7 +1,7 @@
 """Finds the thread that an external event is for, without waking all threads that wait for such events."""
 
 from konik.api.pb.external_event_pb2 import ExternalEvent
-from konik.statemachine.engines.python import wakeups
+from konik.statemachine.engines.python import races, wakeups
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
@@ -15,6 +15,7 @@ def wait(at: At) -> None:
 
 def stop_waiting(at: At) -> None:
     EXTERNAL_EVENT_NODE.ended(at)
+    races.settle(at)
     wakeups.remove(at.run, _expecting(_name(at)), at.thread.number)
     pass_on(at)
 

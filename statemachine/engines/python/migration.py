@@ -13,6 +13,7 @@ from konik.api.pb.user_task_pb2 import DONE
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
+from konik.statemachine import version
 from konik.statemachine.engines.python import node_runs
 from konik.statemachine.engines.python.evaluation import WARNING, evaluator
 from konik.statemachine.engines.python.host import ReadOnlyHost
@@ -57,7 +58,7 @@ def target_of(
     if run.migration is None or thread.number != 0 or thread.HasField("pending_failure"):
         return None
     targets = _targets(run)
-    if node.name not in targets:
+    if node.name not in targets or _has_interrupts(run):
         return None
     try:
         found = _carryover(run, node.name)
@@ -71,6 +72,12 @@ def target_of(
         run.save()
         return None
     return Target(_new_version(run).entrypoint.nodes[targets[node.name]], found)
+
+
+def _has_interrupts(run: Run) -> bool:
+    """The handlers that run or are queued belong to the current version."""
+    has_any = run.wf_run.concurrent_handlers or run.wf_run.pending_interrupts
+    return bool(has_any) and version.ORDERED_TURNS.is_active(run.context.txn)
 
 
 def leave_wait(at: At) -> Target | None:

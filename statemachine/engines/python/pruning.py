@@ -18,6 +18,7 @@ from konik.statemachine.engines.python import threads, wakeups
 from konik.statemachine.engines.python.host import RunHost
 from konik.statemachine.programs.session import Session
 from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.events import guids
 from konik.statemachine.runs.tasks import attempts, queue, task_runs
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys, tables
@@ -143,6 +144,7 @@ def _drop_node_run(run: Run, node_run: NodeRun) -> Iterator[None]:
     elif node_run.external_event.HasField("external_event_id"):
         event = tables.external_event_key(context.tenant, node_run.external_event.external_event_id)
         context.remove(tables.EXTERNAL_EVENTS, event)
+        guids.on_node_run_deleted(context, node_run)
     elif node_run.throw_event.HasField("workflow_event_id"):
         event = tables.workflow_event_key(context.tenant, node_run.throw_event.workflow_event_id)
         context.remove(tables.WORKFLOW_EVENTS, event)

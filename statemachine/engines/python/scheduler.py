@@ -13,10 +13,13 @@ from konik.statemachine import limits
 from konik.statemachine.engines.python import (
     backlog,
     external_events,
+    holds,
     migration,
     node_runs,
     pruning,
+    races,
     rescue,
+    stalls,
     threads,
     transitions,
 )
@@ -50,6 +53,8 @@ def wake(run: Run, number: int) -> None:
             agenda.extendleft(reversed([each for each in following if each not in agenda]))
         else:
             backlog.defer(run, number)
+    if run.plan.has_conditions:
+        stalls.watch(run)
     backlog.rest_if_overspent(context)
 
 
@@ -68,14 +73,15 @@ def _turn(run: Run, thread: ThreadRun) -> list[int]:
         if group_node.start_multiple_threads.group.stopping:
             abort.abort_thread(run, thread, abort.reason_for_children(group_node), by_parent=True)
     is_paused = pause.refresh(run, thread)
-    if thread.current_node_position == 0 and thread.number == 0 and not is_paused and run.wf_run.pending_interrupts:
-        # The run's start was deferred. Handlers need the variables that the code before the first step assigns.
-        return [*_move(run, thread), 0]
+    if thread.current_node_position == 0 and thread.number == 0 and not is_paused:
+        interrupts.on_start(run)
+        if run.wf_run.pending_interrupts:  # Handlers need the variables that the code before the first step assigns.
+            return [*_move(run, thread), 0]
     handlers = interrupts.start_handlers(run) if thread.number == 0 and not is_paused else []
     if is_paused or interrupts.hold_back(run, thread):
-        external_events.pass_on(node_type.current_node(run, thread))
+        holds.on_held(node_type.current_node(run, thread))
         return handlers
-    return _move(run, thread)
+    return [*handlers, 0] if handlers else _move(run, thread)
 
 
 def _move(run: Run, thread: ThreadRun) -> list[int]:
@@ -94,10 +100,13 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
     and `wake` puts it into the backlog.
     """
     at = node_type.current_node(run, thread)
+    if at.node_run.turn and not holds.may_move(at):
+        return []
     if run.migration is not None:
         if (target := migration.leave_wait(at)) is not None:
             transitions.arrive(run, thread, target.node, preamble=target.carryover.preamble)
-        at = node_type.current_node(run, thread)
+        at, turn = node_type.current_node(run, thread), at.turn
+        at.turn = turn
     while True:
         if at.node_run.failures:
             if not transitions.recover(at):
@@ -109,7 +118,10 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
             transitions.leave(at, output)
         elif not at.node_run.failures:
             member = group.start_member(at) if at.plan.kind == "start_multiple_threads" else None
-            return [] if member is None else [member.number, thread.number]
+            if member is None:
+                return []
+            races.on_member_started(at, member)
+            return [member.number, thread.number]
         at = node_type.current_node(run, thread)
         if at.plan.kind == "task" and not at.node_run.failures:
             return []
@@ -140,6 +152,8 @@ def _outcome(at: At) -> VariableValue | None:
 def _end(at: At) -> list[int]:
     """Ends the thread with the outcome of its NodeRun. Returns its parent, which may be waiting for that."""
     run, thread = at.run, at.thread
+    if thread.number == 0 and run.wf_run.concurrent_handlers:
+        return _stop_handlers(run)
     failure = at.node_run.failures[-1] if at.node_run.failures else None
     threads.end(run, thread, failure, rescuable=failure is not None and rescue.is_possible(at))
     if thread.number == 0:
@@ -152,3 +166,11 @@ def _end(at: At) -> list[int]:
     if run.plan.steps_kept:
         pruning.on_thread_end(run, thread)
     return [thread.parent_thread_id]
+
+
+def _stop_handlers(run: Run) -> list[int]:
+    """Aborts the concurrent handlers of a body that has failed. The last one to end wakes it again."""
+    running = [handler for handler in map(run.thread, run.wf_run.concurrent_handlers) if not handler.aborted]
+    for handler in running:
+        abort.abort_thread(run, handler, "the workflow has failed", by_parent=True)
+    return [handler.number for handler in running]

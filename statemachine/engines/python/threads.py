@@ -4,12 +4,15 @@ Thread 0 lives in its WfRun. Every other thread is an object of its own, so that
 threads that it concerns, however many the run has.
 """
 
+from copy import deepcopy
+
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.wf_run_pb2 import INTERRUPT, InactiveThreadRun, ThreadRun, ThreadType
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python import wakeups
 from konik.statemachine.runs import failures, variables
+from konik.statemachine.runs.events import drops
 from konik.statemachine.runs.starts import new_node_run
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
@@ -74,7 +77,8 @@ def end(run: Run, thread: ThreadRun, failure: Failure | None, *, rescuable: bool
         if failure is not None:
             run.wf_run.failure.CopyFrom(failure)
         run.wf_run.rescuable = rescuable and thread.status == ERROR
-        run.wf_run.ClearField("pending_interrupts")
+        clear_interrupts(run, "the run ended before it handled the request", keeps=True)
+        run.wf_run.ClearField("concurrent_handlers")
         run.follow(None)
         run.end(thread.status)
         return
@@ -84,6 +88,22 @@ def end(run: Run, thread: ThreadRun, failure: Failure | None, *, rescuable: bool
     wakeups.remove(run, _siblings(wakeups.LIVE, thread), thread.number)
     if failure is not None:
         wakeups.add(run, _siblings(wakeups.FAILED, thread), thread.number)
+
+
+def clear_interrupts(run: Run, reason: str, *, keeps: bool = False) -> None:
+    """Drops the interrupts that wait for a handler, and records the reason in each.
+
+    With `keeps`, they stay stored for a rescue or a successor. Requests never do, because their callers get an error.
+    """
+    if run.wf_run.pending_interrupts and version.KEPT_INTERRUPTS.is_active(run.context.txn):
+        requests = {each.handler_spec_name for each in run.plan.entrypoint.spec.interrupt_defs if each.replies}
+        for pending in run.wf_run.pending_interrupts:
+            id = deepcopy(pending.external_event_id)
+            if keeps and pending.handler_spec_name not in requests:
+                drops.give_back(run.context, id)
+            else:
+                drops.drop(run.context, id, reason)
+    run.wf_run.ClearField("pending_interrupts")
 
 
 def reopen(run: Run, thread: ThreadRun) -> None:
@@ -96,6 +116,8 @@ def reopen(run: Run, thread: ThreadRun) -> None:
         run.set_status(RUNNING)
         for field in ("end_time", "failure", "rescuable"):
             run.wf_run.ClearField(field)
+        if run.plan.entrypoint.interrupts and version.KEPT_INTERRUPTS.is_active(run.context.txn):
+            run.wf_run.has_stored_interrupts = True
         return
     run.inactive(thread.number).ClearField("archived")
     wakeups.remove(run, _siblings(wakeups.FAILED, thread), thread.number)

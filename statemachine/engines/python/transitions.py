@@ -53,6 +53,8 @@ def _failure_sink(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure)
     matching = [edge for edge in node.node.failure_edges if not edge.classes or not classes.isdisjoint(edge.classes)]
     if not matching or not matching[0].only_if:
         return matching[0].sink_node_name if matching else None
+    if thread.number == 0 and run.wf_run.concurrent_handlers:
+        return None  # They can still register compensations. The scheduler stops them, and then asks again.
     with evaluator(run, thread.number) as programs:
         return next(
             (edge.sink_node_name for edge in matching if not edge.only_if or programs.is_true(edge.only_if)), None

@@ -35,6 +35,12 @@ UNLISTED: Final = keys.PART_THREAD_SET + b"\x08"
 """With `steps_kept`: ended threads that their group's NodeRun does not list, in the order of LIVE. Never woken."""
 _WATCHED: Final = keys.PART_THREAD_SET + b"\x09"
 """With `steps_kept`: for each thread, the sets in which it watches."""
+UNCONFIRMED: Final = keys.PART_THREAD_SET + b"\x50"
+"""Threads whose correlation key has not confirmed their wait, by the group in which they race. Never woken."""
+UNDECIDED: Final = keys.PART_THREAD_SET + b"\x51"
+"""Threads that have an event and wait for those confirmations, in the same order."""
+IN_REVIEW: Final = keys.PART_THREAD_SET + b"\x52"
+"""Thread 0, while a message is on its way that checks whether the run is stuck. Never woken."""
 
 
 def add(run: Run, threads: bytes, number: int) -> None:

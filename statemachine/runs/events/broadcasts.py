@@ -2,12 +2,15 @@
 
 Such an event goes to all current waiters, and is deleted. But a wait may have ended while its withdrawal is still in
 another partition's outbox, or deferred in this one. The withdrawal may even have overtaken a deferred registration. The
-key therefore offers the event to its waiters, and keeps it until one has taken it or all have declined.
+key therefore offers the event to its waiters, and keeps it until one has taken it, or all have declined or are held
+(`loans.py`).
 
 Meanwhile the event is hidden in the key's `EventQueue`, just before the earliest one. A client may already have seen a
 run take it, so the key must look empty and accept the next event. `queues` holds that one back until the end.
 """
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from itertools import islice
 from typing import Final
 
@@ -47,7 +50,8 @@ def offer_batch(context: Context, id: CorrelatedEventId, queue: EventQueue) -> N
     remaining = context.txn.scan(broadcast.next_waiter, keys.after(_waiters(context, id)))
     waiting = list(islice(remaining, limits.FORWARDED_PER_TRANSACTION_MAX))
     for copy in external_events.copies_for(context, event, waiting):
-        context.send(OFFER, EventOffer(id=id, event=copy, broadcast_id=broadcast.id))
+        offer = EventOffer(id=id, event=copy, broadcast_id=broadcast.id, arrival=event.arrival, sent_guid=event.guid)
+        context.send(OFFER, offer)
     broadcast.unanswered += len(waiting)
     # The next batch skips the last thread, which may take this event and wait again before that batch.
     is_full = len(waiting) == limits.FORWARDED_PER_TRANSACTION_MAX
@@ -56,8 +60,16 @@ def offer_batch(context: Context, id: CorrelatedEventId, queue: EventQueue) -> N
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue)
 
 
+def count(queue: EventQueue, answer: EventOfferAnswer) -> None:
+    """The second answer of a held thread can overtake its first, so the result does not depend on the order."""
+    broadcast = queue.broadcast
+    broadcast.unanswered -= not answer.was_held
+    broadcast.holders += answer.held - answer.was_held
+    broadcast.taken |= answer.taken
+
+
 def is_decided(queue: EventQueue) -> bool:
-    """Returns whether all offers are sent, and one was taken or all were declined."""
+    """Returns whether all offers are sent, and one was taken or all have an answer."""
     broadcast = queue.broadcast
     return not broadcast.next_waiter and (broadcast.taken or not broadcast.unanswered)
 
@@ -70,9 +82,15 @@ def end(context: Context, id: CorrelatedEventId, queue: EventQueue) -> Correlate
     return event
 
 
-def answer(context: Context, offer: EventOffer, *, taken: bool) -> None:
-    """Tells the key whether the NodeRun has taken its copy."""
-    context.send(ANSWER, EventOfferAnswer(id=offer.id, guid=offer.broadcast_id, taken=taken))
+@contextmanager
+def set_aside(context: Context, id: CorrelatedEventId, queue: EventQueue) -> Iterator[None]:
+    """Frees the place before the earliest event, so that the block can put another event there."""
+    event = _event(context, id, queue) if queue.HasField("broadcast") else None
+    if event is not None:
+        context.remove(QUEUED_EVENTS, _event_key(context, id, queue))
+    yield
+    if event is not None:
+        context.save(QUEUED_EVENTS, _event_key(context, id, queue), event)
 
 
 def _waiters(context: Context, id: CorrelatedEventId) -> bytes:

@@ -11,13 +11,13 @@ from itertools import islice
 from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId
-from konik.api.pb.internal_pb2 import CorrelationWait, EventOffer, EventQueue
+from konik.api.pb.internal_pb2 import CorrelationWait, EventOffer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs import dispatch, wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.events import broadcasts, external_events, offers, queues, remote_waits
+from konik.statemachine.runs.events import broadcasts, external_events, guids, offers, queues, remote_waits
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
@@ -94,9 +94,15 @@ def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = Fa
         context.save(CORRELATED_EVENTS, event_key, event)
         context.send(_on_continue_forwarding, event.id)
     elif (waiting or is_continuation) and external_events.config_of(context, name).delete_after_first_correlation:
-        context.remove(CORRELATED_EVENTS, event_key)
+        remove(context, event)
     else:
         context.save(CORRELATED_EVENTS, event_key, event)
+
+
+def remove(context: Context, event: CorrelatedEvent) -> None:
+    """Deletes the event of a key that has no queue."""
+    context.remove(CORRELATED_EVENTS, correlated_event_key(context.tenant, event.id))
+    guids.on_event_removed(context, event)
 
 
 def _is_broadcast(context: Context, event: CorrelatedEvent, *, has_waiters: bool) -> bool:
@@ -110,7 +116,7 @@ def _is_broadcast(context: Context, event: CorrelatedEvent, *, has_waiters: bool
     # An event that lists copies was already received, so it must not come back.
     if not has_waiters or event.external_events or not broadcasts.applies(context, config):
         return False
-    queues.start_broadcast(context, event, EventQueue(end=1))
+    queues.start_broadcast(context, event, queues.new(context, 1))
     return True
 
 
@@ -153,17 +159,24 @@ def _on_broadcast_failed(context: Context, offer: EventOffer, reason: str) -> No
     """Delivers the event in separate transactions, so that it fails this WfRun instead of each later waiter too."""
     del reason
     is_waiting = _waiting_run(context, offer) is not None
-    broadcasts.answer(context, offer, taken=is_waiting)
+    offers.answer(context, offer, taken=is_waiting)
     if is_waiting:
         context.send(_on_forwarded, offer.event)
 
 
 @broadcasts.OFFER.on_receipt(otherwise=_on_broadcast_failed)
 def _on_broadcast(context: Context, offer: EventOffer) -> None:
-    """Threads move within this transaction, because one event can end the wait whose offer is next in its batch."""
+    if version.HELD_EVENTS.is_active(context.txn):
+        offers.receive(context, offer)
+    else:
+        _take_at_once(context, offer)
+
+
+def _take_at_once(context: Context, offer: EventOffer) -> None:
+    """Answers for the thread, as version 2 does. It moves now, which can end the wait whose offer is next."""
     _catch_up(context, offer.event)
     run = _waiting_run(context, offer)
-    broadcasts.answer(context, offer, taken=run is not None)
+    offers.answer(context, offer, taken=run is not None)
     if run is not None and run.plan.semantics.holds_events:
         external_events.store(context, offer.event, expires=False)
         engine_of(run.plan).deliver(run, offer.event)

@@ -1,6 +1,8 @@
 """The external events of a WfRun. They are stored on arrival, and claimed by the NodeRuns that wait for them."""
 
 from itertools import islice, product
+from operator import itemgetter
+from typing import NamedTuple
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, CorrelatedEventConfig, ExternalEvent, ExternalEventDef
 from konik.api.pb.ids_pb2 import NodeRunId
@@ -21,7 +23,8 @@ from konik.statemachine.storage.tables import (
 from konik.statemachine.timing import timers
 
 _SEQUENCE_BYTES = 20
-"""The length of the key suffix that sorts unclaimed events by arrival: time, log index and a counter."""
+"""The length of the key suffix that sorts unclaimed events by arrival (`Context.next_arrival`)."""
+_TIME_BYTES = 8
 
 _FIELD_BYTES_MAX = 8
 """An upper bound for the tag and length that protobuf adds to an embedded message."""
@@ -63,33 +66,75 @@ def store(context: Context, event: ExternalEvent, *, expires: bool = True) -> No
     set_timestamp(event.created_at, context.now_ms)
     event_key = external_event_key(context.tenant, event.id)
     context.create(EXTERNAL_EVENTS, event_key, event)
-    place = keys.long(context.now_ms) + keys.long(context.index) + keys.number(context.next_number())
-    context.txn.put(_list_of(context, event) + place, event.id.guid.encode())
+    context.txn.put(_list_of(context, event) + context.next_arrival(), event.id.guid.encode())
     event_def = _def(context, event.id.external_event_def_id.name)
     if expires and event_def is not None and event_def.retention_policy.HasField("seconds_after_put"):
         due = context.now_ms + event_def.retention_policy.seconds_after_put * 1000
         timers.start(context, due, event_key, Timer(event_retention=event.id, subject_created_ms=context.now_ms))
 
 
-def claim(run: Run, node_run: NodeRun, latest_ms: int = limits.TIME_MS_MAX) -> ExternalEvent | None:
-    """Claims the earliest unclaimed event that this NodeRun may take, if it arrived by `latest_ms`."""
-    txn, id = run.context.txn, node_run.id
-    name = node_run.external_event.external_event_def_id.name
-    earliest = claimable(run.context, run.prefix, node_run)
-    if not earliest:
-        return None
-    place, guid = min(earliest, key=lambda found: found[0][-_SEQUENCE_BYTES:])
-    event_key = run.prefix + external_event_part(name, guid.decode())
-    event = run.context.load(EXTERNAL_EVENTS, event_key)
-    if event is None:
-        raise AssertionError(f"the unclaimed event {guid.decode()} is not stored")
-    if milliseconds(event.created_at) > latest_ms:
-        return None
-    txn.delete(place)
+class Unclaimed(NamedTuple):
+    """An entry in a list of unclaimed events. Entries sort by `arrival`, which for a copy is that of the original."""
+
+    arrival: bytes
+    place: bytes
+    name: str
+    guid: str
+
+    def load(self, run: Run) -> ExternalEvent:
+        event = run.context.load(EXTERNAL_EVENTS, run.prefix + external_event_part(self.name, self.guid))
+        if event is None:
+            raise AssertionError(f"the unclaimed event {self.guid} is not stored")
+        return event
+
+
+def time_of(arrival: bytes) -> int:
+    """Returns the milliseconds of an arrival."""
+    return int.from_bytes(arrival[:_TIME_BYTES], "big")
+
+
+def next_for(run: Run, node_run: NodeRun, latest_ms: int = limits.TIME_MS_MAX) -> Unclaimed | None:
+    """Returns the earliest unclaimed event that this NodeRun may take, if it was stored by `latest_ms`."""
+    waiting, found = node_run.external_event, []
+    for place, guid in claimable(run.context, run.prefix, node_run):
+        if time_of(stored := place[-_SEQUENCE_BYTES:]) <= latest_ms:
+            arrival = waiting.offered_arrival if guid.decode() == waiting.offered_guid else b""
+            found.append(Unclaimed(arrival or stored, place, waiting.external_event_def_id.name, guid.decode()))
+    return min(found, default=None)
+
+
+def next_interrupt(run: Run) -> Unclaimed | None:
+    """Returns the earliest unclaimed event for which thread 0 has a handler."""
+    found = []
+    for name, thread in product(run.plan.entrypoint.interrupts, (None, 0)):
+        unclaimed = _list_prefix(run.prefix, name, thread, None)
+        if (first := run.context.txn.first(unclaimed, keys.after(unclaimed))) is not None:
+            found.append(Unclaimed(first[0][-_SEQUENCE_BYTES:], first[0], name, first[1].decode()))
+    return min(found, default=None)
+
+
+def unclaimed_of(run: Run, count_max: int) -> list[ExternalEvent]:
+    """Returns the run's unclaimed events in the order of their arrival, but no more than `count_max`."""
+    events, lists = run.prefix + keys.PART_EXTERNAL_EVENT, run.prefix + keys.PART_UNCLAIMED_EVENT
+    found = []
+    for place, guid in list(islice(run.context.scan(lists, keys.after(lists)), count_max)):
+        name = place[len(lists) : keys.end_of_text(place, len(lists))]
+        event = run.context.load(EXTERNAL_EVENTS, events + name + keys.text(guid.decode()))
+        assert event is not None, "an unclaimed event is not stored"
+        found.append((place[-_SEQUENCE_BYTES:], event))
+    return [event for _, event in sorted(found, key=itemgetter(0))]
+
+
+def claim(run: Run, node_run: NodeRun, found: Unclaimed) -> ExternalEvent:
+    """Gives the NodeRun the event that `next_for` has found."""
+    id, event = node_run.id, found.load(run)
+    run.context.txn.delete(found.place)
     event.claimed = True
     event.thread_run_number = id.thread_run_number
     event.node_run_position = id.position
-    run.context.save(EXTERNAL_EVENTS, event_key, event)
+    run.context.save(EXTERNAL_EVENTS, run.prefix + external_event_part(found.name, found.guid), event)
+    node_run.external_event.external_event_id.CopyFrom(event.id)
+    node_run.external_event.event_time.CopyFrom(event.created_at)
     return event
 
 
@@ -116,6 +161,14 @@ def claim_as_interrupt(context: Context, event: ExternalEvent) -> None:
     """Marks an event that has interrupted a thread as claimed, so that no NodeRun can claim it."""
     _remove_from_list(context, event)
     event.claimed = True
+    context.save(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id), event)
+
+
+def unclaim(context: Context, event: ExternalEvent) -> None:
+    """Reverts `claim_as_interrupt`."""
+    place = keys.long(milliseconds(event.created_at)) + context.next_arrival()[_TIME_BYTES:]
+    context.txn.put(_list_of(context, event) + place, event.id.guid.encode())
+    event.claimed = False
     context.save(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id), event)
 
 

@@ -1,49 +1,64 @@
-"""The WfRun's side of an event that a correlation key offers to one of its waits.
+"""The WfRun's side of an event that a correlation key offers to one of its waits, from a queue or in a broadcast.
 
-Each offer gets exactly one answer. A NodeRun that no longer waits declines at once (`accepts`). Otherwise it answers
-when it ends, if its engine holds events, and at once if not.
+The key keeps the event until the offer has its final answer, and each offer gets exactly one. A NodeRun that no longer
+waits declines at once (`accepts`). Otherwise it answers when it ends, if its engine holds events, and at once if not.
+A thread that cannot move says so in between (`hold`), so that the key can serve other waits.
 """
 
 from typing import Final
 
-from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventId
+from konik.api.pb.ids_pb2 import ExternalEventId
 from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer
-from konik.api.pb.node_run_pb2 import NodeRun
-from konik.statemachine import messages
+from konik.api.pb.node_run_pb2 import ExternalEventNodeRun, NodeRun
+from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs import dispatch, wf_runs
-from konik.statemachine.runs.events import external_events, remote_waits
+from konik.statemachine.runs.events import broadcasts, external_events, remote_waits
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key
 
 OFFER: Final = messages.MessageKind("OfferEvent", EventOffer)
 ANSWER: Final = messages.MessageKind("AnswerEventOffer", EventOfferAnswer)
 
 
-def _decline(context: Context, offer: EventOffer) -> None:
-    context.send(ANSWER, EventOfferAnswer(id=offer.id, guid=offer.event.id.guid))
+def answer(context: Context, offer: EventOffer, *, taken: bool, sent_guid: str = "") -> None:
+    """Gives the final answer to an offer that no NodeRun holds."""
+    guid = offer.broadcast_id or offer.event.id.guid
+    final = EventOfferAnswer(id=offer.id, guid=guid, taken=taken, sent_guid=sent_guid)
+    context.send(broadcasts.ANSWER if offer.broadcast_id else ANSWER, final)
 
 
 def _on_undeliverable(context: Context, offer: EventOffer, reason: str) -> None:
     """Fails the NodeRun that the event was offered to. It is no longer registered, so it would wait forever."""
     event = offer.event
-    _decline(context, offer)
+    answer(context, offer, taken=False)
     dispatch.fail_node_run(context, event.id.wf_run_id, event.thread_run_number, event.node_run_position, reason)
 
 
 @OFFER.on_receipt(otherwise=_on_undeliverable)
 def _on_offer(context: Context, offer: EventOffer) -> None:
+    receive(context, offer)
+
+
+def receive(context: Context, offer: EventOffer) -> None:
+    """Stores the copy and notifies its thread, or declines."""
     event, run = offer.event, wf_runs.find(context, offer.event.id.wf_run_id)
     node_run = None if run is None else run.find_node_run(event.thread_run_number, event.node_run_position)
     if run is None or node_run is None or not accepts(run, node_run, offer):
-        _decline(context, offer)
+        answer(context, offer, taken=False)
         return
-    external_events.store(context, event, expires=False)
-    dispatch.announce(context, event.id)
-    if run.plan.semantics.holds_events:
-        node_run.external_event.offered_guid = event.id.guid
-        run.save_node_run(node_run)
-    else:  # The thread could stay halted forever, which would block the queue.
-        context.send(ANSWER, EventOfferAnswer(id=offer.id, guid=event.id.guid, taken=True))
+    waiting, holds = node_run.external_event, run.plan.semantics.holds_events
+    external_events.store(context, event, expires=bool(offer.broadcast_id) and not holds)
+    if holds and version.HELD_EVENTS.is_active(context.txn):
+        wf_runs.wake_thread(context, node_run.id)
+    else:
+        dispatch.announce(context, event.id)
+    waiting.sent_guid = offer.sent_guid
+    if holds:
+        waiting.offered_guid, waiting.offered_broadcast = event.id.guid, offer.broadcast_id
+        waiting.offered_arrival = offer.arrival
+    else:  # The thread could stay halted forever, which would block the key.
+        answer(context, offer, taken=True, sent_guid=offer.sent_guid)
+    run.save_node_run(node_run)
 
 
 def accepts(run: wf_runs.Run, node_run: NodeRun, offer: EventOffer) -> bool:
@@ -64,16 +79,33 @@ def accepts(run: wf_runs.Run, node_run: NodeRun, offer: EventOffer) -> bool:
     return not waiting.offered_guid
 
 
+def hold(run: wf_runs.Run, node_run: NodeRun) -> None:
+    """Tells the key that the final answer to the NodeRun's offer, if it has one, may take long."""
+    waiting = node_run.external_event
+    if waiting.offered_guid and not waiting.offer_is_held:
+        _send(run.context, waiting, EventOfferAnswer(held=True))
+        waiting.offer_is_held = True
+        run.save_node_run(node_run)
+
+
 def answer_offer(context: Context, node_run: NodeRun) -> None:
-    """Tells the queue whether a NodeRun that stops waiting has taken the offered event. If not, its copy is deleted."""
+    """Tells the key whether a NodeRun that stops waiting has taken the offered event. If not, its copy is deleted."""
     waiting = node_run.external_event
     taken = waiting.external_event_id.guid == waiting.offered_guid
     if not taken:
-        def_id = waiting.external_event_def_id
+        def_id, waiting.sent_guid = waiting.external_event_def_id, ""
         copy_id = ExternalEventId(
             wf_run_id=node_run.id.wf_run_id, external_event_def_id=def_id, guid=waiting.offered_guid
         )
         if (copy := context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, copy_id))) is not None:
             external_events.forget_unclaimed(context, copy)
-    id = CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
-    context.send(ANSWER, EventOfferAnswer(id=id, guid=waiting.offered_guid, taken=taken))
+    _send(context, waiting, EventOfferAnswer(taken=taken, was_held=waiting.offer_is_held, sent_guid=waiting.sent_guid))
+    if version.HELD_EVENTS.is_active(context.txn):  # A NodeRun that a migration has left must not answer again.
+        for field in ("offered_guid", "offered_broadcast", "offered_arrival", "offer_is_held"):
+            waiting.ClearField(field)
+
+
+def _send(context: Context, waiting: ExternalEventNodeRun, answer: EventOfferAnswer) -> None:
+    answer.id.key, answer.guid = waiting.correlation_key, waiting.offered_broadcast or waiting.offered_guid
+    answer.id.external_event_def_id.CopyFrom(waiting.external_event_def_id)
+    context.send(broadcasts.ANSWER if waiting.offered_broadcast else ANSWER, answer)

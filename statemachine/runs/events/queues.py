@@ -12,33 +12,41 @@ searches find it, and the others are in QUEUED_EVENTS. A queue is in one of four
   timer calls `advance`.
 * Offering: `offered_guid` names the copy that one NodeRun was sent. That NodeRun is no longer registered as a waiter,
   and nothing else is offered. The head does not expire, because the NodeRun may already have taken it. The answer
-  either pops the head, or makes the queue idle so that the next waiter gets the same event.
+  either pops the head, or makes the queue idle so that the next waiter gets the same event. If the NodeRun's thread
+  is held and another wait of the same run needs the next event, the head becomes a loan (`loans.py`).
 * Broadcasting: the event `first - 1` has left the queue, and is offered to all waiters (`broadcasts.py`). Only a key
   without a declared queue does that. The queue may be empty meanwhile, or hold back one newer event. If every waiter
-  declines, the event becomes the head again.
+  declines, the event becomes the head again, and if some are held, it becomes a loan.
 
 `advance` is the only way out of the idle state, and does nothing while an answer is due, so it is safe to call at any
-time. An answer names the offer that it is for. It is ignored if a client has deleted the event meanwhile.
+time. An answer names the offer that it is for. It is ignored if a client has deleted the event meanwhile. A loan that
+returns takes its place by its arrival, in any state.
 """
 
+from typing import Final
+
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
-from konik.api.pb.ids_pb2 import CorrelatedEventId, NodeRunId
+from konik.api.pb.ids_pb2 import CorrelatedEventId, NodeRunId, WfRunId
 from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer, EventQueue, Timer
-from konik.statemachine import messages
+from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.runs.events import broadcasts, external_events, offers
+from konik.statemachine.runs.events import broadcasts, external_events, guids, loans, offers
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
     EVENT_QUEUES,
     QUEUED_EVENTS,
+    Table,
     correlated_event_key,
     correlation_waiters_prefix,
     event_queue_key,
 )
 from konik.statemachine.timing import timers
+
+_FIRST_NUMBER: Final = 2**32
+"""Leaves numbers for the events that return from the loans of an earlier queue of the key."""
 
 
 def full(name: str, place: str, limit: int) -> Rejection:
@@ -55,40 +63,60 @@ def find(context: Context, id: CorrelatedEventId) -> EventQueue | None:
     return context.load(EVENT_QUEUES, event_queue_key(context.tenant, id))
 
 
+def new(context: Context, length: int) -> EventQueue:
+    first = _FIRST_NUMBER if version.HELD_EVENTS.is_active(context.txn) else 0
+    return EventQueue(first=first, end=first + length)
+
+
+def _found_or_new(context: Context, id: CorrelatedEventId) -> EventQueue:
+    """A key without a queue can have one event, for example from before its definition got a queue."""
+    queue, head_key = find(context, id), correlated_event_key(context.tenant, id)
+    return new(context, int(context.load(CORRELATED_EVENTS, head_key) is not None)) if queue is None else queue
+
+
+def _event(context: Context, id: CorrelatedEventId, queue: EventQueue, number: int) -> CorrelatedEvent:
+    event = context.load(*_place(context, id, queue, number))
+    if event is None:
+        raise AssertionError(f"a queue of {id.external_event_def_id.name} lacks its event {number}")
+    return event
+
+
+def _place(
+    context: Context, id: CorrelatedEventId, queue: EventQueue, number: int
+) -> tuple[Table[CorrelatedEvent], bytes]:
+    if number == queue.first:
+        return CORRELATED_EVENTS, correlated_event_key(context.tenant, id)
+    return QUEUED_EVENTS, event_queue_key(context.tenant, id) + keys.long(number)
+
+
 def append(context: Context, event: CorrelatedEvent, limit: int) -> int:
     """Queues the event, and returns the number of events ahead of it. Raises RESOURCE_EXHAUSTED."""
-    queue_key, head_key = event_queue_key(context.tenant, event.id), correlated_event_key(context.tenant, event.id)
-    queue = find(context, event.id)
-    if queue is None:
-        # The key has an event already if that was put before its definition got a queue.
-        queue = EventQueue(end=int(context.load(CORRELATED_EVENTS, head_key) is not None))
+    queue = _found_or_new(context, event.id)
     ahead = queue.end - queue.first
     if ahead >= limit:
         raise full(event.id.external_event_def_id.name, "this key", limit)
-    if ahead:
-        context.create(QUEUED_EVENTS, queue_key + keys.long(queue.end), event)
-    else:
-        context.create(CORRELATED_EVENTS, head_key, event)
+    context.create(*_place(context, event.id, queue, queue.end), event)
     queue.end += 1
-    context.save(EVENT_QUEUES, queue_key, queue)
+    context.save(EVENT_QUEUES, event_queue_key(context.tenant, event.id), queue)
     advance(context, event.id, queue)
     return ahead
 
 
 def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     """Drops the earliest event if it has expired, and otherwise offers it to a waiter or starts its expiry timer."""
-    if queue.offered_guid or (queue.HasField("broadcast") and not _advance_broadcast(context, id, queue)):
+    relative = _waiter_beside_holder(context, id, queue) if queue.is_held else None
+    if relative is not None:
+        _lend_head(context, id, queue)
+    elif queue.offered_guid or (queue.HasField("broadcast") and not _advance_broadcast(context, id, queue)):
         return
     name, head_key = id.external_event_def_id.name, correlated_event_key(context.tenant, id)
-    head, config = context.load(CORRELATED_EVENTS, head_key), external_events.config_of(context, name)
-    if head is None:
-        raise AssertionError(f"a queue of {name} lacks its earliest event")
+    head, config = _event(context, id, queue, queue.first), external_events.config_of(context, name)
     created_ms = milliseconds(head.created_at)
     expiry_ms = created_ms + config.ttl_seconds * 1000 if config.HasField("ttl_seconds") else 0
     waiters = correlation_waiters_prefix(context.tenant, name, id.key)
     if expiry_ms and expiry_ms <= context.now_ms:
         pop(context, id, queue)
-    elif (waiter := context.txn.first(waiters, keys.after(waiters))) is not None:
+    elif (waiter := relative or context.txn.first(waiters, keys.after(waiters))) is not None:
         if broadcasts.applies(context, config):
             start_broadcast(context, head, queue)
         else:
@@ -102,30 +130,59 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
         context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue)
 
 
-def pop(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
-    """Removes the earliest event. The next one takes its place, and is offered in a later transaction.
+def _waiter_beside_holder(context: Context, id: CorrelatedEventId, queue: EventQueue) -> tuple[bytes, bytes] | None:
+    """Returns a stored waiter for the second event that has the same root run as the holder of the first, or None.
 
-    An event that is being broadcast is removed too, so that it cannot come back after a client's deletion.
+    Other runs wait, which keeps the order for them. This one may be what the holder waits for, such as a handler.
     """
-    queue_key, head_key = event_queue_key(context.tenant, id), correlated_event_key(context.tenant, id)
+    if queue.end - queue.first < 2:
+        return None
+    root = _root(_event(context, id, queue, queue.first).external_events[-1].wf_run_id)
+    waiters = correlation_waiters_prefix(context.tenant, id.external_event_def_id.name, id.key)
+    for prefix in (waiters + keys.text(root), waiters + keys.text_prefix(f"{root}_")):
+        found = context.txn.first(prefix, keys.after(prefix))
+        if found is not None and _root(NodeRunId.FromString(found[1]).wf_run_id) == root:
+            return found
+    return None
+
+
+def _root(id: WfRunId) -> str:
+    return _root(id.parent_wf_run_id) if id.HasField("parent_wf_run_id") else id.id
+
+
+def _lend_head(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
+    loans.begin(context, _event(context, id, queue, queue.first), queue.offered_guid, holders=1)
+    _remove_head(context, id, queue)
+
+
+def pop(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
+    """Deletes the earliest event.
+
+    An event that is being broadcast is deleted too, so that it cannot come back after a client's deletion.
+    """
     if queue.HasField("broadcast"):
-        broadcasts.end(context, id, queue)
+        guids.on_event_removed(context, broadcasts.end(context, id, queue))
         if queue.first == queue.end:
-            context.remove(EVENT_QUEUES, queue_key)
+            context.remove(EVENT_QUEUES, event_queue_key(context.tenant, id))
             return
+    guids.on_event_removed(context, _event(context, id, queue, queue.first))
+    _remove_head(context, id, queue)
+
+
+def _remove_head(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
+    """The next event takes the place of the earliest, and is offered in a later transaction."""
+    queue_key, head_key = event_queue_key(context.tenant, id), correlated_event_key(context.tenant, id)
     _stop_timer(context, id, queue)
-    queue.first, queue.offered_guid = queue.first + 1, ""
-    if queue.first == queue.end:
+    queue.offered_guid, queue.is_held = "", False
+    if queue.first + 1 == queue.end:
         context.remove(CORRELATED_EVENTS, head_key)
         context.remove(EVENT_QUEUES, queue_key)
-        return
-    following = context.load(QUEUED_EVENTS, queue_key + keys.long(queue.first))
-    if following is None:
-        raise AssertionError(f"a queue of {id.external_event_def_id.name} lacks its event {queue.first}")
-    context.remove(QUEUED_EVENTS, queue_key + keys.long(queue.first))
-    context.save(CORRELATED_EVENTS, head_key, following)
-    context.save(EVENT_QUEUES, queue_key, queue)
-    context.send(_on_advance, id)
+    else:
+        context.save(CORRELATED_EVENTS, head_key, _event(context, id, queue, queue.first + 1))
+        context.remove(*_place(context, id, queue, queue.first + 1))
+        context.save(EVENT_QUEUES, queue_key, queue)
+        context.send(_on_advance, id)
+    queue.first += 1
 
 
 def awaits_answer(queue: EventQueue) -> bool:
@@ -135,7 +192,7 @@ def awaits_answer(queue: EventQueue) -> bool:
 
 def start_broadcast(context: Context, head: CorrelatedEvent, queue: EventQueue) -> None:
     """Removes the earliest event, and offers it to all waiters."""
-    pop(context, head.id, queue)
+    _remove_head(context, head.id, queue)
     broadcasts.begin(context, head, queue)
     if queue.broadcast.next_waiter:
         context.send(_on_advance, head.id)
@@ -149,9 +206,13 @@ def _advance_broadcast(context: Context, id: CorrelatedEventId, queue: EventQueu
             context.send(_on_advance, id)
     if not broadcasts.is_decided(queue):
         return False
-    is_taken = queue.broadcast.taken
+    offer, is_taken, holders = queue.broadcast.id, queue.broadcast.taken, queue.broadcast.holders
     event = broadcasts.end(context, id, queue)
-    if not is_taken:
+    if is_taken:
+        guids.on_event_removed(context, event)
+    elif holders:
+        loans.begin(context, event, offer, holders)
+    else:
         _put_back(context, event, queue)
     has_events = queue.first < queue.end
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue if has_events else None)
@@ -159,22 +220,41 @@ def _advance_broadcast(context: Context, id: CorrelatedEventId, queue: EventQueu
 
 
 def _put_back(context: Context, event: CorrelatedEvent, queue: EventQueue) -> None:
-    """Makes the event the earliest again. An event that was put meanwhile follows it."""
-    head_key = correlated_event_key(context.tenant, event.id)
-    if (newer := context.load(CORRELATED_EVENTS, head_key)) is not None:
-        context.save(QUEUED_EVENTS, event_queue_key(context.tenant, event.id) + keys.long(queue.first), newer)
+    """Inserts an event that has left the queue before all that have arrived after it."""
+    id, moved = event.id, []
+    for number in range(queue.first, queue.end):
+        if (other := _event(context, id, queue, number)).arrival >= event.arrival:
+            break
+        moved.append(other)
     event.ClearField("external_events")
-    context.save(CORRELATED_EVENTS, head_key, event)
+    # The head is stored in another table, so it moves even if it keeps its number.
+    moved += [event] if moved or queue.first == queue.end else [event, _event(context, id, queue, queue.first)]
     queue.first -= 1
+    for number, each in enumerate(moved, queue.first):
+        context.save(*_place(context, id, queue, number), each)
+
+
+def _on_loan_answer(context: Context, answer: EventOfferAnswer) -> None:
+    id, event = answer.id, loans.on_answer(context, answer)
+    if event is None:
+        return
+    if (queue := find(context, id)) is not None and queue.offered_guid:
+        _lend_head(context, id, queue)  # The returning event can then go before it.
+    queue = _found_or_new(context, id)
+    with broadcasts.set_aside(context, id, queue):
+        _put_back(context, event, queue)
+    context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue)
+    advance(context, id, queue)
 
 
 @broadcasts.ANSWER.on_receipt()
 def _on_broadcast_answer(context: Context, answer: EventOfferAnswer) -> None:
+    guids.retain(context, answer.id, answer.sent_guid)
     queue = find(context, answer.id)
     if queue is None or queue.broadcast.id != answer.guid:
-        return  # Another NodeRun has taken the event, or a client has deleted it.
-    queue.broadcast.unanswered -= 1
-    queue.broadcast.taken |= answer.taken
+        _on_loan_answer(context, answer)
+        return
+    broadcasts.count(queue, answer)
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, answer.id), queue)
     advance(context, answer.id, queue)
 
@@ -186,7 +266,8 @@ def _stop_timer(context: Context, id: CorrelatedEventId, queue: EventQueue) -> N
 
 
 def _offer(context: Context, queue: EventQueue, head: CorrelatedEvent, to: NodeRunId) -> None:
-    offer = EventOffer(id=head.id, event=external_events.addressed_copy(context, head, to))
+    copy = external_events.addressed_copy(context, head, to)
+    offer = EventOffer(id=head.id, event=copy, arrival=head.arrival, sent_guid=head.guid)
     queue.offered_guid = offer.event.id.guid
     head.external_events.append(offer.event.id)
     context.save(CORRELATED_EVENTS, correlated_event_key(context.tenant, head.id), head)
@@ -202,15 +283,18 @@ def _on_advance(context: Context, id: CorrelatedEventId) -> None:
 
 @offers.ANSWER.on_receipt()
 def _on_answer(context: Context, answer: EventOfferAnswer) -> None:
-    queue, head_key = find(context, answer.id), correlated_event_key(context.tenant, answer.id)
-    head = context.load(CORRELATED_EVENTS, head_key)
-    if queue is None or head is None or queue.offered_guid != answer.guid:
-        return  # A client has deleted the event.
+    guids.retain(context, answer.id, answer.sent_guid)
+    queue = find(context, answer.id)
+    if queue is None or queue.offered_guid != answer.guid:
+        _on_loan_answer(context, answer)
+        return
     if answer.taken:
         pop(context, answer.id, queue)
         return
-    queue.offered_guid = ""
-    head.ClearField("external_events")
-    context.save(CORRELATED_EVENTS, head_key, head)
+    queue.is_held = answer.held
+    if not answer.held:
+        head, queue.offered_guid = _event(context, answer.id, queue, queue.first), ""
+        head.ClearField("external_events")
+        context.save(CORRELATED_EVENTS, correlated_event_key(context.tenant, answer.id), head)
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, answer.id), queue)
     advance(context, answer.id, queue)

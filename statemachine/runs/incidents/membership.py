@@ -5,6 +5,7 @@ from typing import Final
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, Step
+from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
@@ -18,6 +19,9 @@ from konik.statemachine.storage.tables import TASK_RUNS, task_run_key
 FAILURE: Final = b"\0"
 """The cause that is the WfRun's own failure. The cause for a retried task is its encoded guid, which is not empty."""
 
+STALL: Final = b"\3"
+"""The cause of a WfRun that is stuck."""
+
 _INTENDED: Final = frozenset(("Aborted", "Terminated"))
 
 
@@ -28,6 +32,7 @@ def _on_wf_run_changed(context: Context, id: WfRunId) -> None:
         return
     wf_run = run.wf_run
     records.leave(context, run.prefix, FAILURE)
+    records.leave(context, run.prefix, STALL)
     if wf_run.status not in FAILED or not _INTENDED.isdisjoint(wf_run.failure.classes):
         return
     origin = steps.failed(context, wf_run)
@@ -58,6 +63,14 @@ def _on_task_run_changed(context: Context, id: TaskRunId) -> None:
     set_timestamp(member.time, context.now_ms)
     incident = _incident(run, Incident.RETRYING, steps.describe(context, node_run), error, error_class)
     records.join(context, cause, incident, member)
+
+
+def on_stall(run: Run, condition: NodeRun, reason: str) -> None:
+    """Records that the run is stuck at this condition."""
+    member = IncidentRun(wf_run_id=run.wf_run.id, error=reason)
+    set_timestamp(member.time, run.now_ms)
+    incident = _incident(run, Incident.STUCK, steps.describe(run.context, condition), reason, "")
+    records.join(run.context, STALL, incident, member)
 
 
 def _incident(run: Run, state: Incident.State, step: Step, error: str, error_class: str) -> Incident:

@@ -50,11 +50,9 @@ def _proceed(at: At) -> bool:
     if waiting.timed_out:
         name = waiting.external_event_def_id.name
         raise NodeFailure("TIMEOUT", f"ExternalEvent {name} did not arrive in time")
-    event = external_events.claim(at.run, at.node_run)
-    if event is None:
+    if (found := external_events.next_for(at.run, at.node_run)) is None:
         return False
-    waiting.external_event_id.CopyFrom(event.id)
-    waiting.event_time.CopyFrom(event.created_at)
+    external_events.claim(at.run, at.node_run, found)
     at.run.save_node_run(at.node_run)
     return True
 

@@ -196,6 +196,21 @@ def test_the_loser_of_two_events_in_one_batch_stays_with_its_key(name: str) -> N
     assert (desk.read(), desk.result(id), desk.stored) == (7, 1, [])
 
 
+@pytest.mark.parametrize("name", ["either", "nested"])
+def test_a_race_waits_for_the_slower_partition_and_gives_the_earlier_event(name: str) -> None:
+    desk = Desk()
+    cluster, second = desk.cluster, desk.cluster.key(0, "other")
+    desk.put(7)
+    cluster.wait(1)
+    cluster.partitions[0].correlate("other", second, 8)
+    cluster.wait(1)
+    desk.runs.start(id := cluster.run_id(RUNS), name, key=desk.key, second=second)
+    cluster.deliver(down=(KEYS,))
+    assert desk.result(id) is None
+    cluster.deliver()
+    assert (desk.result(id), desk.read()) == (7, None)
+
+
 def test_a_paused_replacement_takes_only_one_event() -> None:
     desk = Desk()
     desk.runs.delete(id := desk.start())
@@ -238,6 +253,7 @@ def test_a_paused_run_keeps_its_event_and_delays_no_other() -> None:
     desk.put(8)
     assert desk.read() == 8
     desk.control("ResumeWfRun", id)
+    desk.cluster.deliver()
     assert (desk.result(id), desk.stored) == (7, [])
 
 

@@ -14,7 +14,7 @@ def abort_run(run: Run, reason: str, *, by_parent: bool = False) -> None:
     main = run.threads[0]
     if main.status in TERMINAL or main.aborted:
         return
-    run.wf_run.ClearField("pending_interrupts")
+    threads.clear_interrupts(run, "the run was aborted before it handled the event")
     run.wake_callers()  # Requests that were queued get no reply.
     for number in (*interrupts.handlers(run), 0):
         abort_thread(run, run.thread(number), reason, by_parent=by_parent or number != 0)

@@ -1,9 +1,17 @@
-"""Interrupts. While a handler runs, no other thread of the run moves, but their tasks, forms and timers continue."""
+"""Interrupts and requests: their queue, and the threads of their handlers.
 
+While a handler runs, no thread outside a handler moves, but their tasks, forms and timers continue. A concurrent
+handler holds nothing, and the run ends only after it.
+
+The queue is in the WfRun, so it has a limit. Further interrupts stay among the run's unclaimed events, as do those that
+are sent before its start or while it has failed.
+"""
+
+from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.wf_run_pb2 import INTERRUPT, Interrupted, ThreadHaltReason, ThreadRun
-from konik.statemachine import limits
-from konik.statemachine.engines.python import threads, wakeups
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python import threads, turns, wakeups
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key
@@ -11,27 +19,71 @@ from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_ke
 
 def accept(run: Run, event: ExternalEvent) -> bool:
     """Queues a handler for the event if it is an interrupt of this run. Returns whether it is."""
-    handler = run.plan.entrypoint.interrupts.get(event.id.external_event_def_id.name)
-    if handler is None or event.thread_run_number != 0 or run.wf_run.status in TERMINAL:
+    wf_run, name = run.wf_run, event.id.external_event_def_id.name
+    if name not in run.plan.entrypoint.interrupts or event.thread_run_number != 0 or wf_run.status in TERMINAL:
         return False
-    external_events.claim_as_interrupt(run.context, event)
-    run.wf_run.pending_interrupts.add(external_event_id=event.id, handler_spec_name=handler)
-    run.save()
+    if not version.KEPT_INTERRUPTS.is_active(run.context.txn):
+        _queue(run, event, b"")
+    elif event.claimed:
+        pass  # The run has found it among its stored events.
+    elif wf_run.has_stored_interrupts or len(wf_run.pending_interrupts) >= limits.REQUESTS_QUEUED_MAX:
+        wf_run.has_stored_interrupts = True
+        run.save()
+    else:
+        _queue(run, event, run.context.next_arrival() if wf_run.status == HALTED else b"")
     return True
 
 
+def on_start(run: Run) -> None:
+    """Queues the interrupts that were sent before the run's start. They go before all other arrivals."""
+    if run.plan.entrypoint.interrupts and version.KEPT_INTERRUPTS.is_active(run.context.txn):
+        _queue_stored(run, in_turn=False)
+
+
+def _queue_stored(run: Run, *, in_turn: bool) -> None:
+    """Queues a portion of the stored interrupts."""
+    wf_run = run.wf_run
+    while (found := external_events.next_interrupt(run)) and len(
+        wf_run.pending_interrupts
+    ) < limits.INTERRUPT_HANDLERS_MAX:
+        _queue(run, found.load(run), found.arrival if in_turn else b"")
+    wf_run.has_stored_interrupts = found is not None
+    run.save()
+
+
+def _queue(run: Run, event: ExternalEvent, turn: bytes) -> None:
+    external_events.claim_as_interrupt(run.context, event)
+    handler = run.plan.entrypoint.interrupts[event.id.external_event_def_id.name]
+    run.wf_run.pending_interrupts.add(external_event_id=event.id, handler_spec_name=handler, turn=turn)
+    run.save()
+
+
 def start_handlers(run: Run) -> list[int]:
-    """Starts the queued handlers for which there is capacity, and returns their numbers."""
+    """Starts the queued handlers whose turn it is and for which there is capacity, and returns their numbers."""
     main, queue, started = run.threads[0], run.wf_run.pending_interrupts, []
-    while queue and len(handlers(run)) < limits.INTERRUPT_HANDLERS_MAX:
+    while (queue or run.wf_run.has_stored_interrupts) and has_capacity(run):
+        if not queue:
+            _queue_stored(run, in_turn=True)
+            continue
+        if queue[0].turn:
+            turns.request_for_interrupt(run)
+            break
         handler = threads.start(run, queue[0].handler_spec_name, INTERRUPT, main)
         handler.interrupt_trigger_id.CopyFrom(queue[0].external_event_id)
         if _replies(run, handler):
             _link_request(run, handler)
-        main.halt_reasons.append(_reason(handler))
+        if handler.thread_spec_name in run.plan.concurrent_handlers:
+            run.wf_run.concurrent_handlers.append(handler.number)
+        else:
+            main.halt_reasons.append(_reason(handler))
         started.append(handler.number)
         del queue[0]
     return started
+
+
+def has_capacity(run: Run) -> bool:
+    """Returns whether a further handler may start."""
+    return len(handlers(run)) < limits.INTERRUPT_HANDLERS_MAX
 
 
 def _replies(run: Run, handler: ThreadRun) -> bool:
@@ -50,13 +102,18 @@ def _link_request(run: Run, handler: ThreadRun) -> None:
 
 def handlers(run: Run) -> list[int]:
     """Returns the numbers of the handlers that are running."""
+    return [*holding(run), *run.wf_run.concurrent_handlers]
+
+
+def holding(run: Run) -> list[int]:
+    """Returns the numbers of the running handlers that hold the other threads."""
     reasons = run.threads[0].halt_reasons
     return [reason.interrupted.interrupt_thread_id for reason in reasons if reason.HasField("interrupted")]
 
 
 def hold_back(run: Run, thread: ThreadRun) -> bool:
     """Returns whether the thread has to wait for handlers. If so, it is woken after the last one has ended."""
-    if not run.wf_run.pending_interrupts and not handlers(run):
+    if not holding(run) and (not run.wf_run.pending_interrupts or version.ORDERED_TURNS.is_active(run.context.txn)):
         return False
     ancestor: ThreadRun | None = thread
     while ancestor is not None:
@@ -73,13 +130,16 @@ def on_handler_end(run: Run, handler: ThreadRun) -> None:
     The failure of a request's handler is the reply, and only its caller gets it.
     """
     main = run.threads[0]
-    main.halt_reasons.remove(_reason(handler))
+    if handler.number in run.wf_run.concurrent_handlers:
+        run.wf_run.concurrent_handlers.remove(handler.number)
+    else:
+        main.halt_reasons.remove(_reason(handler))
     has_failed = handler.HasField("failure") and not handler.aborted
     if has_failed and not main.HasField("pending_failure") and not _replies(run, handler):
         main.pending_failure.CopyFrom(handler.failure)
         main.failed_handler = handler.number
     run.save()
-    if not handlers(run):
+    if not holding(run):
         wakeups.wake_all(run, wakeups.INTERRUPTED, removes=True)
 
 

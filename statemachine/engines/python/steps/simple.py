@@ -1,7 +1,8 @@
-"""Steps that never wait: ENTRYPOINT, EXIT and THROW_EVENT."""
+"""Steps without work of their own: ENTRYPOINT, EXIT and THROW_EVENT."""
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
+from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.steps.step import StepType, value_of
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.throw_event import THROW_EVENT_NODE
@@ -26,6 +27,13 @@ def _return(at: At) -> None:
         at.thread.output_masked = at.run.masks(content)
 
 
+def _has_joined(at: At) -> bool:
+    """The run ends after its concurrent handlers, and with the exception that one of them has raised."""
+    if at.thread.number != 0 or not at.run.plan.concurrent_handlers:
+        return True
+    return not at.run.wf_run.concurrent_handlers and abort.due_at(at) is None
+
+
 def _throw(at: At) -> None:
     """Only clients read a workflow event, so masked content is not stored at all."""
     THROW_EVENT_NODE.arrive(at)
@@ -39,5 +47,5 @@ def _throw(at: At) -> None:
 
 
 ENTRYPOINT = StepType(output=_interrupt_content)
-EXIT = StepType(arrive=_return)
+EXIT = StepType(_return, _has_joined)
 THROW_EVENT = StepType(arrive=_throw)

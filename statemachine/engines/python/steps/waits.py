@@ -4,8 +4,8 @@ from datetime import timedelta
 
 from konik.api.pb.user_task_pb2 import CANCELLED
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
-from konik.statemachine.engines.python import external_events, node_runs, wakeups
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python import external_events, node_runs, races, turns, wakeups
 from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.engines.python.steps.step import StepType
@@ -33,7 +33,14 @@ def _cutoff_ms(at: At) -> int:
     due_ms = node_runs.due_ms(at.node_run)
     if due_ms is None or remote_waits.is_open(at.run.context, at.node_run):
         return limits.TIME_MS_MAX
+    if at.node_run.HasField("external_event") and at.node_run.HasField("cancellation") and _is_exact(at):
+        due_ms -= 1  # A timer fires before the commands of its millisecond.
     return max(due_ms, milliseconds(at.node_run.arrival_time))
+
+
+def _is_exact(at: At) -> bool:
+    """An offer is in time whenever it was accepted."""
+    return not at.node_run.external_event.offered_guid and version.ORDERED_TURNS.is_active(at.run.context.txn)
 
 
 def _is_overruled(at: At) -> bool:
@@ -58,20 +65,36 @@ def _expect_event(at: At) -> None:
         EXTERNAL_EVENT_NODE.arrive(at)
     finally:
         at.node_run.external_event.mask_correlation_key |= at.run.masks(at.plan.node.external_event.correlation_key)
+    races.on_wait_began(at)
+
+
+def next_event(at: At) -> events.Unclaimed | None:
+    """Returns the event that the wait would take now. Without one, the next event wakes the thread."""
+    found = events.next_for(at.run, at.node_run, _cutoff_ms(at))
+    if found is None:
+        external_events.wait(at)
+    return found
 
 
 def _claim_event(at: At) -> bool:
-    """A thread that is being aborted leaves a queued event in its queue, because `first` would drop its result."""
-    waiting = at.node_run.external_event
-    if _is_overruled(at) and events.config_of(at.run.context, waiting.external_event_def_id.name).queue_limit:
+    """The one rule for every way of delivery: a wait takes its earliest event, if no failure and no rival is earlier.
+
+    A thread with a pending failure could not act on the event, so it leaves it to the next wait.
+    """
+    if (_is_overruled(at) and _leaves_events(at)) or (found := next_event(at)) is None:
         return False
-    event = at.work = events.claim(at.run, at.node_run, _cutoff_ms(at))
-    if event is None:
-        external_events.wait(at)
+    if found.arrival > at.turn and not at.node_run.HasField("cancellation") and races.has_rivals(at, found.arrival):
+        turns.record(at, found.arrival)
+        turns.request(at)
         return False
-    waiting.external_event_id.CopyFrom(event.id)
-    waiting.event_time.CopyFrom(event.created_at)
+    at.work = events.claim(at.run, at.node_run, found)
     return True
+
+
+def _leaves_events(at: At) -> bool:
+    """Version 2 leaves only queued events."""
+    context, name = at.run.context, at.node_run.external_event.external_event_def_id.name
+    return version.HELD_EVENTS.is_active(context.txn) or bool(events.config_of(context, name).queue_limit)
 
 
 def _event_content(at: At) -> VariableValue:

@@ -1,0 +1,114 @@
+"""Whether a further interrupt could make one of a run's conditions true.
+
+The answer is only used to report a stuck run, so it may be wrong in either direction. It is based on names: it does not
+see that two of the workflow's variables are one object, and it assumes that a handler's own variables can be any.
+"""
+
+import json
+from collections.abc import Collection, Iterator
+from functools import cached_property
+from typing import Any, Final, NamedTuple
+
+from konik.api.pb.wf_spec_pb2 import Node, WfSpec
+from konik.statemachine.plan.dataflow import lists_in, programs_of
+
+Place = tuple[str, str]
+"""The names of a ThreadSpec and of one of its nodes."""
+
+_MUTATORS: Final = frozenset(
+    "add append clear difference_update discard extend insert intersection_update pop popitem remove reverse "
+    "setdefault sort subtract symmetric_difference_update update".split()
+)
+
+
+class _Effects(NamedTuple):
+    read: set[str]
+    assigned: set[str]
+    mutated: set[str]
+    """The names through which an object is changed."""
+
+
+class Conditions:
+    def __init__(self, spec: WfSpec, shared: frozenset[str]) -> None:
+        """`shared` has the names that the entrypoint thread owns."""
+        self._spec, self._shared = spec, shared
+        self._effects: dict[Place, _Effects] = {}
+
+    def can_be_met(self, blocked: Collection[Place]) -> bool:
+        """Returns whether a new handler can change what these conditions read, before it waits at one of them."""
+        read = set[str]().union(*(self._of(place).read for place in blocked))
+        for effects in map(self._of, self._reachable(blocked)):
+            if not read.isdisjoint(effects.assigned & self._shared) or not read.isdisjoint(effects.mutated):
+                return True
+            if effects.mutated and not (effects.mutated <= self._shared and read <= self._shared):
+                return True
+        return False
+
+    def _reachable(self, blocked: Collection[Place]) -> Iterator[Place]:
+        threads = self._spec.thread_specs
+        pending = [
+            self._entry(each.handler_spec_name) for each in threads[self._spec.entrypoint_thread_name].interrupt_defs
+        ]
+        seen = set(blocked)
+        while pending:
+            if (place := pending.pop()) in seen:
+                continue
+            seen.add(place)
+            yield place
+            node = self._node(place)
+            pending += [(place[0], edge.sink_node_name) for edge in (*node.outgoing_edges, *node.failure_edges)]
+            if (start := node.start_multiple_threads).HasField("group"):
+                pending += map(self._entry, start.group.branches or [start.thread_spec_name])
+
+    def _entry(self, thread: str) -> Place:
+        nodes = self._spec.thread_specs[thread].nodes
+        return thread, next(name for name in nodes if nodes[name].HasField("entrypoint"))
+
+    def _node(self, place: Place) -> Node:
+        return self._spec.thread_specs[place[0]].nodes[place[1]]
+
+    def _of(self, place: Place) -> _Effects:
+        if place not in self._effects:
+            self._effects[place] = _effects(self._with_functions(list(programs_of(self._node(place)))))
+        return self._effects[place]
+
+    def _with_functions(self, programs: list[Any]) -> list[Any]:
+        """Adds the functions that the programs call, directly or not. They can use the names of the thread too."""
+        seen = set[str]()
+        for code in programs:  # The loop appends the functions.
+            programs += [self._functions[name] for name in _named("function", code) - seen if name in self._functions]
+            seen |= _named("function", code)
+        return programs
+
+    @cached_property
+    def _functions(self) -> dict[str, Any]:
+        functions: dict[str, Any] = json.loads(self._spec.module).get("functions", {})
+        return functions
+
+
+def _effects(code: Any) -> _Effects:
+    effects, targets = _Effects(_named("var", code), set(), set()), []
+    for part in lists_in(code):
+        match part:
+            case ["assign" | "let" | "for" | "advance" | "delete", target, *_]:
+                targets.append(target)
+            case ["method", changed, str(method), *_] if method in _MUTATORS:
+                effects.mutated.update(_names(changed))
+    while targets:
+        match targets.pop():
+            case ["var", str(name)]:
+                effects.assigned.add(name)
+            case ["unpack" | "star", *parts]:
+                targets += parts
+            case ["item" | "attribute" | "slice", changed, *_]:
+                effects.mutated.update(_names(changed))
+    return effects
+
+
+def _names(code: Any) -> set[str]:
+    """Returns the names in an expression. All locals of functions and comprehensions have the empty name."""
+    return _named("var", code) | ({""} if _named("local", code) else set())
+
+
+def _named(kind: str, code: Any) -> set[str]:
+    return {part[1] for part in lists_in(code) if len(part) > 1 and part[0] == kind and isinstance(part[1], str)}

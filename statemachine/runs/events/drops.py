@@ -1,0 +1,57 @@
+"""What becomes of the events that a WfRun has acknowledged, and that none of its code has received.
+
+An event can be large and a run can have many, so each is changed in a transaction of its own.
+"""
+
+from collections.abc import Sequence
+
+from konik.api.pb.enums_pb2 import COMPLETED
+from konik.api.pb.external_event_pb2 import ExternalEvent
+from konik.api.pb.ids_pb2 import ExternalEventId
+from konik.statemachine import messages
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.runs import dispatch
+from konik.statemachine.runs.events import external_events
+from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WF_RUNS, external_event_key, wf_run_key, wf_spec_key
+
+
+def drop(context: Context, id: ExternalEventId, reason: str) -> None:
+    """Records why a queued interrupt will not be handled."""
+    context.send(_on_drop, ExternalEvent(id=id, dropped_reason=reason))
+
+
+@messages.on("DropInterrupt", ExternalEvent)
+def _on_drop(context: Context, dropped: ExternalEvent) -> None:
+    key = external_event_key(context.tenant, dropped.id)
+    if (event := context.load(EXTERNAL_EVENTS, key)) is not None and event.claimed:
+        event.dropped_reason = dropped.dropped_reason
+        context.save(EXTERNAL_EVENTS, key, event)
+
+
+def give_back(context: Context, id: ExternalEventId) -> None:
+    """Makes a queued interrupt unclaimed again, so that a rescue or a successor of its run finds it."""
+    context.send(_on_give_back, id)
+
+
+@messages.on("UnclaimInterrupt", ExternalEventId)
+def _on_give_back(context: Context, id: ExternalEventId) -> None:
+    if (event := context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, id))) is not None and event.claimed:
+        external_events.unclaim(context, event)
+        dispatch.announce(context, id)  # The run may have been rescued meanwhile.
+
+
+def explain(reader: Reader, events: Sequence[ExternalEvent]) -> None:
+    """Gives the unclaimed events of one finished run their `dropped_reason`, in the answer to a query.
+
+    It is not stored, so the end of a run costs the same with any number of them, and a rescue has nothing to undo.
+    """
+    unclaimed = [event for event in events if not event.claimed and not event.dropped_reason]
+    wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, unclaimed[0].id.wf_run_id)) if unclaimed else None
+    if wf_run is None or wf_run.status not in TERMINAL:
+        return
+    plan = reader.plan(wf_spec_key(reader.tenant, wf_run.wf_spec_id))
+    reason = f"the run {'completed' if wf_run.status == COMPLETED else 'failed'} before it received the event"
+    for event in unclaimed:
+        if event.outlives_run or (plan is not None and plan.semantics.holds_events):
+            event.dropped_reason = reason

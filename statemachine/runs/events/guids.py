@@ -1,0 +1,56 @@
+"""The guids that clients give to correlated events, by which a key recognises a repeated event.
+
+The key counts the references to a guid: one for the event while the key has it, and one for each NodeRun that has
+consumed it. Messages can overtake each other, so a count can be negative for a moment.
+"""
+
+from konik.api.pb.external_event_pb2 import CorrelatedEvent
+from konik.api.pb.ids_pb2 import CorrelatedEventId
+from konik.api.pb.internal_pb2 import SentGuid
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.statemachine import messages
+from konik.statemachine.context import Context
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import event_queue_key
+
+_COUNT_BYTES = 8
+
+
+def is_known(context: Context, id: CorrelatedEventId, guid: str) -> bool:
+    return bool(guid) and context.txn.get(_key(context, id, guid)) is not None
+
+
+def retain(context: Context, id: CorrelatedEventId, guid: str) -> None:
+    _count(context, id, guid, 1)
+
+
+def on_event_removed(context: Context, event: CorrelatedEvent) -> None:
+    """Call it when an event leaves its key for good."""
+    _count(context, event.id, event.guid, -1)
+
+
+def on_node_run_deleted(context: Context, node_run: NodeRun) -> None:
+    """Call it after the NodeRun has answered its offer."""
+    waiting = node_run.external_event
+    if waiting.sent_guid:
+        id = CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
+        context.send(_on_release, SentGuid(id=id, guid=waiting.sent_guid))
+
+
+@messages.on("ReleaseEventGuid", SentGuid)
+def _on_release(context: Context, released: SentGuid) -> None:
+    _count(context, released.id, released.guid, -1)
+
+
+def _count(context: Context, id: CorrelatedEventId, guid: str, change: int) -> None:
+    if not guid:
+        return
+    key = _key(context, id, guid)
+    if count := int.from_bytes(context.txn.get(key) or b"", "big", signed=True) + change:
+        context.txn.put(key, count.to_bytes(_COUNT_BYTES, "big", signed=True))
+    else:
+        context.txn.delete(key)
+
+
+def _key(context: Context, id: CorrelatedEventId, guid: str) -> bytes:
+    return event_queue_key(context.tenant, id) + b"\xfe" + keys.rare_text(guid)
