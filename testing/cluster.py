@@ -236,9 +236,9 @@ class Cluster:
 
         return finish(search())
 
-    def send(self, event: Event[T], key: object, content: T) -> None:
-        """Publishes an event to the runs that wait for it with this key, now or later."""
-        self._do(self._client.send(event, key, content))
+    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None:
+        """Publishes an event to the runs that wait for it with this key, now or later. A repeated `id` is ignored."""
+        self._do(self._client.send(event, key, content, id=id))
 
     def interrupt(self, run: AnyRun, event: Event[T], content: T) -> None:
         """Sends an event to one run, and interrupts that run."""

@@ -34,7 +34,7 @@ from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_
 from konik.sdk.client.searches import RunFilters, matching_ids, search_request
 from konik.sdk.client.starts import WithOptions, set_id, start_run
 from konik.sdk.deprecation import warn_deprecated
-from konik.sdk.errors import AlreadyExists, NotFound, ValueConversionError
+from konik.sdk.errors import AlreadyExists, NotFound, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id
 from konik.sdk.language.forms import complete_form, form_name, open_forms
 from konik.sdk.options import takes_options
@@ -250,13 +250,16 @@ class Client(Connection):
         await require_version(self, "listing schedules with their counts")
         return [status_of(each) for each in await list_schedules(self, "" if workflow is None else workflow.name)]
 
-    async def send(self, event: "Event[T]", key: object, content: T) -> None:
+    async def send(self, event: "Event[T]", key: object, content: T, *, id: str | UUID | None = None) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later.
 
         Raises AlreadyExists if the key has an event that no run has taken. An event with a queue goes to one run, and
         raises ResourceExhausted if the key's queue is full.
+
+        A further call with the same key and `id` does nothing, for as long as the event waits or the run that has taken
+        it keeps that step. Pass the id of a webhook that may be repeated.
         """
-        await self.put_correlated_event(str(key), event.name, to_value(content, event.content))
+        await self.put_correlated_event(str(key), event.name, to_value(content, event.content), guid=id)
 
     async def interrupt(self, run: "Run[Any] | str", event: "Event[T]", content: T) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
@@ -328,16 +331,23 @@ class Client(Connection):
         )
         return await self.call("PutExternalEvent", request, ExternalEvent)
 
-    async def put_correlated_event(self, key: str | UUID, event: str, content: object = None) -> CorrelatedEvent:
+    async def put_correlated_event(
+        self, key: str | UUID, event: str, content: object = None, *, guid: str | UUID | None = None
+    ) -> CorrelatedEvent:
         """Publishes an event to every run that waits for it with this key, now or later.
 
         Raises AlreadyExists if the key already has such an event, NotFound if the event is not registered,
         InvalidArgument if it was registered without a CorrelatedEventConfig or with another content type, and
-        ValueConversionError for content that cannot be sent.
+        ValueConversionError for content that cannot be sent. `guid` is the `id` of `send`.
         """
         request = PutCorrelatedEventRequest(
             key=id_text(key), external_event_def_id=ExternalEventDefId(name=event), content=to_value(content)
         )
+        if guid is not None:
+            request.guid = id_text(guid)
+            if not request.guid:
+                raise WorkflowError(f"the id of the event {event} is empty. Pass None to send it without one")
+            await require_version(self, "sending an event with an id", needed=3)
         return await self.call("PutCorrelatedEvent", request, CorrelatedEvent)
 
     async def register_task_worker(self, request: RegisterTaskWorkerRequest) -> RegisterTaskWorkerResponse:

@@ -24,9 +24,12 @@ log = logging.getLogger(__name__)
 _POLL_S = 0.2
 
 
+_STATES: dict[int, Literal["retrying", "stuck"]] = {pb.Incident.RETRYING: "retrying", pb.Incident.STUCK: "stuck"}
+
+
 @dataclass(frozen=True, slots=True)
 class Incident:
-    """The runs of one workflow that have failed, or are retrying a task, at the same step with the same error.
+    """The runs of one workflow that have failed, are retrying a task or are stuck, at one step with one error.
 
     `step` is a task's name or a description such as "event paid", and `place` is its source line. `error` is the
     message of the latest run. `pattern` is what all of the messages share: it has `#` in place of ids and numbers.
@@ -35,7 +38,7 @@ class Incident:
 
     id: str
     workflow: str
-    state: Literal["failed", "retrying"]
+    state: Literal["failed", "retrying", "stuck"]
     step: str
     place: str
     error: str
@@ -104,7 +107,7 @@ def _incident(found: pb.Incident) -> Incident:
     return Incident(
         id=found.id,
         workflow=found.wf_spec_name,
-        state="retrying" if found.state == pb.Incident.RETRYING else "failed",
+        state=_STATES.get(found.state, "failed"),
         step=found.step.label,
         place=found.step.place,
         error=found.latest.error,

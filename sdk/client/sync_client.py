@@ -188,9 +188,9 @@ class SyncClient:
         """Returns the status of each schedule of the workflow, or of all workflows, in the order of their ids."""
         return self.wait_for(self._client.schedules(workflow))
 
-    def send(self, event: Event[T], key: object, content: T) -> None:
-        """Publishes an event to the runs that wait for it with this key, now or later."""
-        self.wait_for(self._client.send(event, key, content))
+    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None:
+        """Publishes an event to the runs that wait for it with this key, now or later. A repeated `id` is ignored."""
+        self.wait_for(self._client.send(event, key, content, id=id))
 
     def interrupt(self, run: "SyncRun[Any] | str", event: Event[T], content: T) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""

@@ -163,6 +163,8 @@ class Assembler:
             hidden = (self._used[thread] | thread.forgotten) - {each.name for each in thread.variables}
             spec.temporaries.extend(sorted(hidden))
         request.thread_specs[threads[0].name].interrupt_defs.extend(self._to.interrupts)
+        if any(each.concurrent for each in self._to.interrupts):
+            self.needs["@interrupt(pauses=False)"] = 3
         types = {each.name: self._to.describe(each.type, parameter_at(self._tree, each.name)) for each in self._inputs}
         module = self._to.module
         parts = {"classes": module.classes, "functions": module.functions, "variables": types, "inputs": list(types)}

@@ -201,10 +201,12 @@ def first(*options: Callable[[], T]) -> T:
 
 
 @overload
-def interrupt(event: Request[T, R]) -> Callable[[Callable[[T], R | Awaitable[R]]], Callable[[T], Any]]: ...
+def interrupt(
+    event: Request[T, R], *, pauses: bool = True
+) -> Callable[[Callable[[T], R | Awaitable[R]]], Callable[[T], Any]]: ...
 @overload
-def interrupt(event: Event[T]) -> Callable[[Callable[[T], Any]], Callable[[T], Any]]: ...
-def interrupt(event: Event[T]) -> Callable[[Callable[[T], Any]], Callable[[T], Any]]:
+def interrupt(event: Event[T], *, pauses: bool = True) -> Callable[[Callable[[T], Any]], Callable[[T], Any]]: ...
+def interrupt(event: Event[T], *, pauses: bool = True) -> Callable[[Callable[[T], Any]], Callable[[T], Any]]:
     """Runs a function inside a workflow whenever the event is sent to the run.
 
         @interrupt(moved)
@@ -216,6 +218,9 @@ def interrupt(event: Event[T]) -> Callable[[Callable[[T], Any]], Callable[[T], A
     is raised in the workflow, at the step where it waits. `client.interrupt(run, moved, "Rome")` sends the event.
 
     The handler of a `Request` replies to `run.request` instead: its return value or its exception goes to the caller.
+
+    With `pauses=False`, the handler runs concurrently with the workflow, and they take turns at their steps. The run
+    completes after the handler has finished. If the workflow fails, the handler is aborted.
     """
 
     def register(handler: Callable[[T], Any]) -> Callable[[T], Any]:

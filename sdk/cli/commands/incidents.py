@@ -38,7 +38,7 @@ class _ListsByDefault(TyperGroup):
 app = typer.Typer(
     cls=_ListsByDefault,
     add_completion=False,
-    help="Show failed and retrying runs, grouped by workflow, step and error.\n\n"
+    help="Show failed, retrying and stuck runs, grouped by workflow, step and error.\n\n"
     "Without a command, it lists the incidents: `konik incidents`, or `konik incidents buy` for one workflow.",
 )
 
@@ -123,11 +123,11 @@ def abort(
 ) -> None:
     """Abort every run of an incident.
 
-    Retrying runs end after their `finally` blocks and compensations. Failed runs have already ended, so they are
+    Unfinished runs end after their `finally` blocks and compensations. Failed runs have already ended, so they are
     dismissed: they leave the incident and keep their history. The cluster does the work, and continues after Ctrl-C.
     """
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
-    question, done = ("abort", "aborted") if incident.state == "retrying" else ("dismiss", "dismissed")
+    question, done = ("abort", "aborted") if incident.state != "failed" else ("dismiss", "dismissed")
     if yes or confirmed(f"{question} {_runs_of(incident)}?"):
         _follow(done, lambda client, show: incidents.abort(client, incident, reason, show), server, certificates)
 
@@ -215,7 +215,7 @@ def _incident_table(found: list[Incident]) -> RenderableType:
     for each in found:
         since = Timestamp()
         since.FromDatetime(each.first_time)
-        state = Text(each.state, "red" if each.state == "failed" else "yellow")
+        state = Text(each.state, "yellow" if each.state == "retrying" else "red")
         texts = map(Text, (each.workflow, f"{each.step} ({each.place})" if each.place else each.step, each.error))
         table.add_row(each.id, f"{each.runs:,}", state, *texts, moment(since))
     return table

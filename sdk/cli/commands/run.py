@@ -123,16 +123,19 @@ def send(
     event: Annotated[str, typer.Argument(help="The event's name.")],
     key: Annotated[str, typer.Argument(help="The key that a run waits for.")],
     content: Content = None,
+    id: Annotated[str | None, typer.Option(help="Send nothing if the key already had an event with this id.")] = None,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
     """Publish an event to the runs that wait for it with this key, now or later."""
 
     async def put(client: Client) -> CorrelatedEvent:
-        return await client.put_correlated_event(key, event, await event_content(client, event, content))
+        return await client.put_correlated_event(key, event, await event_content(client, event, content), guid=id)
 
     sent = ask_cluster(server, certificates, put)
-    if sent.events_ahead:
+    if sent.repeated:
+        typer.echo(f"{event} with the key {key} and the id {id} was sent before; nothing was sent now")
+    elif sent.events_ahead:
         typer.echo(f"the event is number {sent.events_ahead + 1} in the queue of {event} with the key {key}")
     elif not sent.external_events:
         typer.echo(f"no run waits for {event} with the key {key} yet; the event is stored")

@@ -6,6 +6,7 @@ import shlex
 from rich.markup import escape
 
 from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION, HALTED, RUNNING, LHStatus, TaskStatus
+from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.sdk.cli.run_page.history import FAILED
 from konik.sdk.cli.run_page.page import Page
@@ -41,13 +42,16 @@ def _variables(page: Page) -> list[str]:
 
 def _events(page: Page) -> list[str]:
     lines = [
-        escape(
-            f"  {moment(each.created_at)} {each.id.external_event_def_id.name}"
-            f"{'' if each.claimed else ' (not received yet)'}  {shown(each.content)}"
-        )
+        escape(f"  {moment(each.created_at)} {each.id.external_event_def_id.name}{_fate(each)}  {shown(each.content)}")
         for each in page.events[-EVENTS_MAX:]
     ]
     return _titled("Interrupts and other events", lines, len(page.events))
+
+
+def _fate(event: ExternalEvent) -> str:
+    if event.dropped_reason:
+        return f" (dropped: {event.dropped_reason})"
+    return "" if event.claimed else " (not received yet)"
 
 
 def _log(page: Page) -> list[str]:

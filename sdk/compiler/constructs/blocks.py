@@ -11,7 +11,7 @@ from typing import Any, TypeGuard
 from konik.api.pb.wf_spec_pb2 import InterruptDef
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import concurrency, deadlines, exceptions, functions, names, statements, tasks, waits
-from konik.sdk.compiler.constructs.arguments import arguments_of, bind
+from konik.sdk.compiler.constructs.arguments import arguments_of, bind, bind_syntax
 from konik.sdk.compiler.constructs.calls import refusal_of
 from konik.sdk.compiler.operands import Closure, Known
 from konik.sdk.compiler.source import body_of, parameters_of
@@ -63,10 +63,8 @@ def _(node: ast.FunctionDef | ast.AsyncFunctionDef, to: Translator) -> None:
     match node.decorator_list:
         case []:
             pass
-        case [ast.Call(func=called, args=[event], keywords=[])] if to.constant_at(called) == Known(
-            primitives.interrupt
-        ):
-            _interrupt(node, event, to)
+        case [ast.Call(func=called, args=[event]) as call] if to.constant_at(called) == Known(primitives.interrupt):
+            _interrupt(node, event, _pauses(call, to), to)
         case decorators:
             raise to.refuse(
                 decorators[0], "inside a workflow, only @interrupt(event) is supported. Define this outside"
@@ -78,7 +76,17 @@ def _is_event(value: object) -> TypeGuard[Event[Any]]:
     return isinstance(value, Event)
 
 
-def _interrupt(node: ast.FunctionDef | ast.AsyncFunctionDef, event_node: ast.expr, to: Translator) -> None:
+def _pauses(call: ast.Call, to: Translator) -> bool:
+    given = bind_syntax(inspect.signature(primitives.interrupt), call, to)
+    found = expression(given["pauses"], to) if "pauses" in given else Known(True)
+    if not isinstance(found, Known) or not isinstance(found.value, bool):
+        raise to.refuse(call, "pauses= takes True or False, which must not depend on the run")
+    return found.value
+
+
+def _interrupt(
+    node: ast.FunctionDef | ast.AsyncFunctionDef, event_node: ast.expr, pauses: bool, to: Translator
+) -> None:
     found, context = expression(event_node, to), to.context
     if not isinstance(found, Known) or not _is_event(event := found.value):
         raise to.refuse(event_node, "@interrupt takes an Event that the module defines")
@@ -106,5 +114,10 @@ def _interrupt(node: ast.FunctionDef | ast.AsyncFunctionDef, event_node: ast.exp
             to.emit(*([["assign", result, None]] if result else []))
         to.emit(body)
     to.interrupts.append(
-        InterruptDef(external_event_def_id={"name": event.name}, handler_spec_name=thread.name, replies=replies)
+        InterruptDef(
+            external_event_def_id={"name": event.name},
+            handler_spec_name=thread.name,
+            replies=replies,
+            concurrent=not pauses,
+        )
     )

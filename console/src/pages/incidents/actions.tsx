@@ -18,6 +18,7 @@ const PROGRESS_MS = 400;
 const WORDS: Record<NonNullable<Incident["state"]>, Partial<Record<Verb, [string, string]>>> = {
   FAILED: { RESCUE: ["Rescue", "rescued"], SKIP: ["Skip the step", "continued"], ABORT: ["Dismiss", "dismissed"] },
   RETRYING: { RESCUE: ["Retry now", "retried"], ABORT: ["Abort", "aborted"] },
+  STUCK: { ABORT: ["Abort", "aborted"] },
 };
 
 export function runsText(count: number | string = 0): string {
@@ -104,15 +105,17 @@ export function Actions(props: { of: Incident; started: (job: BulkJob) => void; 
   const resolve = (action: Verb) => async () =>
     props.started(await call("konik.v1.Runs/ResolveIncident", { id, wfSpecName, action, reason }));
   const runs = `${runsText(wfRuns)} of ${wfSpecName}`;
-  if (state === "RETRYING") {
+  if (state === "RETRYING" || state === "STUCK") {
     return (
       <>
-        <Action
-          name="Retry now"
-          question={`${runs} will make the next attempt at ${step?.label} without waiting for the backoff.`}
-          act={resolve("RESCUE")}
-          isPrimary={props.isComplete}
-        />
+        {state === "RETRYING" && (
+          <Action
+            name="Retry now"
+            question={`${runs} will make the next attempt at ${step?.label} without waiting for the backoff.`}
+            act={resolve("RESCUE")}
+            isPrimary={props.isComplete}
+          />
+        )}
         <Action name="Abort" question={`${runs} will compensate and end.`} act={resolve("ABORT")} isDangerous>
           <label>
             Reason

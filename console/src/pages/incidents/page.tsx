@@ -37,10 +37,10 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
   const sum = (count: (incident: Incident) => string | undefined | false) =>
     incidents.reduce((total, each) => total + Number(count(each) ?? 0), 0);
   const retrying = sum((each) => each.state === "RETRYING" && each.wfRuns);
-  const failed = sum((each) => each.wfRuns) - retrying;
+  const failed = sum((each) => each.state !== "STUCK" && each.wfRuns) - retrying;
   return (
     <main>
-      <Header title="Incidents" description="Failed and retrying runs, grouped by workflow, step and error.">
+      <Header title="Incidents" description="Failed, retrying and stuck runs, grouped by workflow, step and error.">
         <Choice
           name="Workflow"
           of={specs.map((id) => id.name!)}
@@ -122,6 +122,7 @@ function Row({ of, started }: { of: Incident; started: (job: BulkJob) => void })
 }
 
 function State({ of }: { of: Incident }) {
+  if (of.state === "STUCK") return <span class="status bad">stuck</span>;
   return of.state === "RETRYING" ? <span class="status still">retrying</span> : <span class="status bad">failed</span>;
 }
 
