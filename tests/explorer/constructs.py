@@ -81,7 +81,7 @@ class Wait(Construct):
 
     @property
     def is_basic(self):
-        return self.event != "queued" and not self.has_timeout
+        return self.event not in ("queued", "own") and not self.has_timeout
 
     def timers_s(self, site):
         return (12 + site.number,) if self.has_timeout else ()
@@ -268,6 +268,7 @@ class OnInterrupt(Construct):
 
     action: str
     declaration = "Event"
+    pauses = True
 
     @property
     def blocks(self):
@@ -278,7 +279,7 @@ class OnInterrupt(Construct):
         return self.action.replace("_", "-")
 
     def write(self, site, to):
-        to.line(f"@interrupt({self.action})")
+        to.line(f"@interrupt({self.action}{'' if self.pauses else ', pauses=False'})")
         to.declare(f'{self.action} = {self.declaration}("{self.event}", str)')
         with to.indented(f"def on_{self.action}(scope: str) -> None:"):
             to.mark(site, "handles")
@@ -288,6 +289,18 @@ class OnInterrupt(Construct):
 @construct
 class OnRequest(OnInterrupt):
     declaration = "Request"
+    is_basic = False
+
+    @property
+    def simpler(self):
+        return (OnInterrupt(self.action),)
+
+
+@construct
+class Beside(OnInterrupt):
+    """A handler that runs concurrently with the body."""
+
+    pauses = False
     is_basic = False
 
     @property

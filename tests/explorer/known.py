@@ -5,11 +5,6 @@ the search shows whether other scripts still violate it. Delete this module with
 """
 
 VIOLATIONS = {
-    "events.aborted_wait_takes_no_event": "Script([Wait()], [Start(), Pause(), Send('a'), Abort()])",
-    "events.event_outlives_the_run": "Script([Wait()], [Start(), Pause(), Send('a'), Terminate()])",
-    "events.waiting_step_gets_the_event": "Script([Wait()], [Start(), Pause(), Send('a'), Replace()])",
-    "events.first_drops_no_event": "Script([First([Wait()], [Wait('b')])], [Start(), Pause(), Send('a'), Send('b')])",
-    "events.interrupt_is_handled_once": "Script([OnInterrupt('returns'), Wait()], [Interrupt('returns'), Start()])",
     "calls.call_keeps_its_key": "Script([Task()], [Start(), Fail(0), Rescue()])",
     "calls.calls_share_no_key": "Script([Task()], [Start(), DeleteAndStart()])",
     "calls.only_a_failed_call_is_repeated": "Script([Form()], [Start(), Replace(), Time()])",
@@ -22,7 +17,6 @@ VIOLATIONS = {
     ),
     "compensation.failed_compensation_is_an_incident": "Script([Undo(), Wait()], [Start(), Abort(), Fail(0)])",
     "holding.paused_run_starts_no_attempt": "Script([RetriedTask()], [Start(), Fail(0), Pause(), Time()])",
-    "holding.hold_changes_only_timing": "Script([First([Task()], [Wait()])], [Start(), Pause(), Send('a'), Fail(0)])",
     "stopping.abort_is_raised": "Script([Swallow([Wait()]), Wait()], [Start(), Abort(), Abort()])",
     "stopping.cleanup_is_not_cancelled": "Script([Timeout([Reraise([Wait()], [Task()])])], [Start(), Time()])",
     "stopping.deadline_stops_handlers": (
@@ -39,5 +33,4 @@ VIOLATIONS = {
     "progress.step_ends_when_its_wait_is_over": (
         "Script([Finally([Wait()], [Form()])], [Start(), Abort(), Pause(), Answer(0), Abort()])"
     ),
-    "progress.stuck_run_is_an_incident": "Script([OnInterrupt('blocks'), Wait()], [Start(), Interrupt('blocks')])",
 }

@@ -177,7 +177,7 @@ class Ledger(NamedTuple):
 
     @property
     def is_held(self):
-        return self.is_paused or bool(self.open_handlers)
+        return self.is_paused or any(each.site.construct.pauses for each in self.open_handlers)
 
     @property
     def free_steps(self):
@@ -188,9 +188,9 @@ class Ledger(NamedTuple):
         return [each for each in steps if self.is_connected or each.kind != "external_event"]
 
     def waiting_for(self, event):
-        return [
-            each for each in self.open_steps if each.kind == "external_event" and each.site.construct.event == event
-        ]
+        """An event for the run does not reach its children."""
+        waits = [each for each in self.open_steps if each.kind == "external_event"]
+        return [each for each in waits if each.site.construct.event == event and (event != "own" or not each.thread[0])]
 
     def attempts_of(self, call):
         return [each for each in self.attempts if each.call == call]

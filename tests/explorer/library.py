@@ -19,9 +19,10 @@ EVENTS = {
     "b": Event("b", str),
     "queued": Event("queued", str, queue=2),
     "reply": Event("reply", str),
+    "own": Event("own", str),
 }
-"""Only handlers wait for `reply`."""
-a, b, queued, reply = EVENTS.values()
+"""Only handlers wait for `reply`. `own` is sent to the run, and the others to the key."""
+a, b, queued, reply, own = EVENTS.values()
 
 
 @dataclass

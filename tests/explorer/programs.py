@@ -14,7 +14,7 @@ IMPORTS = """\
 from datetime import timedelta
 from konik.sdk import Event, Request, ask, first, interrupt, parallel, reminder, sleep, timeout, undo, wait_until
 from konik.sdk import workflow
-from tests.explorer.library import Approval, a, b, compensate, mark, queued, remind, reply, retried, work
+from tests.explorer.library import Approval, a, b, compensate, mark, own, queued, remind, reply, retried, work
 """
 
 _numbers = count()

@@ -158,7 +158,7 @@ def _with_sent(ledger, sent):
 
 @stimulus
 class Send(Stimulus):
-    """Publishes an event to the key, also before the start."""
+    """Publishes an event to the key, or sends `own` to the run, also before the start."""
 
     event: str
 
@@ -173,18 +173,39 @@ class Send(Stimulus):
 
     def apply(self, ledger, cluster):
         content = f"{self.event}{_count(ledger, self.event) + 1}"
-        request = PutCorrelatedEventRequest(
-            key=cluster.key,
-            external_event_def_id=ExternalEventDefId(name=self.event),
-            content=VariableValue(str=content),
-        )
         try:
-            cluster.call("PutCorrelatedEvent", request, CorrelatedEvent)
+            _publish(cluster, self.event, content)
         except Refused:
             return ledger
         finished = {each.scope for each in ledger.handlers if each.outcome is not None}
         after = frozenset(each.content for each in ledger.sent if each.scope == ledger.scope) - finished
-        return _with_sent(ledger, Sent(self.event, content, len(ledger.waiting_for(self.event)), after))
+        scope = f"run{ledger.generation or 1}" if self.event == "own" else None
+        return _with_sent(ledger, Sent(self.event, content, len(ledger.waiting_for(self.event)), after, scope))
+
+
+def _publish(cluster, name, content):
+    fields = {"external_event_def_id": {"name": name}, "content": VariableValue(str=content), "guid": content}
+    if name == "own":
+        cluster.call("PutExternalEvent", PutExternalEventRequest(wf_run_id=_id(cluster), **fields), ExternalEvent)
+    else:
+        cluster.call("PutCorrelatedEvent", PutCorrelatedEventRequest(key=cluster.key, **fields), CorrelatedEvent)
+
+
+class Repeat(Stimulus):
+    """Sends all events of the key again with their ids, as a webhook would. The laws find any that arrives twice."""
+
+    is_basic = False
+    weight = 0.3
+
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.is_live and ledger.generation == 1 and any(each.scope is None for each in ledger.sent)
+
+    def apply(self, ledger, cluster):
+        for each in ledger.sent:
+            if each.scope is None:
+                _publish(cluster, each.name, each.content)
+        return ledger
 
 
 @stimulus

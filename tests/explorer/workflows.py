@@ -8,6 +8,7 @@ from itertools import product
 
 from tests.explorer.constructs import (
     ACTIONS,
+    Beside,
     Catch,
     Child,
     Deadline,
@@ -35,6 +36,7 @@ STATEMENTS = {
     Wait(): 1,
     Wait("b"): 1,
     Wait("queued"): 1,
+    Wait("own"): 1,
     Sleep(): 1,
     Form(): 1,
     Wait("a", has_timeout=True): 2,
@@ -49,8 +51,8 @@ CLEANUP = (Task(),)
 """The clean-up block of the enumerated workflows. Drawn ones have others too."""
 
 HANDLERS = (
-    *((kind(action),) for kind in (OnInterrupt, OnRequest) for action in ACTIONS if action != "releases"),
-    *((kind("blocks"), kind("releases")) for kind in (OnInterrupt, OnRequest)),
+    *((kind(action),) for kind in (OnInterrupt, OnRequest, Beside) for action in ACTIONS if action != "releases"),
+    *((kind("blocks"), kind("releases")) for kind in (OnInterrupt, OnRequest, Beside)),
 )
 """Each row has size 1. A handler that releases comes only with one that blocks, since it is otherwise empty."""
 
@@ -107,7 +109,7 @@ def _is_redundant(workflow):
 def drawn(random, size):
     """Returns a random workflow of about this size."""
     actions = random.sample(sorted(ACTIONS), random.choice((0, 0, 1, 1, 2)))
-    handlers = [random.choice((OnInterrupt, OnRequest))(action) for action in actions]
+    handlers = [random.choice((OnInterrupt, OnRequest, Beside))(action) for action in actions]
     return (*handlers, *_drawn_body(random, max(1, size - len(handlers))))
 
 

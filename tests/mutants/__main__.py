@@ -21,6 +21,7 @@ import pytest
 
 from tests.mutants import (
     core,
+    events,
     gateway,
     merging,
     messages,
@@ -66,6 +67,7 @@ MUTANTS = (
     *tickets.MUTANTS,
     *messages.MUTANTS,
     *placements.MUTANTS,
+    *events.MUTANTS,
 )
 
 

@@ -157,6 +157,8 @@ class _Model:
         name = site.construct.event
         if name in self.waiters or site.inside(Group) and not self.queues[name].empty():
             self.decline("concurrent branches race for an event")
+        if name == "own" and site.inside(constructs.Child):
+            self.decline("an event for the run does not reach its children")
         self.waiters.add(name)
         try:
             async with asyncio.timeout(next(iter(site.construct.timers_s(site)), None)):

@@ -17,18 +17,14 @@ from tests.explorer.ledger import OK
 
 
 def is_recorded_as_dropped(sent, ledger, cluster):
-    """The law leaves open where the record is, and only this function decides it.
-
-    The caller of a request is told when it asks for the reply. For other events, any field of the run's ExternalEvent
-    counts whose name contains "drop".
-    """
+    """The run's ExternalEvent has the reason. The caller of a request is also told when it asks for the reply."""
     site = ledger.program.handlers.get(sent.name)
-    if site is not None and site.is_a(OnRequest):
-        return _reply_code(site, sent, cluster) is Code.FAILED_PRECONDITION
+    if site is not None and site.is_a(OnRequest) and _reply_code(site, sent, cluster) is not Code.FAILED_PRECONDITION:
+        return False
     for run in ledger.runs:
         request = ListExternalEventsRequest(wf_run_id=WfRunId.FromString(run.id))
         for event in cluster.get("ListExternalEvents", request, ExternalEventList).results:
-            if event.content.str == sent.content and any("drop" in field.name for field, _ in event.ListFields()):
+            if event.content.str == sent.content and event.dropped_reason:
                 return True
     return False
 
@@ -45,7 +41,11 @@ def _reply_code(site, sent, cluster):
 
 def _unreceived(ledger):
     received = {each.value for each in ledger.receipts}
-    return [each for each in ledger.sent if each.scope is None and each.content not in received]
+    return [
+        each
+        for each in ledger.sent
+        if each.scope in (None, ledger.scope) and each.name in library.EVENTS and each.content not in received
+    ]
 
 
 @rule
@@ -55,7 +55,7 @@ def event_is_received_once(t):
     counts = Counter(each.value for each in t.after.receipts)
     for sent in t.after.sent:
         count = counts[sent.content]
-        if count > 1 and (sent.name == "queued" or sent.content in earlier and count > sent.waiters):
+        if count > 1 and (sent.name in ("queued", "own") or sent.content in earlier and count > sent.waiters):
             yield f"{sent.content} was received {count} times"
 
 
@@ -93,12 +93,20 @@ def event_outlives_the_run(t):
         request.if_exists = IF_EXISTS_FAIL
         t.cluster.call("RunWf", request, WfRun)
         run = t.cluster.get("GetWfRun", WfRunId(id=request.id), WfRun)
-    available, unreceived = from_value(run.thread_runs[0].output, list[str]), _unreceived(t.after)
+    available = from_value(run.thread_runs[0].output, list[str])
+    unreceived = [each for each in _unreceived(t.after) if each.scope is None]
     for sent in unreceived:
-        if sent.content not in available and not is_recorded_as_dropped(sent, t.after, t.cluster):
+        if sent.content not in available:
             yield f"the run has finished without {sent.content}, and the next waiter does not get it"
     for content in set(available) - {each.content for each in unreceived}:
         yield f"the run has received {content}, and the next waiter gets it again"
+
+
+@rule
+def event_of_a_finished_run_is_recorded(t):
+    for sent in () if t.after.outcome is None else _unreceived(t.after):
+        if sent.scope is not None and not is_recorded_as_dropped(sent, t.after, t.cluster):
+            yield f"the run has finished without {sent.content}, and nothing records that"
 
 
 @rule
@@ -131,7 +139,7 @@ def interrupt_is_handled_once(t):
     handled = {each.scope for each in after.marked("handles")}
     has_capacity = len(after.open_handlers) < t.cluster.limits["INTERRUPT_HANDLERS_MAX"]
     is_due = after.outcome is not None or has_capacity and not after.is_paused and not after.aborted
-    for sent in after.sent:
+    for sent in (each for each in after.sent if each.name in after.program.handlers):
         if started[sent.content] > 1:
             yield f"{sent.content} has started {started[sent.content]} handlers"
         elif sent.scope == after.scope and sent.content not in handled and is_due:

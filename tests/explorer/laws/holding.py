@@ -37,6 +37,8 @@ def hold_changes_only_timing(space, history):
         return
     start = max(index for index, each in enumerate(ledgers[:-1]) if not each.is_held)
     held = ledgers[-1]
+    if any(not each.site.construct.pauses for each in held.handlers):
+        return  # It holds nothing, and may change what the body does.
     if any(each.outcome != OK and not each.site.is_a(OnRequest) for each in held.handlers):
         return  # Its exception changes more than timing.
     if not held.is_connected or not all(isinstance(each.stimulus, _OF_A_HOLD) for each in history[start + 1 :]):

@@ -1,0 +1,26 @@
+"""Scripts for the laws about events, holding and stuck runs. Each is the test of a mutant."""
+
+import pytest
+
+from tests.explorer import scripts
+
+SCRIPTS = {
+    "held-event": "Script([Wait()], [Start(), Pause(), Send('a'), Terminate()])",
+    "aborted-wait": "Script([Wait()], [Start(), Pause(), Send('a'), Abort()])",
+    "early-interrupt": "Script([OnInterrupt('returns'), Wait()], [Interrupt('returns'), Start()])",
+    "dropped-interrupt": "Script([OnInterrupt('returns'), Wait()], [Start(), Pause(), Interrupt('returns'), Abort()])",
+    "repeated-id": "Script([Wait(), Wait()], [Start(), Send('a'), Repeat()])",
+    "race": "Script([First([Sleep()], [Wait()])], [Start(), Pause(), Send('a'), Time()])",
+    "small-batches": (
+        "Script([First([Sleep()], [Child([Wait()])])], [Start(), Pause(), Send('a'), Time()], SmallBatches)"
+    ),
+    "stuck": "Script([OnInterrupt('blocks'), Wait()], [Start(), Interrupt('blocks')])",
+}
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_the_laws_hold_in_a_script(name):
+    script = scripts.parse(SCRIPTS[name])
+    history, found = script.replay()
+    assert not found, script.described()
+    assert [each.stimulus for each in history[1:]][: len(script.stimuli)] == script.stimuli

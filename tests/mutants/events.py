@@ -1,0 +1,64 @@
+"""Mutants of the laws about events, holding and stuck runs. A script of the explorer notices each."""
+
+from tests.mutants.mutant import Mutant
+
+SCRIPT = "explorer/test_event_scripts.py::test_the_laws_hold_in_a_script"
+
+MUTANTS = (
+    Mutant(
+        "an event that a held run has not taken returns to its key",
+        "konik.statemachine.runs.events.queues",
+        "    elif holders:\n        loans.begin(context, event, offer, holders)",
+        "    elif holders:\n        pass",
+        SCRIPT + "[held-event]",
+    ),
+    Mutant(
+        "a wait that is aborted takes no event",
+        "konik.statemachine.engines.python.steps.waits",
+        "(_is_overruled(at) and _leaves_events(at))",
+        "False",
+        SCRIPT + "[aborted-wait]",
+    ),
+    Mutant(
+        "an interrupt waits for the start of its run",
+        "konik.statemachine.engines.python.scheduler",
+        "interrupts.on_start(run)",
+        "pass",
+        SCRIPT + "[early-interrupt]",
+    ),
+    Mutant(
+        "a dropped interrupt has a reason",
+        "konik.statemachine.engines.python.threads",
+        "drops.drop(run.context, id, reason)",
+        "pass",
+        SCRIPT + "[dropped-interrupt]",
+    ),
+    Mutant(
+        "a key remembers the id of an event that a run has taken",
+        "konik.statemachine.runs.events.offers",
+        "    waiting.sent_guid = offer.sent_guid\n",
+        "",
+        SCRIPT + "[repeated-id]",
+    ),
+    Mutant(
+        "held threads move in the order of their arrivals",
+        "konik.statemachine.engines.python.holds",
+        "if not is_urgent and not at.node_run.has_turn:",
+        "if False:",
+        SCRIPT + "[race]",
+    ),
+    Mutant(
+        "a deferred turn keeps its order",
+        "konik.statemachine.messages",
+        "place = _ORDERED + order",
+        "pass",
+        SCRIPT + "[small-batches]",
+    ),
+    Mutant(
+        "a stuck run is an incident",
+        "konik.statemachine.engines.python.scheduler",
+        "stalls.watch(run)",
+        "pass",
+        SCRIPT + "[stuck]",
+    ),
+)
