@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from konik.sdk import Event, Request, first, interrupt, parallel, sleep, task, wait_until, workflow
+from konik.sdk import Event, Request, first, interrupt, parallel, sleep, task, timeout, wait_until, workflow
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
@@ -66,6 +66,12 @@ def shop(case: str) -> list[str]:
             return [first(lambda: paid.wait("k"), lambda: sleep(LIMIT)) or "expired"]
         case "child":
             return [first(lambda: sleep(LIMIT), lambda: payment()) or "expired"]
+        case "child in a timeout":
+            with contextlib.suppress(TimeoutError), timeout(LIMIT):
+                return [payment()]
+            return ["expired"]
+        case "child and a slow rival":
+            return [first(lambda: payment(), lambda: sleep(SECOND) or cancelled.wait("k"))]
         case "children":
             return [first(lambda: payment(), lambda: cancellation())]
         case "nested":
@@ -144,7 +150,7 @@ def test_first_gives_the_earlier_of_two_events_and_leaves_the_other(hold):
 
 
 @pytest.mark.parametrize("hold", HOLDS)
-@pytest.mark.parametrize("case", ["timer first", "event first", "child", "nested"])
+@pytest.mark.parametrize("case", ["timer first", "event first", "child", "child in a timeout", "nested"])
 @pytest.mark.parametrize("is_in_time", [True, False])
 def test_an_event_wins_against_a_timer_exactly_if_it_came_in_time(hold, case, is_in_time):
     with held(case, hold) as (cluster, run):
@@ -152,8 +158,14 @@ def test_an_event_wins_against_a_timer_exactly_if_it_came_in_time(hold, case, is
         cluster.send(paid, "k", "paid")
         cluster.skip(LIMIT)
     assert run.result == ["paid" if is_in_time else "expired"]
-    is_taken = is_in_time or (case, hold) == ("child", "handler")  # A handler does not hold a child workflow.
-    assert bool(stored_at_keys(cluster)) != is_taken
+    assert bool(stored_at_keys(cluster)) != is_in_time
+
+
+def test_a_child_gets_its_event_after_a_held_rival_has_moved_without_winning():
+    with held("child and a slow rival", "handler") as (cluster, run):
+        cluster.skip(LIMIT)
+        cluster.send(paid, "k", "paid")
+    assert run.result == ["paid"]
 
 
 def test_paused_children_finish_in_the_order_of_their_events():

@@ -3,6 +3,9 @@
 A wait that has rivals does not take its event at once. It waits for its turn (`turns.py`), and by then the keys of the
 other waits have offered theirs. A key in another partition takes longer, so it is asked to confirm the wait. Messages
 keep their order, so its offer comes before the confirmation.
+
+A handler does not hold a child workflow. But if it holds a thread that has already beaten the child, the child's waits
+take no events until that thread has moved.
 """
 
 from konik.api.pb.ids_pb2 import NodeRunId
@@ -13,6 +16,7 @@ from konik.api.pb.wf_spec_pb2 import ThreadGroup
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python import threads, turns, wakeups
+from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import external_events, remote_waits
 from konik.statemachine.runs.node_type import At, at_node, current_node
 from konik.statemachine.runs.wf_runs import Run
@@ -24,8 +28,9 @@ _MAY_TAKE_EVENTS = frozenset(("external_event", "start_multiple_threads", "wait_
 def has_rivals(at: At, arrival: bytes) -> bool:
     """Returns whether something that arrived earlier may still have to move a thread, which could end this wait."""
     wf_run = at.run.wf_run
-    is_early_in_child = wf_run.parent_trigger.HasField("waiting_node_run") and _was_there(at, arrival)
-    has_any = bool(wf_run.pending_interrupts) or is_early_in_child or _race_of(at) is not None
+    has_any = bool(wf_run.pending_interrupts) or _race_of(at) is not None
+    if not has_any and wf_run.parent_trigger.HasField("waiting_node_run"):
+        has_any = _was_there(at, arrival) or _beaten_in_parent(at) is not None
     return has_any and version.ORDERED_TURNS.is_active(at.run.context.txn)
 
 
@@ -70,7 +75,11 @@ def settle(at: At) -> None:
 
 
 def is_undecided(at: At) -> bool:
-    """Returns whether the key of another branch may still offer an earlier event. The thread is then woken later."""
+    """Returns whether an earlier rival may exist that cannot take its turn yet. The thread is then woken later."""
+    if (waiting := _beaten_in_parent(at)) is not None:
+        wakeups.add(waiting.run, wakeups.INTERRUPTED, waiting.thread.number)
+        wakeups.add(at.run, wakeups.BEATEN, at.thread.number)
+        return True
     if not remote_waits.are_possible(at.run.context) or (race := _race_of(at)) is None:
         return False
     settle(at)
@@ -78,6 +87,22 @@ def is_undecided(at: At) -> bool:
         return False
     wakeups.add(at.run, _of(wakeups.UNDECIDED, race), at.thread.number)
     return True
+
+
+def _beaten_in_parent(at: At) -> At | None:
+    """Returns the node that waits for this run, if a handler holds a timeout or a rival of it that is already over."""
+    parent = wf_runs.awaiting_parent(at.run)
+    if parent is None or wakeups.first(parent, wakeups.INTERRUPTED) is None or at.plan.node.shielded:
+        return None
+    if (waiting := at_node(parent.context, at.run.wf_run.parent_trigger.waiting_node_run)) is None:
+        return None
+    rivals = [each for race in _races_of(waiting) for each in race.start_multiple_threads.child_thread_ids]
+    thread: ThreadRun | None = waiting.thread
+    while thread is not None:
+        rivals.append(thread.number)
+        thread = parent.parent(thread) if thread.type == CHILD else None
+    held = (parent.thread(each) for each in rivals if wakeups.contains(parent, wakeups.INTERRUPTED, each))
+    return waiting if any(parent.node_run(each).turn for each in held) else None
 
 
 def _was_there(at: At, arrival: bytes) -> bool:

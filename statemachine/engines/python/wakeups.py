@@ -39,6 +39,8 @@ UNCONFIRMED: Final = keys.PART_THREAD_SET + b"\x50"
 """Threads whose correlation key has not confirmed their wait, by the group in which they race. Never woken."""
 UNDECIDED: Final = keys.PART_THREAD_SET + b"\x51"
 """Threads that have an event and wait for those confirmations, in the same order."""
+BEATEN: Final = keys.PART_THREAD_SET + b"\x53"
+"""Threads that have an event, and wait until the thread of the parent run that waits for them has moved."""
 IN_REVIEW: Final = keys.PART_THREAD_SET + b"\x52"
 """Thread 0, while a message is on its way that checks whether the run is stuck. Never woken."""
 

@@ -2,6 +2,7 @@
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
+from konik.statemachine.engines.python import wakeups
 from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.steps.step import StepType
 from konik.statemachine.runs import indexed_inputs, wf_runs
@@ -62,6 +63,8 @@ def _wait(at: At) -> None:
 
 def _has_completed(at: At) -> bool:
     child = child_of(at)
+    if child is not None and at.run.plan.entrypoint.interrupts:
+        wakeups.wake_all(child, wakeups.BEATEN, removes=True)
     if child is not None and child.wf_run.status in FAILED:
         if at.node_run.HasField("cancellation") and child.threads[0].aborted:
             return False
