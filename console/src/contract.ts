@@ -9,7 +9,7 @@ export type FailureHandlerDef_LHFailureType = "FAILURE_TYPE_ERROR" | "FAILURE_TY
 export type Firing_Cause = "CRON" | "TRIGGER" | "BACKFILL";
 export type Firing_Outcome = "STARTED" | "SKIPPED_OVERLAP" | "SKIPPED_MISSED" | "SKIPPED_PAUSED" | "FAILED_TO_START";
 export type IfExists = "IF_EXISTS_FAIL" | "IF_EXISTS_USE" | "IF_EXISTS_REPLACE" | "IF_EXISTS_USE_RUNNING";
-export type Incident_State = "FAILED" | "RETRYING";
+export type Incident_State = "FAILED" | "RETRYING" | "STUCK";
 export type IndexedInput_Form = "TEXT" | "NUMBER" | "BOOLEAN" | "UUID";
 export type LHErrorType = "CHILD_FAILURE" | "VAR_SUB_ERROR" | "VAR_MUTATION_ERROR" | "USER_TASK_CANCELLED" | "TIMEOUT" | "TASK_FAILURE" | "VAR_ERROR" | "TASK_ERROR" | "INTERNAL_ERROR";
 export type LHStatus = "STARTING" | "RUNNING" | "COMPLETED" | "HALTING" | "HALTED" | "ERROR" | "EXCEPTION";
@@ -206,6 +206,9 @@ export interface CorrelatedEvent {
   content?: VariableValue;
   externalEvents?: ExternalEventId[];
   eventsAhead?: number;
+  arrival?: string;
+  guid?: string;
+  repeated?: boolean;
 }
 
 export interface CorrelatedEventConfig {
@@ -378,6 +381,8 @@ export interface ExternalEvent {
   nodeRunPosition?: number;
   claimed?: boolean;
   handlerThreadNumber?: number;
+  droppedReason?: string;
+  outlivesRun?: boolean;
 }
 
 export interface ExternalEventDef {
@@ -429,6 +434,10 @@ export interface ExternalEventNodeRun {
   maskCorrelationKey?: boolean;
   offeredGuid?: string;
   closedAt?: string;
+  offeredBroadcast?: string;
+  offeredArrival?: string;
+  offerIsHeld?: boolean;
+  sentGuid?: string;
 }
 
 export interface ExternalEventRetentionPolicy {
@@ -628,6 +637,7 @@ export interface InterruptDef {
   externalEventDefId?: ExternalEventDefId;
   handlerSpecName?: string;
   replies?: boolean;
+  concurrent?: boolean;
 }
 
 export interface Interrupted {
@@ -915,6 +925,8 @@ export interface NodeRun {
   timeout?: string;
   deadline?: string;
   cancellation?: Failure;
+  turn?: string;
+  hasTurn?: boolean;
 }
 
 export interface NodeRunId {
@@ -996,6 +1008,7 @@ export interface PendingInterrupt {
   externalEventId?: ExternalEventId;
   handlerSpecName?: string;
   interruptedThreadId?: number;
+  turn?: string;
 }
 
 export interface PendingInterruptHaltReason {
@@ -1040,6 +1053,7 @@ export interface PutCorrelatedEventRequest {
   key?: string;
   externalEventDefId?: ExternalEventDefId;
   content?: VariableValue;
+  guid?: string;
 }
 
 export interface PutExternalEventDefRequest {
@@ -2329,6 +2343,9 @@ export interface WfRun {
   traceParent?: string;
   generation?: number;
   scheduledBy?: ScheduledBy;
+  concurrentHandlers?: number[];
+  hasStoredInterrupts?: boolean;
+  mayHaveSuccessor?: boolean;
 }
 
 export interface WfRunId {
