@@ -56,7 +56,8 @@ class Conditions:
             seen.add(place)
             yield place
             node = self._node(place)
-            pending += [(place[0], edge.sink_node_name) for edge in (*node.outgoing_edges, *node.failure_edges)]
+            pending += [(place[0], edge.sink_node_name) for edge in node.outgoing_edges]
+            pending += [(place[0], edge.sink_node_name) for edge in node.failure_edges]
             if (start := node.start_multiple_threads).HasField("group"):
                 pending += map(self._entry, start.group.branches or [start.thread_spec_name])
 

@@ -23,12 +23,6 @@ VIOLATIONS = {
         "Script([OnInterrupt('waits'), Deadline([Wait()])], [Start(), Interrupt('waits'), Time()])"
     ),
     "stopping.terminate_ends_the_run": "Script([Form()], [StopWorker(), Start(), Time(), Terminate(), StartWorker()])",
-    "exceptions.exception_of_handler_is_raised": (
-        "Script([OnInterrupt('raises'), Catch([Wait()])], [Start(), Pause(), Interrupt('raises'), Interrupt('raises')])"
-    ),
-    "exceptions.exception_of_handler_is_raised_where_the_body_waits": (
-        "Script([OnInterrupt('waits_and_raises'), Wait()], [Start(), Interrupt('waits_and_raises'), Send('a')])"
-    ),
     "progress.due_attempt_starts": "Script([Task()], [Start(), Abort(), Pause(), Abort(), Succeed(0)])",
     "progress.step_ends_when_its_wait_is_over": (
         "Script([Finally([Wait()], [Form()])], [Start(), Abort(), Pause(), Answer(0), Abort()])"
