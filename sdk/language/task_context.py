@@ -1,41 +1,23 @@
 """The context of a task attempt: its ids, checkpoints, heartbeats and log."""
 
 import inspect
-import typing
 from collections.abc import Callable, Coroutine, Generator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import UTC, datetime
-from typing import Any, ParamSpec, Protocol, TypeVar, overload
+from typing import Any, ParamSpec, TypeVar, overload
 
 from konik.api.pb.enums_pb2 import TaskStatus
-from konik.api.pb.ids_pb2 import CheckpointId, NodeRunId, TaskRunId
-from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun, ScheduledTask
-from konik.api.pb.task_run_pb2 import Checkpoint
+from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
+from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.sdk.errors import WorkerError
 from konik.sdk.ids import task_run_id_text, wf_run_id_text
-from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.language.checkpoints import Checkpoints, Parts
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 CANCELLED = "the workflow has cancelled the task"
-
-
-class Checkpoints(Protocol):
-    """The calls that a running attempt makes to the cluster."""
-
-    async def put(self, request: PutCheckpointRequest) -> PutCheckpointResponse: ...
-
-    async def get(self, id: CheckpointId) -> Checkpoint: ...
-
-    def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
-        """Blocks until a call completes and returns its result. It is for plain functions, which cannot await."""
-        ...
-
-    def beat(self, heartbeat: ReportTaskRun) -> None:
-        """Sends a heartbeat, unless one was sent recently. Raises WorkerError if the attempt is over."""
-        ...
 
 
 class TaskContext:
@@ -52,7 +34,7 @@ class TaskContext:
         self._scheduled, self._checkpoints, self._is_async = scheduled, checkpoints, is_async
         self._is_cancelled = is_cancelled
         self._log: list[str] = []
-        self._steps = 0
+        self._parts = None if checkpoints is None else Parts(scheduled, checkpoints)
 
     @property
     def wf_run_id(self) -> str:
@@ -84,7 +66,10 @@ class TaskContext:
 
     @property
     def idempotency_key(self) -> str:
-        """`<wfRunId>/<taskGuid>`: unique in the cluster, and the same for every attempt of the task."""
+        """`<wfRunId>/<taskGuid>`: unique in the cluster, and the same for every attempt of the task.
+
+        In a `@workflow`, it also stays the same after a rescue, and differs from those of earlier runs with the id.
+        """
         return task_run_id_text(self._scheduled.task_run_id)
 
     @property
@@ -101,60 +86,39 @@ class TaskContext:
         self, step: Callable[P, Coroutine[Any, Any, T]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Coroutine[Any, Any, T]: ...
     @overload
+    def checkpoint(self, key: str, step: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
+    @overload
     def checkpoint(self, step: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
-    def checkpoint(self, step: Callable[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> Any:
+    def checkpoint(self, step: Callable[..., Any] | str, /, *args: Any, **kwargs: Any) -> Any:
         """Runs a part of a long task and saves its result: `pages = task_context().checkpoint(download, url)`.
 
         The result is stored in the cluster. If the attempt fails later, or its worker is killed, the next attempt gets
-        the stored result instead of running that part again. Every attempt must therefore make its checkpoints in the
-        same order. Each checkpoint restarts the task's timeout. In an `async def` task, `step` must be `async def` too,
-        and the call is awaited.
+        the stored result instead of running that part again. The first attempt gets it as it was stored, too. Each
+        checkpoint restarts the task's timeout. In an `async def` task, `step` must be `async def` too, and the call is
+        awaited.
 
-        Raises WorkerError if the attempt is over. A task should not catch that.
+        A key may come first: `checkpoint(call.id, run_tool, call)`. It must be unique within the task. Parts without a
+        key are recognised by their order, and concurrent ones by their function and arguments.
+
+        Raises WorkerError if the attempt is over, or if a part cannot be recognised. A task should not catch that.
         """
-        if inspect.iscoroutinefunction(step):
-            return self._checkpoint(step, args, kwargs)
-        if self._checkpoints is None:
+        key = None
+        if isinstance(step, str):
+            if not args or not callable(args[0]):
+                raise TypeError(
+                    "checkpoint() takes a function after the key, as in checkpoint('page-1', download, url)"
+                )
+            key, step, args = step, args[0], args[1:]
+        assert not isinstance(step, str)
+        if self._parts is None:
             return step(*args, **kwargs)
+        if inspect.iscoroutinefunction(step):
+            return self._parts.run_async(self._parts.begin(key, step, args, kwargs))
         if self._is_async:
             raise WorkerError(
                 f"an `async def` task would block its worker here; write `async def {step.__name__}`, too"
             )
-        if self._is_saved:
-            return self._checkpoints.wait_for(self._load(step))
-        result = step(*args, **kwargs)
-        self._checkpoints.wait_for(self._save(step, result))
-        return result
-
-    async def _checkpoint(self, step: Callable[..., Coroutine[Any, Any, Any]], args: Any, kwargs: Any) -> Any:
-        if self._checkpoints is not None and self._is_saved:
-            return await self._load(step)
-        result = await step(*args, **kwargs)
-        if self._checkpoints is not None:
-            await self._save(step, result)
-        return result
-
-    @property
-    def _is_saved(self) -> bool:
-        """Whether an earlier attempt has saved the next checkpoint."""
-        return self._steps < self._scheduled.total_observed_checkpoints
-
-    async def _load(self, step: Callable[..., Any]) -> Any:
-        assert self._checkpoints is not None
-        id = CheckpointId(task_run=self.task_run_id, checkpoint_number=self._steps)
-        self._steps += 1
-        saved = await self._checkpoints.get(id)
-        return from_value(saved.value, _returns(step))
-
-    async def _save(self, step: Callable[..., Any], result: object) -> None:
-        assert self._checkpoints is not None
-        self._steps += 1
-        request = PutCheckpointRequest(
-            task_run_id=self.task_run_id, task_attempt=self.attempt_number, value=to_value(result, _returns(step))
-        )
-        answer = await self._checkpoints.put(request)
-        if answer.flow_control_continue_type == PutCheckpointResponse.STOP_TASK:
-            raise WorkerError("the attempt is over: it timed out, or its run has finished")
+        return self._parts.run(self._parts.begin(key, step, args, kwargs))
 
     def heartbeat(self) -> None:
         """Tells the cluster that the task is still running, which restarts its timeout: `task_context().heartbeat()`.
@@ -206,11 +170,3 @@ def task_context() -> TaskContext:
     Outside a worker, as in a test that calls the function directly, the context has empty ids and stores nothing.
     """
     return _current.get() or TaskContext(ScheduledTask())
-
-
-def _returns(step: Callable[..., Any]) -> Any:
-    """The annotation of a checkpoint's result, or `object` if there is none that can be read."""
-    try:
-        return typing.get_type_hints(step, include_extras=True).get("return", object)
-    except (NameError, TypeError):
-        return object

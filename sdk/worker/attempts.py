@@ -20,7 +20,8 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException
 from konik.sdk import tracing
 from konik.sdk.errors import TaskException, ValueConversionError, WorkerError
-from konik.sdk.language.task_context import CANCELLED, Checkpoints, TaskContext, activate
+from konik.sdk.language.checkpoints import Checkpoints
+from konik.sdk.language.task_context import CANCELLED, TaskContext, activate
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import hints_of
 

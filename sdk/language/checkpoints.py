@@ -1,0 +1,307 @@
+"""Runs the checkpointed parts of one task attempt, and finds the results that earlier attempts have stored for them.
+
+The cluster numbers checkpoints as they finish, and that order can differ between attempts. Each checkpoint therefore
+has a label, which is JSON in its `logs`, so that any server stores it. A part is recognised by the first of these:
+
+1. Its key.
+2. Its position among the parts without a key, while the order of the calls is the same in every attempt. That ends when
+   a part fails, when one of several concurrent parts ends, or when another thread or asyncio task calls one.
+3. Its function and arguments, and how often they have occurred. If equal ones come from different threads or asyncio
+   tasks, nothing tells them apart, and a retry fails instead of guessing.
+
+Releases before 0.3.0 stored no label. Their checkpoints are matched by number.
+"""
+
+import asyncio
+import json
+import logging
+import threading
+import typing
+from collections import deque
+from collections.abc import Callable, Coroutine, Generator, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from enum import Enum
+from functools import partial
+from hashlib import blake2b
+from itertools import islice
+from pathlib import PurePath
+from typing import Any, Final, Protocol, TypeVar, cast
+
+from konik.api.pb.ids_pb2 import CheckpointId
+from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun, ScheduledTask
+from konik.api.pb.task_run_pb2 import Checkpoint
+from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk.errors import ValueConversionError, WorkerError
+from konik.sdk.values import inference
+from konik.sdk.values.codec.scalars import SCALARS
+from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.records import is_record, record_of
+
+T = TypeVar("T")
+
+log = logging.getLogger(__name__)
+
+DIGESTED_VALUES_MAX: Final = 1_000
+"""The values within a part's arguments that its digest covers, so that a large argument costs little."""
+
+_ADVICE: Final = "Give each of them a key, as in checkpoint(key, function, …)"
+
+
+class Checkpoints(Protocol):
+    """The calls that a running attempt makes to the cluster."""
+
+    async def put(self, request: PutCheckpointRequest) -> PutCheckpointResponse: ...
+
+    async def get(self, id: CheckpointId) -> Checkpoint: ...
+
+    def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
+        """Blocks until a call completes and returns its result. It is for plain functions, which cannot await."""
+        ...
+
+    def beat(self, heartbeat: ReportTaskRun) -> None:
+        """Sends a heartbeat, unless one was sent recently. Raises WorkerError if the attempt is over."""
+        ...
+
+
+@dataclass(slots=True)
+class Part:
+    """One call of `checkpoint`."""
+
+    call: "partial[Any]"
+    name: str
+    """Its key, or else its function and the digest of its arguments."""
+    has_key: bool
+    number: int
+    """How many earlier parts have not failed."""
+    repeat: int
+    """How many of those have had its name."""
+    position: int | None = None
+
+
+@dataclass(slots=True)
+class _Saved:
+    """A stored checkpoint."""
+
+    label: dict[str, Any]
+    value: VariableValue
+    is_taken: bool = False
+    """Whether a part of this attempt has got it by its position."""
+
+
+class Parts:
+    """The parts of one attempt. Create it in the thread and the asyncio task that call the task's function."""
+
+    def __init__(self, scheduled: ScheduledTask, checkpoints: Checkpoints) -> None:
+        self._scheduled, self._checkpoints, self._own_caller = scheduled, checkpoints, _caller()
+        self._lock = threading.RLock()
+        self._loading = asyncio.Lock()
+        self._saved: dict[tuple[object, ...], _Saved] | None = None if scheduled.total_observed_checkpoints else {}
+        """The checkpoints of earlier attempts, under each identity by which `_find` may ask for them."""
+        self._next_position: int | None = 0
+        """None once the order of the calls may differ between attempts."""
+        self._begun = self._unfinished = 0
+        self._repeats: dict[str, int] = {}
+        self._callers: dict[str, object] = {}
+        self._ambiguous: set[str] = set()
+
+    def begin(self, key: str | None, step: Callable[..., Any], args: Any, kwargs: Any) -> Part:
+        """Identifies a part. Call it at once, because the order in which coroutines start is not that of the calls."""
+        call, caller = partial(step, *args, **kwargs), _caller()
+        name = _name(call) if key is None else f"key {key}"
+        with self._lock:
+            part = Part(call, name, key is not None, self._begun, self._repeats.get(name, 0))
+            if part.has_key and part.repeat:
+                raise WorkerError(f"two checkpoints of this task have the key {key!r}; give each its own")
+            self._repeats[name] = part.repeat + 1
+            self._begun += 1
+            self._unfinished += 1
+            if caller is not self._own_caller:
+                self._next_position = None
+            if part.has_key:
+                return part
+            if self._next_position is not None:
+                part.position, self._next_position = self._next_position, self._next_position + 1
+            elif self._callers.setdefault(name, caller) is not caller and name not in self._ambiguous:
+                self._ambiguous.add(name)
+                log.warning(
+                    "%s, so a retry of %s would fail. %s", _twins(part), self._scheduled.task_def_id.name, _ADVICE
+                )
+            return part
+
+    def run(self, part: Part) -> Any:
+        """Returns the result of a plain function, which runs unless an earlier attempt has stored that."""
+        with self._running(part):
+            with self._lock:
+                if self._saved is None:
+                    self._saved = self._checkpoints.wait_for(self._load())
+            return _result(part, self._find(part) or self._checkpoints.wait_for(self._save(part, part.call())))
+
+    async def run_async(self, part: Part) -> Any:
+        with self._running(part):
+            async with self._loading:
+                if self._saved is None:
+                    self._saved = await self._load()
+            return _result(part, self._find(part) or await self._save(part, await part.call()))
+
+    @contextmanager
+    def _running(self, part: Part) -> Generator[None]:
+        has_failed = True
+        try:
+            yield
+            has_failed = False
+        finally:
+            with self._lock:
+                self._unfinished -= 1
+                if has_failed or self._unfinished:
+                    self._next_position = None
+                if has_failed:  # The task may call it again.
+                    self._begun -= 1
+                    if self._repeats[part.name] == part.repeat + 1:
+                        self._repeats[part.name] = part.repeat
+
+    async def _load(self) -> dict[tuple[object, ...], _Saved]:
+        found: dict[tuple[object, ...], _Saved] = {}
+        for number in range(self._scheduled.total_observed_checkpoints):
+            id = CheckpointId(task_run=self._scheduled.task_run_id, checkpoint_number=number)
+            checkpoint = await self._checkpoints.get(id)
+            label = _label(checkpoint)
+            saved = _Saved(label, checkpoint.value)
+            if not label:
+                found["number", number] = saved
+                continue
+            found.setdefault(("name", label["name"], label.get("repeat", 0)), saved)
+            found.setdefault(("any of", label["name"]), saved)
+            if "position" in label:
+                found.setdefault(("position", label["position"]), saved)
+            if label.get("ambiguous"):
+                self._ambiguous.add(label["name"])
+        return found
+
+    def _find(self, part: Part) -> _Saved | None:
+        saved = self._saved or {}
+        if (found := saved.get(("position", part.position))) is not None:
+            found.is_taken = True
+            return found
+        if ("number", part.number) in saved and not part.has_key:
+            if self._unfinished > 1:
+                raise WorkerError(
+                    f"an earlier release has stored concurrent checkpoints in an unknown order. {_ADVICE}"
+                )
+            return saved["number", part.number]
+        if part.name in self._ambiguous and ("any of", part.name) in saved:
+            raise WorkerError(f"{_twins(part)}, so their stored results cannot be told apart. {_ADVICE}")
+        found = saved.get(("name", part.name, part.repeat))
+        return None if found is None or found.is_taken else found
+
+    async def _save(self, part: Part, result: object) -> _Saved:
+        value, inferred = _encoded(result, _returns(part))
+        known = {
+            "repeat": part.repeat or None,
+            "position": part.position,
+            "ambiguous": part.name in self._ambiguous or None,
+            "type": inferred,
+        }
+        label = {"name": part.name} | {field: given for field, given in known.items() if given is not None}
+        scheduled = self._scheduled
+        answer = await self._checkpoints.put(
+            PutCheckpointRequest(
+                task_run_id=scheduled.task_run_id,
+                task_attempt=scheduled.attempt_number,
+                value=value,
+                logs=json.dumps(label),
+            )
+        )
+        if answer.flow_control_continue_type == PutCheckpointResponse.STOP_TASK:
+            raise WorkerError("the attempt is over: it timed out, or its run has finished")
+        return _Saved(label, answer.created_checkpoint.value if answer.created_checkpoint.HasField("value") else value)
+
+
+def _caller() -> object:
+    """The current asyncio task, or else the current thread."""
+    with suppress(RuntimeError):
+        if (task := asyncio.current_task()) is not None:
+            return task
+    return threading.current_thread()
+
+
+def _label(checkpoint: Checkpoint) -> dict[str, Any]:
+    """Returns an empty label if the checkpoint has none."""
+    with suppress(ValueError):
+        match json.loads(checkpoint.logs):
+            case {"name": str()} as label:
+                return cast("dict[str, Any]", label)
+            case _:
+                pass
+    return {}
+
+
+def _function(call: "partial[Any]") -> str:
+    return getattr(call.func, "__qualname__", type(call.func).__qualname__)
+
+
+def _twins(part: Part) -> str:
+    return f"concurrent checkpoints call {_function(part.call)} with arguments that look alike"
+
+
+def _name(call: "partial[Any]") -> str:
+    digest = blake2b(digest_size=8)
+    for text in islice(_contents([call.args, call.keywords]), DIGESTED_VALUES_MAX):
+        digest.update(text.encode(errors="backslashreplace") + b"\0")
+    return f"{_function(call)} {digest.hexdigest()}"
+
+
+def _contents(root: object) -> Iterator[str]:
+    """Describes data breadth first, alike in every process. Of any other object, such as a client, only its class."""
+    pending = deque[Any]([root])
+    while pending:
+        value = pending.popleft()
+        kind, text, inner = type(value), "", cast(Any, ())
+        with suppress(Exception):  # A value that cannot be described counts as any other object.
+            if isinstance(value, (*SCALARS, Enum, PurePath)):
+                text = repr(value)
+            elif is_record(kind):
+                inner = [getattr(value, name) for name in record_of(kind).fields]
+            elif isinstance(value, Mapping | list | tuple):
+                text, inner = str(len(value)), value.items() if isinstance(value, Mapping) else value
+            elif isinstance(value, set | frozenset):
+                text = repr(sorted(repr(each) for each in value if type(each) in SCALARS))
+        pending.extend(islice(inner, DIGESTED_VALUES_MAX))
+        yield f"{kind.__qualname__} {text}"
+
+
+def _returns(part: Part) -> Any:
+    """The annotation of a part's result, or `object` if there is none that can be read."""
+    try:
+        declared = typing.get_type_hints(part.call.func, include_extras=True).get("return", object)
+    except (NameError, TypeError):
+        return object
+    return object if declared is Any else declared
+
+
+def _encoded(result: object, declared: Any) -> tuple[VariableValue, inference.Description | None]:
+    """Returns the value to store, and its inferred type unless it can be read as the declared one."""
+    value = to_value(result, declared)
+    if declared is not object:
+        with suppress(ValueConversionError):
+            from_value(value, declared)
+            return value, None
+    with suppress(ValueConversionError):
+        inferred = inference.describe(result)
+        annotation = inference.annotation(inferred)
+        from_value(typed := to_value(result, annotation), annotation)
+        return typed, inferred
+    return value, inference.ANY
+
+
+def _result(part: Part, saved: _Saved) -> Any:
+    label, value, declared = saved.label, saved.value, _returns(part)
+    try:
+        return from_value(value, inference.annotation(label["type"]) if "type" in label else declared)
+    except LookupError as error:
+        if declared is object:
+            advice = f"give {_function(part.call)} a return annotation"
+            raise WorkerError(
+                f"a checkpoint holds a {error.args[0]}, which this worker has not loaded; {advice}"
+            ) from None
+        return from_value(value, declared)

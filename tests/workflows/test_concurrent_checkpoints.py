@@ -1,0 +1,264 @@
+"""A retry gives each checkpointed part its own result, with the type that the first attempt has seen."""
+
+import asyncio
+import inspect
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from datetime import UTC, date, datetime, timedelta
+from decimal import Decimal
+from enum import Enum
+
+import pytest
+
+from konik.api.pb.task_requests_pb2 import PutCheckpointRequest
+from konik.sdk import RunFailed, task, task_context, to_value, workflow
+from konik.testing import Cluster
+
+
+@task(retries=1)
+def job() -> None: ...
+
+
+@workflow
+def flow() -> None:
+    job()
+
+
+class Attempts:
+    """Runs `body` in two attempts, of which the first fails afterwards."""
+
+    def __init__(self, body):
+        self.results, self.cluster = [], Cluster(flow, retries=True)
+
+        def end(result):
+            self.results.append(result)
+            if task_context().attempt_number == 0:
+                raise ConnectionError("no power")
+
+        async def end_async():
+            end(await body(task_context().checkpoint, task_context().attempt_number))
+
+        def end_plain():
+            end(body(task_context().checkpoint, task_context().attempt_number))
+
+        self.cluster.replace(job, end_async if inspect.iscoroutinefunction(body) else end_plain)
+        self.run = self.cluster.start(flow)
+        self.cluster.skip(timedelta(minutes=1))
+
+
+done = []
+
+
+@pytest.fixture(autouse=True)
+def nothing_done():
+    done.clear()
+
+
+async def turns(count):
+    for _ in range(count):
+        await asyncio.sleep(0)
+
+
+async def look_up(city: str, wait: int = 0) -> str:
+    await turns(wait)
+    done.append(city)
+    return city
+
+
+async def new_number() -> int:
+    done.append("number")
+    return len(done)
+
+
+def post(key: str) -> str:
+    done.append(key)
+    return key
+
+
+def test_gathered_parts_keep_their_results_even_if_their_arguments_change():
+    async def body(save, attempt):
+        return await asyncio.gather(save(look_up, "Rome", 5 + attempt), save(look_up, "Oslo", attempt))
+
+    assert Attempts(body).results == [["Rome", "Oslo"]] * 2 and done == ["Oslo", "Rome"]
+
+
+def test_only_the_unfinished_one_of_two_gathered_parts_runs_again():
+    async def fly(city: str) -> str:
+        if task_context().attempt_number == 0:
+            await turns(5)
+            raise OSError
+        return city
+
+    async def body(save, attempt):
+        return await asyncio.gather(save(fly, "Rome"), save(look_up, "Oslo"), return_exceptions=True)
+
+    assert Attempts(body).results[1] == ["Rome", "Oslo"] and done == ["Oslo"]
+
+
+def test_branches_keep_their_results_in_any_order():
+    async def body(save, attempt):
+        async def trip(city, wait):
+            await turns(wait)
+            return await save(look_up, city), await save(look_up, f"hotel in {city}")
+
+        return await asyncio.gather(trip("Rome", 9 * attempt), trip("Oslo", 9 - 9 * attempt))
+
+    first, second = Attempts(body).results
+    assert first == second == [("Rome", "hotel in Rome"), ("Oslo", "hotel in Oslo")] and len(done) == 4
+
+
+def test_parts_that_follow_the_order_of_completion_keep_their_results():
+    async def body(save, attempt):
+        found = {}
+        for next_city in asyncio.as_completed([save(look_up, "Rome", 9), save(look_up, "Oslo")]):
+            city = await next_city
+            found[city] = await save(look_up, f"hotel in {city}")
+        return found
+
+    assert Attempts(body).results == [{"Rome": "hotel in Rome", "Oslo": "hotel in Oslo"}] * 2 and len(done) == 4
+
+
+def test_threads_keep_their_results_in_any_order():
+    def body(save, attempt):
+        first_is_done = threading.Event()
+
+        def send(key):
+            if key == "ab"[attempt]:
+                first_is_done.wait()
+            try:
+                return save(post, key)
+            finally:
+                first_is_done.set()
+
+        with ThreadPoolExecutor(2) as threads:
+            return list(threads.map(send, "ab"))
+
+    assert Attempts(body).results == [["a", "b"]] * 2 and done == ["b", "a"]
+
+
+def test_a_retry_fails_if_nothing_tells_the_parts_of_two_branches_apart(caplog):
+    async def body(save, attempt):
+        async def branch():
+            return await save(new_number)
+
+        return await asyncio.gather(branch(), branch())
+
+    attempts = Attempts(body)
+    assert attempts.results == [[1, 2]] and "so a retry of job would fail" in caplog.text
+    with pytest.raises(RunFailed, match="new_number with arguments that look alike.*Give each of them a key"):
+        _ = attempts.run.result
+
+
+def test_keys_tell_such_parts_apart():
+    async def body(save, attempt):
+        async def branch(key, wait):
+            await turns(wait)
+            return await save(key, new_number)
+
+        return await asyncio.gather(branch("a", 9 * attempt), branch("b", 9 - 9 * attempt))
+
+    assert Attempts(body).results == [[1, 2]] * 2
+
+
+def test_a_part_with_a_key_can_be_left_out_or_move():
+    def body(save, attempt):
+        return {key: save(key, post, key) for key in ("abc", "ca")[attempt]} | {"last": save(post, key=str(attempt))}
+
+    assert Attempts(body).results[1] == {"c": "c", "a": "a", "last": "0"} and done == ["a", "b", "c", "0"]
+
+
+@pytest.mark.parametrize(
+    ("body", "message"),
+    [
+        (
+            lambda save, _: [save("page", post, each) for each in "ab"],
+            "two checkpoints of this task have the key 'page'",
+        ),
+        (lambda save, _: save("page"), "takes a function after the key"),
+    ],
+)
+def test_a_key_that_is_misused_is_an_error(body, message):
+    with pytest.raises(RunFailed, match=message):
+        _ = Attempts(body).run.result
+
+
+def test_a_part_that_has_failed_does_not_get_the_result_of_the_next():
+    def body(save, attempt):
+        try:
+            first = save(lambda: "primary" if attempt else 1 / 0)
+        except ZeroDivisionError:
+            first = save(post, "fallback")
+        return first, save(post, "last")
+
+    assert Attempts(body).results == [("fallback", "last"), ("primary", "last")] and done == ["fallback", "last"]
+
+
+def test_a_part_that_is_tried_until_it_succeeds_does_not_run_again():
+    def flaky() -> int:
+        done.append("try")
+        return 1 // (len(done) - 1)
+
+    def body(save, attempt):
+        while True:
+            try:
+                return save("flaky", flaky), save(flaky), save(flaky)
+            except ZeroDivisionError:
+                continue
+
+    assert Attempts(body).results == [(1, 0, 0)] * 2 and len(done) == 4
+
+
+def test_checkpoints_of_the_last_release_are_matched_by_their_order():
+    cluster = Cluster(flow, retries=True)
+    cluster.replace(job, lambda: done.append([task_context().checkpoint(post, each) for each in "abc"]))
+    cluster.engine.call("RunWf", flow.options(id="run").request())
+    old = cluster.engine.poll("job")
+    for each in "xy":
+        cluster.engine.call("PutCheckpoint", PutCheckpointRequest(task_run_id=old.task_run_id, value=to_value(each)))
+    cluster.engine.fail(old)
+    cluster.engine.deliveries.clear()
+    cluster.skip(timedelta(minutes=1))
+    assert done == ["c", ["x", "y", "c"]]
+
+
+class Size(Enum):
+    LARGE = "large"
+
+
+@dataclass
+class Receipt:
+    total: Decimal
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        None,
+        (1, "a"),
+        tuple(range(20)),
+        {Size.LARGE},
+        Decimal("2.50"),
+        datetime(2030, 1, 2, tzinfo=UTC),
+        Receipt(Decimal(3)),
+        [Receipt(Decimal(3)), None],
+        {1: [date(2030, 1, 2)], 2: []},
+        {"text": "a", "count": 1, "items": [1.5]},
+        [b"raw"],
+        [],
+    ],
+    ids=repr,
+)
+def test_a_result_without_an_annotation_keeps_its_type(value):
+    assert list(map(repr, Attempts(lambda save, _: save(lambda: value)).results)) == [repr(value)] * 2
+
+
+def test_a_result_that_storing_changes_is_changed_in_the_first_attempt_too():
+    def prices() -> dict:
+        return {"tea": Decimal("2.50")}
+
+    def mixed():
+        return [Decimal(1), (2,)]
+
+    results = Attempts(lambda save, _: (save(prices), save(mixed))).results
+    assert results == [({"tea": "2.50"}, ["1", [2]])] * 2
