@@ -181,6 +181,9 @@ TASK_ATTEMPTS_KEPT_MAX = 2_000
 UNLIMITED_ATTEMPTS_KEPT_MAX = 20
 """Attempts stored in a TaskRun with unlimited retries."""
 
+HELD_PER_TRANSACTION_MAX = 100
+"""Queued attempts of a paused or terminated WfRun that one transaction takes out of their queues."""
+
 TASK_ATTEMPTS_MAX = 2**31 - 1
 """The largest value of the int32 field `total_attempts`."""
 
@@ -237,6 +240,15 @@ SHARED_MS = 10_000
 
 GROUP_THREADS_MAX = 100_000
 
+THREADS_KEPT_MAX = 1_000_000
+"""The stored threads of one WfRun, running or ended. Those that `steps_kept` has dropped do not count."""
+
+THREAD_NUMBER_MAX = 2_000_000_000
+"""The threads that one WfRun starts in all. Their numbers are int32, and a thread that exceeds this needs one too."""
+
+PUBLISHED_BYTES_KEPT_MAX = 256 << 20
+"""The stored WorkflowEvents of one WfRun, from which on it cannot publish another."""
+
 THREAD_DEPTH_MAX = 32
 """Nesting of threads, including the entrypoint."""
 
@@ -278,6 +290,9 @@ CAUSE_BYTES_MAX = 4_000
 FAILURE_SUMMARY_BYTES_MAX = 500
 
 COMPENSATIONS_LISTED_MAX = 50
+
+REPAIRS_LISTED_MAX = 100
+"""The latest repairs of one NodeRun. Only a group or a wait for a child workflow is rescued more than once."""
 
 AWAITED_CHILD_LOOK_MS = 3_600_000
 """The interval between checks of whether a child whose retention has expired is still needed by its parent."""

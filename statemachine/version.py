@@ -78,6 +78,18 @@ SUPERSEDED_REGISTRATION: Final = Change(3)
 
 A WfSpec without a module may have a fingerprint, with which a rollback marks its copy.
 """
+INCARNATIONS: Final = Change(3)
+"""The tasks, forms and timers of a run cannot be mistaken for those of an earlier run with the same id."""
+RESCUED_CALLS: Final = Change(3)
+"""The rescue of a `@workflow` continues the failed TaskRun, which keeps its idempotency key and its checkpoints."""
+UNCOUNTED_ATTEMPTS: Final = Change(3)
+"""An attempt that no worker started does not lengthen the backoff."""
+HELD_ATTEMPTS: Final = Change(3)
+"""A paused `@workflow` starts no attempt, and a terminated run starts no reminder."""
+RETRACEABLE_HISTORY: Final = Change(3)
+"""A `@workflow` keeps its first inputs, its children's results, the order of its threads' turns, and its repairs."""
+RUN_TOTALS: Final = Change(3)
+"""The stored threads and the published bytes of a `@workflow` run have limits."""
 WORK_LIMITS: Final = Change(3)
 """The work of a transaction outside programs has a limit. An entry defers what follows much work, also within a run."""
 LANGUAGE_VERSIONS: Final = Change(3)

@@ -9,6 +9,7 @@ from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
 from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import schedules_pb2 as _schedules_pb2
+from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -271,6 +272,14 @@ class Turn(_message.Message):
     order: bytes
     def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., order: _Optional[bytes] = ...) -> None: ...
 
+class KeptValue(_message.Message):
+    __slots__ = ("value", "masked")
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    MASKED_FIELD_NUMBER: _ClassVar[int]
+    value: _values_pb2.VariableValue
+    masked: bool
+    def __init__(self, value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: bool = ...) -> None: ...
+
 class RunInputs(_message.Message):
     __slots__ = ("id", "wf_spec_name", "start_time", "inputs")
     class Input(_message.Message):
@@ -321,14 +330,16 @@ class DeferredMessage(_message.Message):
     def __init__(self, tenant: _Optional[str] = ..., kind: _Optional[str] = ..., request: _Optional[bytes] = ...) -> None: ...
 
 class UserTaskAction(_message.Message):
-    __slots__ = ("node_run_id", "action", "epoch")
+    __slots__ = ("node_run_id", "action", "epoch", "user_task_guid")
     NODE_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
+    USER_TASK_GUID_FIELD_NUMBER: _ClassVar[int]
     node_run_id: _ids_pb2.NodeRunId
     action: int
     epoch: int
-    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., action: _Optional[int] = ..., epoch: _Optional[int] = ...) -> None: ...
+    user_task_guid: str
+    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., action: _Optional[int] = ..., epoch: _Optional[int] = ..., user_task_guid: _Optional[str] = ...) -> None: ...
 
 class ScheduledStart(_message.Message):
     __slots__ = ("id", "major_version", "revision", "moment_ms")

@@ -15,7 +15,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class TaskRun(_message.Message):
-    __slots__ = ("id", "task_def_id", "attempts", "input_variables", "source", "scheduled_at", "status", "timeout_seconds", "total_attempts", "exponential_backoff", "total_checkpoints", "cancelled", "unlimited_retries", "non_retryable", "task_def_revision")
+    __slots__ = ("id", "task_def_id", "attempts", "input_variables", "source", "scheduled_at", "status", "timeout_seconds", "total_attempts", "exponential_backoff", "total_checkpoints", "uncounted_attempts", "cancelled", "unlimited_retries", "non_retryable", "task_def_revision")
     ID_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
@@ -27,6 +27,7 @@ class TaskRun(_message.Message):
     TOTAL_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     EXPONENTIAL_BACKOFF_FIELD_NUMBER: _ClassVar[int]
     TOTAL_CHECKPOINTS_FIELD_NUMBER: _ClassVar[int]
+    UNCOUNTED_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     CANCELLED_FIELD_NUMBER: _ClassVar[int]
     UNLIMITED_RETRIES_FIELD_NUMBER: _ClassVar[int]
     NON_RETRYABLE_FIELD_NUMBER: _ClassVar[int]
@@ -42,11 +43,12 @@ class TaskRun(_message.Message):
     total_attempts: int
     exponential_backoff: _expressions_pb2.ExponentialBackoffRetryPolicy
     total_checkpoints: int
+    uncounted_attempts: int
     cancelled: bool
     unlimited_retries: bool
     non_retryable: _containers.RepeatedScalarFieldContainer[str]
     task_def_revision: int
-    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempts: _Optional[_Iterable[_Union[TaskAttempt, _Mapping]]] = ..., input_variables: _Optional[_Iterable[_Union[VarNameAndVal, _Mapping]]] = ..., source: _Optional[_Union[TaskRunSource, _Mapping]] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., timeout_seconds: _Optional[int] = ..., total_attempts: _Optional[int] = ..., exponential_backoff: _Optional[_Union[_expressions_pb2.ExponentialBackoffRetryPolicy, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., cancelled: bool = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., task_def_revision: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempts: _Optional[_Iterable[_Union[TaskAttempt, _Mapping]]] = ..., input_variables: _Optional[_Iterable[_Union[VarNameAndVal, _Mapping]]] = ..., source: _Optional[_Union[TaskRunSource, _Mapping]] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., timeout_seconds: _Optional[int] = ..., total_attempts: _Optional[int] = ..., exponential_backoff: _Optional[_Union[_expressions_pb2.ExponentialBackoffRetryPolicy, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., uncounted_attempts: _Optional[int] = ..., cancelled: bool = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., task_def_revision: _Optional[int] = ...) -> None: ...
 
 class VarNameAndVal(_message.Message):
     __slots__ = ("var_name", "value", "masked")
@@ -59,7 +61,7 @@ class VarNameAndVal(_message.Message):
     def __init__(self, var_name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: bool = ...) -> None: ...
 
 class TaskAttempt(_message.Message):
-    __slots__ = ("log_output", "schedule_time", "start_time", "end_time", "task_worker_id", "task_worker_version", "status", "output", "error", "exception", "masked_value", "due_time")
+    __slots__ = ("log_output", "schedule_time", "start_time", "end_time", "task_worker_id", "task_worker_version", "status", "output", "error", "exception", "masked_value", "paused", "due_time")
     LOG_OUTPUT_FIELD_NUMBER: _ClassVar[int]
     SCHEDULE_TIME_FIELD_NUMBER: _ClassVar[int]
     START_TIME_FIELD_NUMBER: _ClassVar[int]
@@ -71,6 +73,7 @@ class TaskAttempt(_message.Message):
     ERROR_FIELD_NUMBER: _ClassVar[int]
     EXCEPTION_FIELD_NUMBER: _ClassVar[int]
     MASKED_VALUE_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
     DUE_TIME_FIELD_NUMBER: _ClassVar[int]
     log_output: _values_pb2.VariableValue
     schedule_time: _timestamp_pb2.Timestamp
@@ -83,8 +86,9 @@ class TaskAttempt(_message.Message):
     error: LHTaskError
     exception: LHTaskException
     masked_value: bool
+    paused: bool
     due_time: _timestamp_pb2.Timestamp
-    def __init__(self, log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., schedule_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_worker_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[LHTaskException, _Mapping]] = ..., masked_value: bool = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    def __init__(self, log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., schedule_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_worker_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[LHTaskException, _Mapping]] = ..., masked_value: bool = ..., paused: bool = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class TaskRunSource(_message.Message):
     __slots__ = ("task_node", "user_task_trigger", "wf_spec_id", "trace_parent")

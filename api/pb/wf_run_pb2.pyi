@@ -28,7 +28,7 @@ INTERRUPT: ThreadType
 FAILURE_HANDLER: ThreadType
 
 class WfRun(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "old_wf_spec_versions", "status", "greatest_threadrun_number", "start_time", "end_time", "thread_runs", "pending_interrupts", "pending_failures", "parent_trigger", "workflow_migration_plan_id", "migration_variables", "thread_run_queue", "failure", "compensations", "compensations_succeeded", "compensations_failed", "rescuable", "masked", "handlers_kept", "handlers_dropped", "trace_parent", "generation", "scheduled_by", "concurrent_handlers", "has_stored_interrupts", "may_have_successor")
+    __slots__ = ("id", "wf_spec_id", "old_wf_spec_versions", "status", "greatest_threadrun_number", "start_time", "end_time", "thread_runs", "pending_interrupts", "pending_failures", "parent_trigger", "workflow_migration_plan_id", "migration_variables", "thread_run_queue", "failure", "compensations", "compensations_succeeded", "compensations_failed", "rescuable", "masked", "handlers_kept", "handlers_dropped", "trace_parent", "generation", "incarnation", "machine_version", "threads_kept", "published_bytes_kept", "scheduled_by", "concurrent_handlers", "has_stored_interrupts", "may_have_successor")
     class ParentTriggerReference(_message.Message):
         __slots__ = ("triggering_node_run", "waiting_node_run")
         TRIGGERING_NODE_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -67,6 +67,10 @@ class WfRun(_message.Message):
     HANDLERS_DROPPED_FIELD_NUMBER: _ClassVar[int]
     TRACE_PARENT_FIELD_NUMBER: _ClassVar[int]
     GENERATION_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    THREADS_KEPT_FIELD_NUMBER: _ClassVar[int]
+    PUBLISHED_BYTES_KEPT_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_BY_FIELD_NUMBER: _ClassVar[int]
     CONCURRENT_HANDLERS_FIELD_NUMBER: _ClassVar[int]
     HAS_STORED_INTERRUPTS_FIELD_NUMBER: _ClassVar[int]
@@ -95,11 +99,15 @@ class WfRun(_message.Message):
     handlers_dropped: int
     trace_parent: str
     generation: int
+    incarnation: str
+    machine_version: int
+    threads_kept: int
+    published_bytes_kept: int
     scheduled_by: _schedules_pb2.ScheduledBy
     concurrent_handlers: _containers.RepeatedScalarFieldContainer[int]
     has_stored_interrupts: bool
     may_have_successor: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., generation: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., concurrent_handlers: _Optional[_Iterable[int]] = ..., has_stored_interrupts: bool = ..., may_have_successor: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., generation: _Optional[int] = ..., incarnation: _Optional[str] = ..., machine_version: _Optional[int] = ..., threads_kept: _Optional[int] = ..., published_bytes_kept: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., concurrent_handlers: _Optional[_Iterable[int]] = ..., has_stored_interrupts: bool = ..., may_have_successor: bool = ...) -> None: ...
 
 class Compensation(_message.Message):
     __slots__ = ("task_name", "succeeded", "failure", "thread_run_number", "node_run_position")

@@ -74,7 +74,7 @@ def _start(context: Context, request: RunWfRequest, plan: Plan, wf_run: WfRun, e
             inherited = successors.left_by(wf_runs.require(context, id))
         wf_run.generation = existing.generation + 1
         termination.replace(wf_runs.require(context, id))
-    starts.start_wf_run(context, plan, wf_run, inputs)
+    starts.start_wf_run(context, plan, wf_run, inputs, is_id_generated=existing is None and not request.HasField("id"))
     if inherited:
         successors.inherit(wf_runs.require(context, id), request, inherited)
     return len(inherited)

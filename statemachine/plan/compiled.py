@@ -89,13 +89,25 @@ class Semantics:
     """NULL is a value like any other: a default does not replace it, and a form accepts it."""
     shows_refused_starts: bool
     """A start that a schedule cannot make is stored as a failed run."""
+    has_incarnations: bool
+    """A run records what tells it from earlier runs with its id, and the version of the state machine at its start."""
 
 
 LITTLEHORSE: Final = Semantics(
-    has_separate_threads=False, holds_events=False, owns_children=False, keeps_null=False, shows_refused_starts=False
+    has_incarnations=False,
+    has_separate_threads=False,
+    holds_events=False,
+    owns_children=False,
+    keeps_null=False,
+    shows_refused_starts=False,
 )
 PYTHON: Final = Semantics(
-    has_separate_threads=True, holds_events=True, owns_children=True, keeps_null=True, shows_refused_starts=True
+    has_incarnations=True,
+    has_separate_threads=True,
+    holds_events=True,
+    owns_children=True,
+    keeps_null=True,
+    shows_refused_starts=True,
 )
 
 

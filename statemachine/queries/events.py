@@ -173,7 +173,7 @@ def await_workflow_events(reader: Reader, request: AwaitWorkflowEventsRequest) -
     if reader.txn.get(workflow_event_def_key(reader.tenant, name)) is None and is_empty(reader, prefix):
         raise invalid(f"there is no workflow event {name!r}; deploy a workflow that throws it")
     identity = prefix + keys.long(milliseconds(wf_run.start_time)) + keys.number(wf_run.generation)
-    stream = blake2b(identity, digest_size=6).hexdigest()
+    stream = blake2b(identity + wf_run.incarnation.encode(), digest_size=6).hexdigest()
     batch, size = WorkflowEventBatch(is_last=wf_run.status in TERMINAL), 0
     for _, raw in reader.scan(prefix + keys.number(_first_number(request.after, stream)), keys.after(prefix)):
         size += len(raw)

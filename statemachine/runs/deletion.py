@@ -9,7 +9,7 @@ from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.task_run_pb2 import TaskRun
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.runs import wf_runs
@@ -89,6 +89,8 @@ def _on_retention_expired(context: Context, wf_run_id: WfRunId, ended_ms: int) -
     if wf_run is None or wf_run.status not in TERMINAL or milliseconds(wf_run.end_time) != ended_ms:
         return
     run = wf_runs.find(context, wf_run_id)
+    if run is not None and version.INCARNATIONS.is_in(wf_run.machine_version) and not _has_expired(run):
+        return  # The timer is that of an earlier run with this id, which ended in the same millisecond.
     timer = Timer(wf_run_retention=wf_run_id, subject_created_ms=ended_ms)
     if wf_run.HasField("parent_trigger") and wf_runs.is_suspended(context, wf_run_id.parent_wf_run_id):
         timers.start(context, context.now_ms + limits.SUSPENDED_LOOK_MS, wf_run_key(context.tenant, wf_run_id), timer)
@@ -98,6 +100,12 @@ def _on_retention_expired(context: Context, wf_run_id: WfRunId, ended_ms: int) -
         timers.start(context, context.now_ms + limits.AWAITED_CHILD_LOOK_MS, run.prefix + keys.PART_WF_RUN, timer)
     else:
         _delete_with_children(run, NodeRunId(wf_run_id=wf_run_id))
+
+
+def _has_expired(run: Run) -> bool:
+    policy = run.plan.spec.retention_policy
+    due_ms = milliseconds(run.wf_run.end_time) + policy.seconds_after_wf_termination * 1000
+    return policy.HasField("seconds_after_wf_termination") and due_ms <= run.now_ms
 
 
 def _is_awaited(child: Run) -> bool:

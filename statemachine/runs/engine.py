@@ -66,6 +66,13 @@ class Engine(ABC):
         """Reverts `pause`. Descendants that were paused separately stay paused."""
 
     @abstractmethod
+    def holder_of_attempts(self, run: Run, thread: ThreadRun) -> ThreadRun | None:
+        """Returns the HALTED thread that keeps this one's tasks from starting attempts, or None.
+
+        The engine calls `tasks.pauses.release_held` when that thread resumes or is terminated.
+        """
+
+    @abstractmethod
     def abort(self, run: Run, reason: str, *, by_parent: bool = False) -> None:
         """Cancels the run, and lets it clean up if it can. Does nothing if it is aborted or has finished."""
 

@@ -13,6 +13,8 @@ from konik.statemachine.topology.routes import ID_BYTES, derived_id, id_from
 _CHOSEN: Final = re.compile(r"[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*")
 """A shell needs no quotes for these characters. With a letter or digit, an id is never the URL segment `.` or `..`."""
 
+_INCARNATION_BYTES: Final = 8
+
 
 def require_valid(id: str) -> None:
     """Raises INVALID_ARGUMENT unless a caller that sets `if_exists` may choose this id for a run without a parent."""
@@ -30,6 +32,14 @@ def generate(context: Context) -> str:
     if not version.RANDOM_IDS.is_active(context.txn):
         return counter
     return meta.seed(context.txn, b"run id " + counter.encode())[:ID_BYTES].hex()
+
+
+def incarnation(context: Context) -> str:
+    """Returns a string that tells a new run from all others that have had its id.
+
+    A counter would have to outlive the deleted runs, and would repeat in a restored or a second cluster.
+    """
+    return meta.seed(context.txn, b"incarnation " + context.new_id().encode())[:_INCARNATION_BYTES].hex()
 
 
 def for_request(context: Context) -> str:

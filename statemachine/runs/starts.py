@@ -6,17 +6,27 @@ from konik.api.pb.enums_pb2 import RUNNING
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ENTRYPOINT, ThreadRun, ThreadType, WfRun
+from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
-from konik.statemachine.runs import indexed_inputs, variables
+from konik.statemachine.runs import ids, indexed_inputs, variables
 from konik.statemachine.runs.wf_runs import Run, wake
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
 
 
-def start_wf_run(context: Context, plan: Plan, wf_run: WfRun, inputs: Mapping[str, VariableValue]) -> None:
-    """Stores a new WfRun, which already has its id, with its entrypoint thread. It advances after this transaction."""
+def start_wf_run(
+    context: Context, plan: Plan, wf_run: WfRun, inputs: Mapping[str, VariableValue], *, is_id_generated: bool = False
+) -> None:
+    """Stores a new WfRun, which already has its id, with its entrypoint thread. It advances after this transaction.
+
+    A generated id never repeats, so it needs no incarnation, and its idempotency keys stay short.
+    """
+    if plan.semantics.has_incarnations and version.INCARNATIONS.is_in(active := version.active(context.txn)):
+        wf_run.machine_version = active
+        if not is_id_generated:
+            wf_run.incarnation = ids.incarnation(context)
     wf_run.wf_spec_id.CopyFrom(plan.spec.id)
     wf_run.status = RUNNING
     set_timestamp(wf_run.start_time, context.now_ms)

@@ -7,6 +7,7 @@ from konik.api.pb.expressions_pb2 import UTActionTrigger, VariableAssignment
 from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.internal_pb2 import Timer, UserTaskAction
 from konik.api.pb.user_task_pb2 import ASSIGNED, CANCELLED, UNASSIGNED, UserTaskEvent, UserTaskRun, UserTaskRunStatus
+from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.plan.compiled import fresh_task_run
 from konik.statemachine.rejection import Rejection, not_found
@@ -77,6 +78,8 @@ def schedule_actions(at: At, task: UserTaskRun, hook: UTActionTrigger.UTHook) ->
             if kind(delay) != INT:
                 raise EvaluationError("the delay of an action must be an INT")
             subject = UserTaskAction(node_run_id=at.node_run.id, action=number, epoch=task.epoch)
+            if version.INCARNATIONS.is_active(at.run.context.txn):
+                subject.user_task_guid = task.id.user_task_guid
             timer = Timer(user_task_action=subject, subject_created_ms=milliseconds(task.scheduled_time))
             owner = user_task_run_key(at.run.context.tenant, task.id) + keys.number(number) + keys.number(task.epoch)
             timers.start(at.run.context, at.run.now_ms + delay.int * 1000, owner, timer)
@@ -109,6 +112,8 @@ def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -
     task = context.load(USER_TASK_RUNS, key)
     if task is None or task.status not in OPEN or milliseconds(task.scheduled_time) != created_ms:
         return
+    if subject.user_task_guid not in ("", task.id.user_task_guid):
+        return
     action = at.plan.node.user_task.actions[subject.action]
     _ACTIONS[action.WhichOneof("action") or ""](at, task, action, subject.epoch)
 
@@ -125,7 +130,7 @@ def _remind(at: At, task: UserTaskRun, action: UTActionTrigger, epoch: int) -> N
         if task.HasField(field):
             setattr(trigger, field, getattr(task, field))
     try:
-        creation.create(at.run, reminder, action.task.task, Scope(at.run, at.thread))
+        creation.create(at.run, reminder, action.task.task, Scope(at.run, at.thread), may_be_held=True)
     except (NodeFailure, EvaluationError, Rejection):
         return
     add_event(at.run.context, task).task_executed.task_run.CopyFrom(reminder.id)

@@ -177,9 +177,12 @@ class Run:
     def guid(self, id: NodeRunId) -> str:
         """Returns the guid of a NodeRun's task or form.
 
-        It differs from those of a replaced run with the same id. A late report for that run therefore finds nothing,
-        and the new run's tasks have their own idempotency keys.
+        It differs from those of an earlier run with the same id. A late report for that run therefore finds nothing,
+        and the new run's tasks have their own idempotency keys. Without an incarnation, that holds only for a run that
+        this one has replaced.
         """
+        if incarnation := self.wf_run.incarnation:
+            return f"{id.thread_run_number}-{id.position}-{incarnation}"
         guid, generation = f"{id.thread_run_number}-{id.position}", self.wf_run.generation
         return f"{guid}-r{generation}" if generation else guid
 

@@ -33,6 +33,7 @@ from konik.api.pb.internal_pb2 import (
     EventLoan,
     EventQueue,
     IncidentMembership,
+    KeptValue,
     RunInputs,
     Timer,
     WaitingTicket,
@@ -102,6 +103,7 @@ QUEUED_EVENTS = Table(CorrelatedEvent)
 """The events of a queue after the earliest. They are not indexed."""
 EVENT_LOANS = Table(EventLoan)
 RUN_INPUTS = Table(RunInputs, keys.PART_INPUTS)
+KEPT_VALUES = Table(KeptValue, keys.PART_KEPT_VALUE)
 INACTIVE_THREAD_RUNS = Table(InactiveThreadRun, keys.PART_INACTIVE_THREAD_RUN)
 USER_TASK_RUNS = Table(UserTaskRun, keys.PART_USER_TASK_RUN)
 WORKFLOW_EVENTS = Table(WorkflowEvent, keys.PART_WORKFLOW_EVENT)
@@ -248,7 +250,7 @@ def node_run_key(tenant: str, node_run_id: NodeRunId) -> bytes:
 
 @keys.cached(4096)
 def task_run_part(guid: str) -> bytes:
-    return keys.PART_TASK_RUN + keys.text(guid)
+    return keys.PART_TASK_RUN + keys.rare_text(guid)
 
 
 def task_run_key(tenant: str, task_run_id: TaskRunId) -> bytes:
@@ -300,6 +302,15 @@ def user_task_run_key(tenant: str, user_task_run_id: UserTaskRunId) -> bytes:
 def workflow_event_key(tenant: str, id: WorkflowEventId) -> bytes:
     part = keys.PART_WORKFLOW_EVENT + keys.text(id.workflow_event_def_id.name) + keys.number(id.number)
     return keys.wf_run(tenant, id.wf_run_id) + part
+
+
+def first_input_part(name: str) -> bytes:
+    return keys.PART_KEPT_VALUE + variable_part(0, name)
+
+
+def child_result_part(thread: int, position: int) -> bytes:
+    """The result of the child workflow for which this NodeRun has waited."""
+    return keys.PART_KEPT_VALUE + node_run_part(thread, position)
 
 
 def inactive_thread_run_part(number: int) -> bytes:

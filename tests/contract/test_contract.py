@@ -49,6 +49,7 @@ EXTENSION_MESSAGES = {
     "InputIndex",
     "InputMatch",
     "LogLine",
+    "Repair",
     "SourceText",
     "TaskDefRevision",
     "ThreadGroup",

@@ -5,10 +5,6 @@ the search shows whether other scripts still violate it. Delete this module with
 """
 
 VIOLATIONS = {
-    "calls.call_keeps_its_key": "Script([Task()], [Start(), Fail(0), Rescue()])",
-    "calls.calls_share_no_key": "Script([Task()], [Start(), DeleteAndStart()])",
-    "calls.only_a_failed_call_is_repeated": "Script([Form()], [Start(), Replace(), Time()])",
-    "calls.step_returns_its_own_result": "Script([RetriedTask()], [Start(), Fail(0), Time(), Succeed(0)])",
     "calls.failed_call_can_be_rescued": (
         "Script([OnInterrupt('calls'), Wait()], [Start(), Interrupt('calls'), Fail(0), Rescue()])"
     ),
@@ -16,13 +12,11 @@ VIOLATIONS = {
         "Script([First([Wait()], [Task(), Undo()])], [Start(), Send('a'), Succeed(0)])"
     ),
     "compensation.failed_compensation_is_an_incident": "Script([Undo(), Wait()], [Start(), Abort(), Fail(0)])",
-    "holding.paused_run_starts_no_attempt": "Script([RetriedTask()], [Start(), Fail(0), Pause(), Time()])",
     "stopping.abort_is_raised": "Script([Swallow([Wait()]), Wait()], [Start(), Abort(), Abort()])",
     "stopping.cleanup_is_not_cancelled": "Script([Timeout([Reraise([Wait()], [Task()])])], [Start(), Time()])",
     "stopping.deadline_stops_handlers": (
         "Script([OnInterrupt('waits'), Deadline([Wait()])], [Start(), Interrupt('waits'), Time()])"
     ),
-    "stopping.terminate_ends_the_run": "Script([Form()], [StopWorker(), Start(), Time(), Terminate(), StartWorker()])",
     "progress.due_attempt_starts": "Script([Task()], [Start(), Abort(), Pause(), Abort(), Succeed(0)])",
     "progress.step_ends_when_its_wait_is_over": (
         "Script([Finally([Wait()], [Form()])], [Start(), Abort(), Pause(), Answer(0), Abort()])"

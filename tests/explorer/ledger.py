@@ -54,6 +54,9 @@ class Attempt(NamedTuple):
     has_succeeded: bool | None = None
     """None while the worker has it."""
     ended_ms: int = 0
+    started_ms: int = 0
+    is_late: bool = False
+    """It has timed out, and its worker has yet to report it."""
 
 
 class Mark(NamedTuple):
@@ -230,7 +233,8 @@ class Ledger(NamedTuple):
 
 def observed(ledger, cluster):
     """Returns the ledger with what the worker has received, and with what the API shows now."""
-    attempts = sorted([*ledger.attempts, *map(_attempt, cluster.deliveries())], key=lambda each: each.call)
+    new = [_attempt(each)._replace(started_ms=cluster.now_ms) for each in cluster.deliveries()]
+    attempts = sorted([*ledger.attempts, *new], key=lambda each: each.call)
     ledger = ledger._replace(now_ms=cluster.now_ms, attempts=tuple(attempts))
     if not ledger.generation:
         return ledger

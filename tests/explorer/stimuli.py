@@ -317,6 +317,42 @@ class Fail(Report):
     weight = 0.6
 
 
+class TimeOut(Stimulus):
+    """Advances the clock until the worker's oldest attempts time out. Every other timer is due earlier."""
+
+    is_basic = False
+    weight = 0.3
+
+    @staticmethod
+    def is_possible(ledger):
+        return bool(ledger.open_attempts) and ledger.next_timer_ms() is None
+
+    def apply(self, ledger, cluster):
+        started_ms = min(each.started_ms for each in ledger.open_attempts)
+        cluster.advance(started_ms + int(library.NEVER.total_seconds() * 1000))
+        over = [each for each in ledger.open_attempts if each.started_ms == started_ms]
+        ended = {"has_succeeded": False, "ended_ms": cluster.now_ms, "is_late": True}
+        return ledger._replace(
+            attempts=tuple(each._replace(**ended) if each in over else each for each in ledger.attempts)
+        )
+
+
+class ReportLate(Stimulus):
+    """Reports a wrong result for each attempt that has timed out."""
+
+    is_basic = False
+
+    @staticmethod
+    def is_possible(ledger):
+        return any(each.is_late for each in ledger.attempts)
+
+    def apply(self, ledger, cluster):
+        for each in ledger.attempts:
+            if each.is_late:
+                cluster.call("ReportTask", _plain_report(ScheduledTask.FromString(each.scheduled), "late", True), Empty)
+        return ledger._replace(attempts=tuple(each._replace(is_late=False) for each in ledger.attempts))
+
+
 def _plain_report(scheduled, call, succeeds):
     report = ReportTaskRun(task_run_id=scheduled.task_run_id, attempt_number=scheduled.attempt_number)
     if succeeds:

@@ -26,7 +26,7 @@ from tests.explorer.ledger import Ledger, observed
 from tests.explorer.programs import Program
 from tests.explorer.scripts import Script
 from tests.explorer.search import Space
-from tests.explorer.stimuli import StopWorker, Time
+from tests.explorer.stimuli import StopWorker, Time, TimeOut
 from tests.processes.server_processes import Cluster
 
 pytestmark = pytest.mark.thorough
@@ -130,7 +130,7 @@ def random_history(program, seed):
     history = space.start
     while len(history) <= LENGTH:
         ledger = history[-1].node.ledger
-        choices = [each for each in stimuli.choices(ledger) if not isinstance(each, StopWorker)]
+        choices = [each for each in stimuli.choices(ledger) if not isinstance(each, StopWorker | TimeOut)]
         if not choices:
             break
         (stimulus,) = random.choices(choices, [each.weight for each in choices])

@@ -20,6 +20,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.mutants import (
+    calls,
     core,
     events,
     gateway,
@@ -58,6 +59,7 @@ SLOW_SECONDS = 30
 
 MUTANTS = (
     *simulated.MUTANTS,
+    *calls.MUTANTS,
     *core.MUTANTS,
     *gateway.MUTANTS,
     *routes.MUTANTS,

@@ -106,7 +106,7 @@ def test_use_returns_the_live_or_finished_run_and_starts_nothing(cluster):
     first = start(cluster, "tea", "use")
     assert start(cluster, "milk", "use").id == first.id
     cluster.send(paid, "tea", 1)
-    assert start(cluster, "milk", "use").result == "tea order-17/0-1"
+    assert start(cluster, "milk", "use").result.startswith("tea order-17/0-1-")
     assert cluster.calls == [("reserve", "tea")]
 
 
@@ -135,8 +135,8 @@ def test_replace_starts_a_new_run_with_new_idempotency_keys_and_no_compensation(
     cluster.send(paid, "tea", 1)
     assert run.status == "RUNNING"
     cluster.send(paid, "milk", 1)
-    assert run.result == "milk order-17/0-1-r1"
-    assert start(cluster, "tea", "replace").result == "tea order-17/0-1-r2"
+    (second, second_key), (third, third_key) = run.result.split(), start(cluster, "tea", "replace").result.split()
+    assert (second, third) == ("milk", "tea") and second_key != third_key
     assert [call[0] for call in cluster.calls] == ["reserve"] * 3
 
 

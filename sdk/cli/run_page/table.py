@@ -7,6 +7,7 @@ from rich.markup import escape
 from rich.table import Table
 
 from konik.api.pb.enums_pb2 import COMPLETED, RUNNING, LHStatus
+from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.output import coloured
 from konik.sdk.cli.run_page.page import Page, Step
@@ -42,6 +43,8 @@ def steps_view(page: Page, width: int) -> RenderableType:
             _result_line(step, page.run),
             *([escape(step.source)] if has_sources else []),
         )
+        for done, time in _repairs(step):
+            table.add_row(*([""] if has_threads else []), f"[dim]{done}[/]", "", time)
     return table
 
 
@@ -56,6 +59,8 @@ def _item(step: Step, run: WfRun, *, has_threads: bool) -> Iterator[str]:
         yield f"    [dim]{escape(step.source)}[/]"
     if result := _result_line(step, run):
         yield f"    {result}"
+    for done, time in _repairs(step):
+        yield f"    [dim]{done}, {time}[/]"
 
 
 def _result_line(step: Step, run: WfRun) -> str:
@@ -68,6 +73,14 @@ def _name(step: Step) -> str:
         ms = node_run.sleep.maturation_time.ToMilliseconds() - node_run.arrival_time.ToMilliseconds()
         return f"sleep {duration(max(ms, 0) / 1000)}"
     return step.label + (" (undo)" if step.node.compensates else "")
+
+
+def _repairs(step: Step) -> Iterator[tuple[str, str]]:
+    """What operators have done at the step, each with its time."""
+    for repair in step.node_run.repairs:
+        version = f"{repair.wf_spec_id.major_version}.{repair.wf_spec_id.revision}"
+        done = {Repair.RESCUE: "rescued", Repair.SKIP: "skipped", Repair.MIGRATION: f"migrated to version {version}"}
+        yield done.get(repair.kind, "repaired"), moment(repair.time)
 
 
 def _attempts(step: Step) -> str:

@@ -47,7 +47,9 @@ def _task(task: TaskRun, run: WfRun) -> list[str]:
     name, attempt = task.task_def_id.name, task.attempts[-1]
     if task.cancelled:
         return [f"It waits for the cancelled task {name} to stop."]
-    if task.status == TASK_PENDING:
+    if attempt.paused:
+        lines = [f"The run is paused: {attempt_of(task)} of {name} starts when it resumes."]
+    elif task.status == TASK_PENDING:
         due = f"at {upcoming(attempt.due_time)}" if attempt.HasField("due_time") else "after its backoff"
         lines = [f"{name} is being retried: {attempt_of(task)} starts {due}."]
     elif task.status == TASK_SCHEDULED:

@@ -14,6 +14,7 @@ from konik.statemachine.runs import failures, termination, wf_runs
 from konik.statemachine.runs.engine import Engine
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import current_node
+from konik.statemachine.runs.tasks import pauses
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 
@@ -45,6 +46,10 @@ class LittleHorseEngine(Engine):
     def resume(self, run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
         halts.resume(run, thread)
 
+    def holder_of_attempts(self, run: Run, thread: ThreadRun) -> ThreadRun | None:
+        """As in LittleHorse, a thread is HALTING until its task has finished, retries included."""
+        return None
+
     def abort(self, run: Run, reason: str, *, by_parent: bool = False) -> None:
         """Terminates the run, because such a WfSpec has no code that cleans up after an abort."""
         main = run.threads[0]
@@ -63,6 +68,7 @@ class LittleHorseEngine(Engine):
         ending = NodeFailure(failure.failure_name, failure.message)
         failure_handlers.fail_node(run, main, run.node_run(main), ending, may_be_handled=False)
         run.wf_run.failure.CopyFrom(failure)
+        pauses.withdraw_queued(run)
         run.save()
 
     def migrate(self, run: Run) -> None:

@@ -110,6 +110,6 @@ class RunHost(ReadOnlyHost):
         return keys.wf_run_text(self._run.wf_run.id)
 
     def seed(self) -> bytes:
-        """The start time tells a run from a deleted one that had the same id."""
+        """The start time and the incarnation tell a run from a deleted one that had the same id."""
         started = self._run.wf_run.start_time.SerializeToString(deterministic=True)
-        return meta.seed(self._reader.txn, self._prefix + started)
+        return meta.seed(self._reader.txn, self._prefix + started + self._run.wf_run.incarnation.encode())

@@ -8,13 +8,13 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import HALTED
-from konik.api.pb.node_run_pb2 import LogLine
+from konik.api.pb.node_run_pb2 import LogLine, Repair
 from konik.api.pb.user_task_pb2 import DONE
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import version
-from konik.statemachine.engines.python import node_runs
+from konik.statemachine.engines.python import node_runs, retracing
 from konik.statemachine.engines.python.evaluation import WARNING, evaluator
 from konik.statemachine.engines.python.host import ReadOnlyHost
 from konik.statemachine.engines.python.steps import STEPS
@@ -112,6 +112,7 @@ def change_version(run: Run, found: Carryover) -> None:
     given, new, main = _given(run), _new_version(run), run.threads[0]
     with evaluator(run, 0) as programs:
         programs.rename(run.plan.entrypoint.spec.temporaries, found.temporaries)
+    retracing.record_repair(run, run.node_run(main), Repair(kind=Repair.MIGRATION, wf_spec_id=new.spec.id))
     run.wf_run.old_wf_spec_versions.append(run.wf_run.wf_spec_id)
     run.wf_run.wf_spec_id.CopyFrom(new.spec.id)
     main.wf_spec_id.CopyFrom(new.spec.id)

@@ -14,7 +14,7 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python import threads, wakeups
+from konik.statemachine.engines.python import retracing, threads, totals, wakeups
 from konik.statemachine.engines.python.host import RunHost
 from konik.statemachine.programs.session import Session
 from konik.statemachine.runs import wf_runs
@@ -105,6 +105,7 @@ def _drop_thread(run: Run, thread: ThreadRun) -> Iterator[None]:
     yield from _drop_steps(run, thread, thread.current_node_position - 1)
     yield from _drop_node_run(run, run.node_run(thread))
     _drop_names(run, thread)
+    totals.on_thread_dropped(run)
     number, context = thread.number, run.context
     context.remove(tables.NODE_RUNS, run.prefix + tables.node_run_part(number, 0))
     context.remove(tables.INACTIVE_THREAD_RUNS, run.prefix + tables.inactive_thread_run_part(number))
@@ -134,7 +135,9 @@ def _drop_node_run(run: Run, node_run: NodeRun) -> Iterator[None]:
     context, id = run.context, node_run.id
     key = run.prefix + tables.node_run_part(id.thread_run_number, id.position)
     if node_run.task.HasField("task_run_id"):
-        yield from _drop_task(context, node_run.task.task_run_id)
+        task = task_runs.find(context, node_run.task.task_run_id)
+        if task is not None and task.node_run_id == id:  # Otherwise a rescue has passed it to a later NodeRun.
+            yield from _drop_task(context, task.task_run.id)
     elif node_run.HasField("start_multiple_threads"):
         for member in _members(run, node_run):
             yield from _drop_thread(run, member)
@@ -147,10 +150,12 @@ def _drop_node_run(run: Run, node_run: NodeRun) -> Iterator[None]:
         guids.on_node_run_deleted(context, node_run)
     elif node_run.throw_event.HasField("workflow_event_id"):
         event = tables.workflow_event_key(context.tenant, node_run.throw_event.workflow_event_id)
+        totals.on_event_dropped(run, event)
         context.remove(tables.WORKFLOW_EVENTS, event)
     elif node_run.sleep.HasField("maturation_time") and not node_run.sleep.matured:
         timers.stop(context, milliseconds(node_run.sleep.maturation_time), key)
     else:
+        retracing.drop_child_result(run, node_run)
         wf_runs.delete_awaited_child(context, node_run)
     context.remove(tables.NODE_RUNS, key)
 

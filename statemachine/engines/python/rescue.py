@@ -8,8 +8,9 @@ a rescue starts at the top of that chain and resumes everything that failed or w
 from functools import partial
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
+from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
-from konik.statemachine.engines.python import threads, transitions, wakeups
+from konik.statemachine.engines.python import retracing, threads, transitions, wakeups
 from konik.statemachine.engines.python.steps import child_wf, group, task
 from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.rejection import Rejection, failed_precondition
@@ -128,6 +129,7 @@ def revive(run: Run, thread: ThreadRun) -> None:
 
 def _revive(at: At, *, skip: bool) -> None:
     run, thread, node_run = at.run, at.thread, at.node_run
+    retracing.record_repair(run, node_run, Repair(kind=Repair.SKIP if skip else Repair.RESCUE))
     threads.reopen(run, thread)
     wakeups.wake(run, thread.number)
     if thread.type == CHILD:

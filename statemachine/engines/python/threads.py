@@ -10,7 +10,7 @@ from konik.api.pb.enums_pb2 import COMPLETED, ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.wf_run_pb2 import INTERRUPT, InactiveThreadRun, ThreadRun, ThreadType
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python import wakeups
+from konik.statemachine.engines.python import totals, wakeups
 from konik.statemachine.runs import failures, variables
 from konik.statemachine.runs.events import drops
 from konik.statemachine.runs.starts import new_node_run
@@ -40,6 +40,7 @@ def _siblings(threads: bytes, thread: ThreadRun) -> bytes:
 def start(run: Run, spec: str, type: ThreadType, parent: ThreadRun, position: int = 0, index: int = 0) -> ThreadRun:
     """Creates a thread at its ENTRYPOINT node. `position` and `index` are its place in a group."""
     run.wf_run.greatest_threadrun_number += 1
+    totals.on_thread_started(run)
     run.save()
     number = run.wf_run.greatest_threadrun_number
     stored = InactiveThreadRun()

@@ -6,7 +6,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python import backlog, migration, node_runs, pruning, threads, timeouts
+from konik.statemachine.engines.python import backlog, migration, node_runs, pruning, retracing, threads, timeouts
 from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.steps import STEPS
@@ -131,7 +131,10 @@ def _enter(run: Run, thread: ThreadRun, node: NodePlan) -> At:
     threads.save(run, thread)
     if run.plan.steps_kept:
         pruning.on_step(run, thread)
-    return At(run, thread, new_node_run(run, thread, node), node)
+    node_run = new_node_run(run, thread, node)
+    if run.wf_run.greatest_threadrun_number:
+        retracing.set_sequence(run, node_run)
+    return At(run, thread, node_run, node)
 
 
 def arrive(

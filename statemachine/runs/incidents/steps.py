@@ -12,6 +12,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.names import TECHNICAL_FAILURES
+from konik.statemachine.runs.tasks import history
 from konik.statemachine.runs.tasks.task_runs import OPEN, RETRIED
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
 from konik.statemachine.storage import keys
@@ -137,8 +138,11 @@ def retried_attempt(task_run: TaskRun | None) -> TaskAttempt | None:
     """Returns the latest failed attempt of a TaskRun that is being retried, or None.
 
     An attempt that was replaced because no worker started it does not count. Unlike a real timeout, it has an error.
+    Neither do the attempts before a rescue.
     """
     if task_run is None or task_run.status not in OPEN or task_run.cancelled:
+        return None
+    if history.latest_number(task_run) == task_run.uncounted_attempts:
         return None
     for attempt in reversed(task_run.attempts):
         if attempt.status == TASK_FAILED or attempt.status == TASK_TIMEOUT and not attempt.HasField("error"):

@@ -39,7 +39,7 @@ def _run(at: At) -> None:
     id = _id(at, scope)
     child = WfRun(id=id, trace_parent=at.run.wf_run.trace_parent)
     child.parent_trigger.triggering_node_run.CopyFrom(at.node_run.id)
-    starts.start_wf_run(at.run.context, plan, child, inputs)
+    starts.start_wf_run(at.run.context, plan, child, inputs, is_id_generated=not node.HasField("child_id"))
     started.child_wf_run_id.CopyFrom(id)
     started.wf_spec_id.CopyFrom(plan.spec.id)
 

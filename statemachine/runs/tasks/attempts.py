@@ -10,7 +10,9 @@ attempt is queued at once. With one, it stays PENDING until a `task_retry` timer
 
 Only a failure or a timeout is retried, and only while the TaskRun has attempts left. A business error is final, and so
 is an error of a `non_retryable` class. An attempt that no worker started is replaced without using up a retry
-(`replace_lost`).
+(`replace_lost`). A rescue gives a failed TaskRun its retries again (`reopen`).
+
+An attempt of a paused thread is PENDING too, until the thread resumes (`holds.py`).
 """
 
 from hashlib import blake2b
@@ -32,7 +34,7 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.statemachine import limits, version
 from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
-from konik.statemachine.runs.tasks import queue, task_runs
+from konik.statemachine.runs.tasks import holds, queue, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -55,6 +57,13 @@ def schedule(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
     counters.task_run_changed(task.context, task.task_def, "taskattempt_pending_to_scheduled", pending_ms)
     set_timestamp(task.attempt.schedule_time, task.context.now_ms)
     queue.offer(task, first=first)
+
+
+def schedule_unless_held(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
+    """Like `schedule`, for an attempt that becomes due while its thread stands still, and may be paused."""
+    if not holds.hold(task):
+        task.attempt.paused = False
+        schedule(task, first=first, pending_ms=pending_ms)
 
 
 def end(task: Task, status: TaskStatus, ended_ms: int) -> None:
@@ -97,8 +106,25 @@ def replace_lost(task: Task, message: str) -> None:
     task.attempt.error.message = message
     task.set_status(TASK_TIMEOUT)
     task.task_run.total_attempts = min(task.task_run.total_attempts + 1, limits.TASK_ATTEMPTS_MAX)
+    if version.UNCOUNTED_ATTEMPTS.is_active(task.context.txn):
+        task.task_run.uncounted_attempts += 1
     task.add_attempt()
-    schedule(task, first=True)
+    schedule_unless_held(task, first=True)
+
+
+def reopen(task: Task) -> None:
+    """Gives a TaskRun that has failed or was cancelled another attempt, with all its retries and the first backoff.
+
+    The numbers of the attempts continue, so a late report of an earlier one is ignored.
+    """
+    task_run = task.task_run
+    allowed = task_run.total_attempts - task_run.uncounted_attempts
+    task.add_attempt()
+    task_run.uncounted_attempts, task_run.cancelled = task.number, False
+    task_run.total_attempts = min(task.number + allowed, limits.TASK_ATTEMPTS_MAX)
+    if task_run.unlimited_retries:
+        task_run.total_attempts = limits.TASK_ATTEMPTS_MAX
+    schedule_unless_held(task)
 
 
 def cancel(task: Task) -> None:
@@ -123,14 +149,14 @@ def cancel(task: Task) -> None:
 def end_backoff(task: Task) -> None:
     """Queues the latest attempt, whose backoff has elapsed."""
     task.attempt.ClearField("due_time")
-    schedule(task, pending_ms=backoff_ms(task, task.number - 1))
+    schedule_unless_held(task, pending_ms=backoff_ms(task, task.number - 1))
 
 
 def skip_backoff(task: Task) -> None:
     """Queues the latest attempt now, if it waits for a backoff whose end is recorded."""
     if task.attempt.HasField("due_time"):
         _stop_backoff(task)
-        schedule(task, pending_ms=backoff_ms(task, task.number - 1))
+        schedule_unless_held(task, pending_ms=backoff_ms(task, task.number - 1))
         task.save()
 
 
@@ -151,7 +177,7 @@ def _schedule_retry(task: Task) -> None:
     """Adds the next attempt. It is queued at once, or by a timer if the TaskRun has exponential backoff."""
     if not task.task_run.HasField("exponential_backoff"):
         task.add_attempt()
-        schedule(task)
+        schedule_unless_held(task)
         return
     due_ms = task.context.now_ms + backoff_ms(task, task.number)
     task.add_attempt()
@@ -168,7 +194,7 @@ def backoff_ms(task: Task, failed: int) -> int:
     Jitter only has to spread the retries of different tasks, so it is a hash of the attempt's identity.
     """
     policy = task.task_run.exponential_backoff
-    delay = _exponential_ms(policy, failed)
+    delay = _exponential_ms(policy, failed - task.task_run.uncounted_attempts)
     if not policy.jitter:
         return delay
     identity = task.key + keys.long(milliseconds(task.task_run.scheduled_at)) + keys.number(failed)

@@ -18,8 +18,10 @@ from konik.statemachine.values.errors import EvaluationError, shortened
 from konik.statemachine.values.expressions.evaluate import evaluate
 
 
-def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None:
+def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope, *, may_be_held: bool = False) -> None:
     """Completes a new TaskRun that has its `task_guid` and `source`, stores it, and offers it to the workers.
+
+    A thread that has just moved is not paused. Every other caller passes `may_be_held`.
 
     Raises NodeFailure or EvaluationError if the TaskDef does not exist or an input cannot be evaluated, and Rejection
     if the inputs are too large to store.
@@ -28,17 +30,17 @@ def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None:
     task_run.task_def_id.CopyFrom(task_def.id)
     task_run.id.wf_run_id.CopyFrom(run.wf_run.id)
     _fill_inputs(run, task_run, node, task_def, scope)
-    schedule(run, task_run)
+    schedule(run, task_run, may_be_held=may_be_held)
 
 
-def schedule(run: Run, task_run: TaskRun) -> None:
+def schedule(run: Run, task_run: TaskRun, *, may_be_held: bool = False) -> None:
     """Stores a TaskRun that has its inputs, and offers it to the workers. Raises Rejection if it is too large."""
     set_timestamp(task_run.scheduled_at, run.now_ms)
     if trace_parent := run.wf_run.trace_parent:
         task_run.source.trace_parent = trace_parent
     key = run.prefix + task_run_part(task_run.id.task_guid)
     run.context.create(TASK_RUNS, key, task_run, grows_by=limits.TASK_RUN_MARGIN_BYTES)
-    attempts.schedule(Task(run.context, key, task_run))
+    (attempts.schedule_unless_held if may_be_held else attempts.schedule)(Task(run.context, key, task_run))
 
 
 def _task_def(run: Run, node: TaskNode, scope: Scope) -> TaskDef:

@@ -33,7 +33,7 @@ from konik.api.pb.internal_pb2 import AttemptRef, Ticket, TicketRef, WaitingTick
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Delivery, Process, QueueChanged
 from konik.statemachine.metrics import counters
-from konik.statemachine.runs.tasks import revisions, task_runs
+from konik.statemachine.runs.tasks import holds, revisions, task_runs
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -87,7 +87,7 @@ def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
 
 
 def remove(task: Task) -> None:
-    """Removes the attempt of a cancelled TaskRun from the queue, if it is there."""
+    """Removes the attempt of a cancelled or held TaskRun from the queue, if it is there."""
     forget(task)
     task.context.txn.delete(_pointer_key(task))
 
@@ -154,9 +154,11 @@ def requeue(context: Context, process: Process, ticket: TicketRef) -> None:
     if task.task_run.cancelled:
         task.drop()
         return
-    task.set_status(TASK_SCHEDULED)
     for field in ("start_time", "task_worker_id", "task_worker_version"):
         task.attempt.ClearField(field)
+    if holds.hold(task):
+        return
+    task.set_status(TASK_SCHEDULED)
     _offer(task, attempt)
     task.save()
 

@@ -25,7 +25,7 @@ from konik.api.pb.enums_pb2 import (
     TASK_TIMEOUT,
     TaskStatus,
 )
-from konik.api.pb.ids_pb2 import CheckpointId, TaskRunId
+from konik.api.pb.ids_pb2 import CheckpointId, NodeRunId, TaskRunId
 from konik.api.pb.internal_pb2 import AttemptRef, Timer
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
 from konik.statemachine import limits, messages, version
@@ -82,6 +82,17 @@ class Task:
         """A key that identifies the latest attempt. It is the owner of the timeout timer."""
         return self.key + keys.number(self.number)
 
+    @property
+    def is_reminder(self) -> bool:
+        """Whether a form has started it. No thread waits for a reminder, and it can outlast its form."""
+        return self.task_run.source.HasField("user_task_trigger")
+
+    @property
+    def node_run_id(self) -> NodeRunId:
+        """The NodeRun of its step, or of its form."""
+        source = self.task_run.source
+        return source.user_task_trigger.node_run_id if self.is_reminder else source.task_node.node_run_id
+
     def save(self) -> None:
         self.context.save(TASK_RUNS, self.key, self.task_run)
 
@@ -100,12 +111,14 @@ class Task:
     def drop(self) -> None:
         """Ends a cancelled TaskRun whose latest attempt no worker has started."""
         self.set_status(TASK_FAILED)
+        self.attempt.paused = False
         self.attempt.error.message = "the task was cancelled before this attempt started"
         set_timestamp(self.attempt.end_time, self.context.now_ms)
         self.save()
         age_ms = self.context.now_ms - milliseconds(self.task_run.scheduled_at)
         counters.task_run_changed(self.context, self.task_def, "taskrun_created_to_error", age_ms)
-        wf_runs.wake_thread(self.context, self.task_run.source.task_node.node_run_id)
+        if not self.is_reminder:
+            wf_runs.wake_thread(self.context, self.node_run_id)
 
     def is_running(self, number: int) -> bool:
         """Returns whether attempt `number` is the latest one, and is running."""

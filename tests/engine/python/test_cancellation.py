@@ -3,7 +3,6 @@
 import pytest
 
 from konik.api.pb.enums_pb2 import EXCEPTION, TASK_PENDING
-from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.statemachine.entry import Cancellation
 from tests.engine import invariants
@@ -20,7 +19,6 @@ from tests.engine.python.specs import (
     form,
     note,
     program,
-    run_id,
     sleep,
     task,
     until,
@@ -192,5 +190,5 @@ def test_aborting_a_run_without_a_module_terminates_it(engine):
     engine.start()
     engine.abort()
     assert engine.read().failure.failure_name == "aborted"
-    id = UserTaskRunId(wf_run_id=run_id(), user_task_guid="0-1")
+    id = engine.history()[1].user_task.user_task_run_id
     assert engine.get("GetUserTaskRun", id, UserTaskRun).status == CANCELLED

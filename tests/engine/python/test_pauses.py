@@ -2,7 +2,6 @@
 
 import pytest
 
-from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from tests.engine.python.specs import (
     OUTPUT,
@@ -16,7 +15,6 @@ from tests.engine.python.specs import (
     note,
     program,
     raising,
-    run_id,
     sleep,
     task,
     until,
@@ -28,7 +26,7 @@ SLOW_HANDLER = {"handler": [program(note(OUTPUT)), sleep(7200)]}
 
 
 def answer(engine, amount):
-    id = UserTaskRunId(wf_run_id=run_id(), user_task_guid="0-1")
+    id = engine.history()[1].user_task.user_task_run_id
     request = CompleteUserTaskRunRequest(user_task_run_id=id, user_id="ada", results={"amount": value(amount)})
     engine.call("CompleteUserTaskRun", request)
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from konik.api.pb.enums_pb2 import ERROR, EXCEPTION
-from konik.api.pb.ids_pb2 import TaskRunId, VariableId
+from konik.api.pb.ids_pb2 import VariableId
 from konik.api.pb.internal_pb2 import SetRandomSecret
 from konik.api.pb.queries_pb2 import (
     ListVariablesRequest,
@@ -167,8 +167,7 @@ def test_masked_values_are_not_shown_anywhere(engine):
         engine.read(),
         *engine.history(),
         engine.read("a"),
-        engine.get("GetTaskRun", TaskRunId(wf_run_id=run_id("a"), task_guid="0-1"), TaskRun),
-        engine.get("GetTaskRun", TaskRunId(wf_run_id=run_id(), task_guid="0-1"), TaskRun),
+        *(engine.get("GetTaskRun", each.task_run.id, TaskRun) for each in engine.deliveries),
         engine.get("ListWorkflowEvents", ListWorkflowEventsRequest(wf_run_id=run_id()), WorkflowEventList),
         engine.get("ListVariables", ListVariablesRequest(wf_run_id=run_id("a")), VariableList),
     ]

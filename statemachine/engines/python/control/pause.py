@@ -1,7 +1,8 @@
 """Pausing and resuming threads, with their descendants and the child workflows that they wait for.
 
-A pause only keeps threads from moving. Their tasks, forms, timers and waits stay as they are, so nothing is lost. The
-reason is stored at the paused thread alone; its descendants find it there when they are woken.
+A pause keeps threads from moving, and their tasks and reminders from starting attempts. Running attempts, forms, timers
+and waits stay as they are, so nothing is lost. The reason is stored at the paused thread alone; its descendants find it
+there when they are woken, or when one of their attempts is due.
 """
 
 from konik.api.pb.enums_pb2 import HALTED, RUNNING
@@ -9,6 +10,7 @@ from konik.api.pb.wf_run_pb2 import ManualHalt, ParentHalted, ThreadHaltReason, 
 from konik.statemachine.engines.python import threads, wakeups
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.tasks import pauses
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 _BY_USER = ThreadHaltReason(manual_halt=ManualHalt())
@@ -19,6 +21,7 @@ def pause(run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
     reason = _BY_PARENT_RUN if by_parent else _BY_USER
     if thread.status not in TERMINAL and reason not in thread.halt_reasons:
         thread.halt_reasons.append(reason)
+        pauses.withdraw_queued(run)
         _on_change(run, thread)
 
 
@@ -41,7 +44,25 @@ def refresh(run: Run, thread: ThreadRun) -> bool:
             run.set_status(thread.status)
         threads.save(run, thread)
         _pass_to_child_run(run, thread, is_paused=is_paused)
+        if not is_paused:
+            pauses.release_held(run, thread)
     return is_paused
+
+
+def catch_up(run: Run, thread: ThreadRun) -> ThreadRun | None:
+    """Returns the thread if it is paused, even if the pause has not reached it or its run yet.
+
+    It is then HALTED, so that `refresh` notices the end of the pause. A live ancestor stands for an ended thread.
+    """
+    parent = wf_runs.awaiting_parent(run)
+    if parent is not None and parent.plan.semantics is run.plan.semantics:
+        waiting = parent.active_thread(run.wf_run.parent_trigger.waiting_node_run.thread_run_number)
+        if waiting is not None and waiting.status not in TERMINAL:
+            catch_up(parent, waiting)
+    live: ThreadRun | None = thread
+    while live is not None and live.status in TERMINAL:
+        live = run.parent(live)
+    return live if live is not None and _is_paused(run, live) and refresh(run, live) else None
 
 
 def _is_paused(run: Run, thread: ThreadRun | None) -> bool:

@@ -5,6 +5,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import node_runs, threads, wakeups
 from konik.statemachine.runs import failures, node_type
+from konik.statemachine.runs.tasks import pauses
 from konik.statemachine.runs.termination import stop_work
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
@@ -15,6 +16,7 @@ def terminate(run: Run, failure: Failure) -> None:
     if main.status not in TERMINAL:
         failures.shorten(failure)
         end_thread(run, main, failure)
+        pauses.withdraw_queued(run)
         wakeups.wake_all(run, wakeups.LIVE)
 
 
@@ -28,5 +30,6 @@ def end_thread(run: Run, thread: ThreadRun, failure: Failure) -> None:
     """Ends one thread of a terminated run."""
     at = node_type.current_node(run, thread)
     stop_work(at, failure)
+    pauses.release_held(run, thread)
     threads.end(run, thread, node_runs.fail(at, failure))
     run.context.fuel += limits.FUEL_PER_NODE

@@ -2,7 +2,7 @@
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
-from konik.statemachine.engines.python import wakeups
+from konik.statemachine.engines.python import retracing, wakeups
 from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.steps.step import StepType
 from konik.statemachine.runs import indexed_inputs, wf_runs
@@ -74,6 +74,7 @@ def _has_completed(at: At) -> bool:
 
 
 def _result(at: At) -> VariableValue | None:
+    retracing.keep_child_result(at, at.work)
     return WAIT_FOR_CHILD_WF_NODE.output(at)
 
 

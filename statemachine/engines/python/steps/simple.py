@@ -2,12 +2,19 @@
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
+from konik.statemachine.engines.python import totals
 from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.steps.step import StepType, value_of
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.throw_event import THROW_EVENT_NODE
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WORKFLOW_EVENTS, external_event_key, workflow_event_key
 from konik.statemachine.values.value import MASK
+
+
+def _begin(at: At) -> bool:
+    if at.thread.number:
+        totals.admit_thread(at.run, at.thread)
+    return True
 
 
 def _interrupt_content(at: At) -> VariableValue | None:
@@ -36,16 +43,18 @@ def _has_joined(at: At) -> bool:
 
 def _throw(at: At) -> None:
     """Only clients read a workflow event, so masked content is not stored at all."""
+    totals.admit_event(at.run)
     THROW_EVENT_NODE.arrive(at)
+    context = at.run.context
+    key = workflow_event_key(context.tenant, at.node_run.throw_event.workflow_event_id)
+    event = context.load(WORKFLOW_EVENTS, key)
+    assert event is not None, "the event was just created"
     if at.run.masks(at.plan.node.throw_event.content):
-        context = at.run.context
-        key = workflow_event_key(context.tenant, at.node_run.throw_event.workflow_event_id)
-        event = context.load(WORKFLOW_EVENTS, key)
-        assert event is not None, "the event was just created"
         event.content.CopyFrom(MASK)
         context.save(WORKFLOW_EVENTS, key, event)
+    totals.on_event_published(at.run, event)
 
 
-ENTRYPOINT = StepType(output=_interrupt_content)
+ENTRYPOINT = StepType(proceed=_begin, output=_interrupt_content)
 EXIT = StepType(_return, _has_joined)
 THROW_EVENT = StepType(arrive=_throw)

@@ -12,6 +12,7 @@ from konik.api.pb.enums_pb2 import (
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
 from konik.statemachine.engines.python.steps.step import StepType, optional_int
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
@@ -38,7 +39,25 @@ def _arrive(at: At) -> None:
 
 
 def repeat(at: At, earlier: TaskRun) -> None:
-    """Starts a rescued task with its earlier inputs, because evaluating them again would repeat their side effects."""
+    """Starts a rescued task again, as the same call: its TaskRun passes to the new NodeRun, and gets more attempts.
+
+    It therefore keeps its idempotency key and its checkpoints, with any worker. It also keeps its inputs, because
+    evaluating them again would repeat their side effects.
+    """
+    if not version.RESCUED_CALLS.is_active(at.run.context.txn):
+        _repeat_as_new_call(at, earlier)
+        return
+    at.node_run.task.task_run_id.CopyFrom(earlier.id)
+    task = task_of(at)
+    assert task.task_run.status not in OPEN, "a step has failed before its task has ended"
+    task.task_run.source.task_node.node_run_id.CopyFrom(at.node_run.id)
+    task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
+    if task.task_run.status != TASK_SUCCESS:
+        attempts.reopen(task)
+    task.save()
+
+
+def _repeat_as_new_call(at: At, earlier: TaskRun) -> None:
     task_run = _new_task_run(at)
     task_run.id.wf_run_id.CopyFrom(earlier.id.wf_run_id)
     task_run.task_def_id.CopyFrom(earlier.task_def_id)

@@ -1,0 +1,58 @@
+"""Keeps what is needed to run a workflow's programs again over the stored steps of a run.
+
+Programs are deterministic, and the steps hold most of what they have read. This module adds the rest. A run with one
+thread that only calls tasks, and assigns none of its inputs, stores nothing more. No query returns a `KeptValue`.
+"""
+
+from typing import Final
+
+from konik.api.pb.internal_pb2 import KeptValue
+from konik.api.pb.node_run_pb2 import NodeRun, Repair
+from konik.api.pb.variable_pb2 import Variable
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import limits, version
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.encoding import set_timestamp
+from konik.statemachine.storage.tables import KEPT_VALUES, child_result_part, first_input_part
+
+_COUNTER_BITS: Final = 24
+"""The part of a sequence number that counts within one log entry. An entry's fuel pays for far fewer NodeRuns."""
+
+
+def keep_first_input(run: Run, variable: Variable) -> None:
+    """Call it before the Variable of an input is overwritten. In a run of an earlier version, that may not be first."""
+    key = run.prefix + first_input_part(variable.id.name)
+    if version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version) and run.context.load(KEPT_VALUES, key) is None:
+        run.context.save(KEPT_VALUES, key, KeptValue(value=variable.value, masked=variable.masked))
+
+
+def keep_child_result(at: At, main: ThreadRun) -> None:
+    """Copies the result of an awaited child workflow from its thread 0, because the child can be deleted earlier."""
+    run, id = at.run, at.node_run.id
+    if version.RETRACEABLE_HISTORY.is_active(run.context.txn):
+        kept = KeptValue(value=main.output, masked=main.output_masked)
+        run.context.save(KEPT_VALUES, run.prefix + child_result_part(id.thread_run_number, id.position), kept)
+
+
+def drop_child_result(run: Run, node_run: NodeRun) -> None:
+    if node_run.HasField("wait_for_child_wf"):
+        run.context.remove(
+            KEPT_VALUES, run.prefix + child_result_part(node_run.id.thread_run_number, node_run.id.position)
+        )
+
+
+def set_sequence(run: Run, node_run: NodeRun) -> None:
+    """Orders a new NodeRun by its place in the log, so that the threads need not write a shared counter."""
+    context = run.context
+    if version.RETRACEABLE_HISTORY.is_active(context.txn):
+        node_run.sequence = (context.index << _COUNTER_BITS) + context.next_number()
+
+
+def record_repair(run: Run, node_run: NodeRun, repair: Repair) -> None:
+    """Adds a repair to the NodeRun at which its thread stands."""
+    if version.RETRACEABLE_HISTORY.is_active(run.context.txn):
+        set_timestamp(repair.time, run.now_ms)
+        node_run.repairs.append(repair)
+        del node_run.repairs[: -limits.REPAIRS_LISTED_MAX]
+        run.save_node_run(node_run)

@@ -1,0 +1,64 @@
+"""Held attempts: those that are due, but must not start because their thread is paused.
+
+An attempt is checked whenever it would enter the queue, except the first one of a step, whose thread has just moved.
+Nothing is checked when it leaves the queue, because every task would pay for that. `pauses.py` therefore takes the
+queued attempts out when a pause begins, and releases the held ones when it ends.
+
+Invariant: a held attempt has a pointer under a thread that is HALTED, or whose release is on its way. The pointer of an
+attempt that was cancelled stays until that release.
+"""
+
+from konik.api.pb.enums_pb2 import TASK_PENDING
+from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import version
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.tasks.task_runs import Task
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
+
+
+def hold(task: Task) -> bool:
+    """Returns whether the latest attempt must not be in the queue. It is then held, or ended if it is obsolete."""
+    context = task.context
+    if not version.HELD_ATTEMPTS.is_active(context.txn):
+        return False
+    if (run := wf_runs.find(context, task.task_run.id.wf_run_id)) is None:
+        return False
+    # A task can outlast its thread, which `steps_kept` may then have dropped.
+    thread = run.active_thread(task.node_run_id.thread_run_number) or run.threads[0]
+    holder = engine_of(run.plan).holder_of_attempts(run, thread)
+    if (holder is not None or is_terminated(run)) and is_obsolete(run, task):
+        task.task_run.cancelled = True
+        task.drop()
+        return True
+    if holder is None:
+        return False
+    guid = task.task_run.id.task_guid
+    context.txn.put(held_by(run, holder) + keys.rare_text(guid), guid.encode())
+    task.set_status(TASK_PENDING)
+    task.attempt.paused = True
+    task.save()
+    return True
+
+
+def held_by(run: Run, thread: ThreadRun) -> bytes:
+    """Returns the prefix of the pointers to the attempts that the thread holds. Each has a task's guid."""
+    return run.prefix + keys.PART_HELD_TASK + keys.number(thread.number)
+
+
+def is_terminated(run: Run) -> bool:
+    return run.wf_run.failure.failure_name == "terminated"
+
+
+def is_obsolete(run: Run, task: Task) -> bool:
+    """Returns whether it is a reminder of a form that is closed, or whose run is terminated."""
+    if not task.is_reminder:
+        return False
+    node_run = run.find_node_run(task.node_run_id.thread_run_number, task.node_run_id.position)
+    if node_run is None or is_terminated(run):
+        return True
+    form = run.context.load(USER_TASK_RUNS, user_task_run_key(run.context.tenant, node_run.user_task.user_task_run_id))
+    return form is None or form.status not in (UNASSIGNED, ASSIGNED)

@@ -1,0 +1,30 @@
+"""Histories in which calls meet rescues, pauses and reused ids. Most are beyond the bounds of the gate's search."""
+
+import pytest
+
+from tests.explorer import scripts
+
+SCRIPTS = {
+    "rescue": "[Task()], [Start(), Fail(0), Rescue()]",
+    "rescue-of-checkpoints": "[RetriedTask()], [Start(), Fail(0), Time(), Fail(0), Rescue(), Fail(0), Time()]",
+    "rescue-of-a-sibling": "[Parallel([Task()], [Task()])], [Start(), Fail(0), Fail(0), Rescue()]",
+    "rescue-of-a-child": "[Child([Task()])], [Start(), Fail(0), Rescue()]",
+    "late-report": "[Task()], [Start(), TimeOut(), Rescue(), ReportLate()]",
+    "deleted": "[Task()], [Start(), DeleteAndStart()]",
+    "replaced-form": "[Form()], [Start(), Replace(), Time()]",
+    "checkpoints": "[RetriedTask()], [Start(), Fail(0), Time(), Succeed(0)]",
+    "paused-retry": "[RetriedTask()], [Start(), Fail(0), Pause(), Time()]",
+    "paused-timeout": "[RetriedTask()], [Start(), Pause(), TimeOut(), Time(), ReportLate()]",
+    "paused-queue": "[Task()], [StopWorker(), Start(), Pause(), StartWorker()]",
+    "paused-branches": "[Parallel([Task()], [Child([Task()])])], [StopWorker(), Start(), Pause(), StartWorker()]",
+    "paused-reminder": "[Form()], [Start(), Pause(), Time()]",
+    "terminated-reminder": "[Form()], [StopWorker(), Start(), Time(), Terminate(), StartWorker()]",
+}
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_the_laws_hold_in_a_script(name):
+    script = scripts.parse(f"Script({SCRIPTS[name]})")
+    history, violations = script.replay()
+    assert not violations, script.described()
+    assert [each.stimulus for each in history[1 : 1 + len(script.stimuli)]] == script.stimuli

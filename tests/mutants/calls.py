@@ -1,0 +1,71 @@
+"""Mutants of the laws about calls and pauses. A script of the explorer notices each."""
+
+from tests.mutants.mutant import Mutant
+
+SCRIPT = "explorer/test_calls.py::test_the_laws_hold_in_a_script"
+
+MUTANTS = (
+    Mutant(
+        "a call keeps its key through a rescue",
+        "konik.statemachine.engines.python.steps.task",
+        "if not version.RESCUED_CALLS.is_active(at.run.context.txn):",
+        "if True:",
+        SCRIPT + "[rescue]",
+    ),
+    Mutant(
+        "two calls share no key after the id of their run was reused",
+        "konik.statemachine.runs.starts",
+        "wf_run.incarnation = ids.incarnation(context)",
+        "pass",
+        SCRIPT + "[deleted]",
+    ),
+    Mutant(
+        "a report reaches only the attempt that it answers",
+        "konik.statemachine.commands.tasks",
+        "if task.is_running(request.attempt_number):\n        _finish",
+        "if task.is_running(task.number):\n        _finish",
+        SCRIPT + "[late-report]",
+    ),
+    Mutant(
+        "the timer of a form reaches only that form",
+        "konik.statemachine.runs.user_tasks",
+        "subject.user_task_guid = task.id.user_task_guid",
+        "pass",
+        SCRIPT + "[replaced-form]",
+    ),
+    Mutant(
+        "concurrent checkpoints keep their own results",
+        "konik.sdk.language.checkpoints",
+        'found.setdefault(("position", label["position"]), saved)',
+        'found.setdefault(("position", number), saved)',
+        SCRIPT + "[checkpoints]",
+    ),
+    Mutant(
+        "a paused run starts no retry",
+        "konik.statemachine.engines.python.engine",
+        "return pause.catch_up(run, thread)",
+        "return None",
+        SCRIPT + "[paused-retry]",
+    ),
+    Mutant(
+        "a paused run starts no queued attempt",
+        "konik.statemachine.engines.python.control.pause",
+        "pauses.withdraw_queued(run)",
+        "pass",
+        SCRIPT + "[paused-queue]",
+    ),
+    Mutant(
+        "a paused run sends no reminder",
+        "konik.statemachine.runs.user_tasks",
+        "may_be_held=True",
+        "may_be_held=False",
+        SCRIPT + "[paused-reminder]",
+    ),
+    Mutant(
+        "a held attempt starts when its run resumes",
+        "konik.statemachine.engines.python.control.pause",
+        "pauses.release_held(run, thread)",
+        "pass",
+        SCRIPT + "[paused-retry]",
+    ),
+)

@@ -1,0 +1,56 @@
+"""What `konik show` says about repairs and held attempts."""
+
+import asyncio
+import io
+from datetime import timedelta
+
+import pytest
+from rich.console import Console
+
+from konik.sdk import task, workflow
+from konik.sdk.cli.run_page.page import read_page
+from konik.sdk.cli.run_page.table import steps_view
+from konik.sdk.cli.run_page.waits import explanation
+from konik.testing import Cluster
+
+
+@task
+def charge() -> None:
+    raise ConnectionError
+
+
+@workflow
+def pay() -> None:
+    charge()
+
+
+def page_of(cluster, run):
+    return asyncio.run(read_page(cluster.client(), run.read()))
+
+
+@pytest.mark.parametrize("width", [80, 200])
+def test_each_repair_is_a_row_after_its_step(width):
+    cluster = Cluster(pay)
+    run = cluster.start(pay)
+    for skip in (False, True):
+        cluster.rescue_incident(cluster.incidents()[0], skip=skip)
+    console = Console(file=io.StringIO(), width=width)
+    console.print(steps_view(page_of(cluster, run), width))
+    words = console.file.getvalue().replace(",", " ").split()
+    assert [each for each in words if each in ("ERROR", "rescued", "skipped")] == [
+        "ERROR",
+        "rescued",
+        "ERROR",
+        "skipped",
+    ]
+
+
+def test_a_held_attempt_says_what_it_waits_for():
+    cluster = Cluster(pay, retries=True)
+    run = cluster.start(pay)
+    cluster.pause(run)
+    cluster.skip(timedelta(minutes=1))
+    page = page_of(cluster, run)
+    assert (
+        explanation(page.waits[0], page.run)[0] == "The run is paused: attempt 2 of 4 of charge starts when it resumes."
+    )
