@@ -80,6 +80,8 @@ _ADDED_IN_2: Final = {
 _ADDED_IN_3: Final = {
     "InterruptDef": "concurrent",
     "PutCorrelatedEventRequest": "guid",
+    "Node": "shielded_if",
+    "ThreadSpec": "deadline",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

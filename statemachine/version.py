@@ -104,6 +104,16 @@ SUCCESSORS: Final = Change(3)
 """An event of `IF_EXISTS_USE_RUNNING` that its run finishes without goes to a new run."""
 STUCK_RUNS: Final = Change(3)
 """A run that waits only for itself is in an incident."""
+REPEATED_ABORTS: Final = Change(3)
+"""Every abort of a run with Python's semantics is raised, and each cancellation of a node reaches its children."""
+MARKED_CLEANUP: Final = Change(3)
+"""A WfSpec marks its run's deadline, and the steps of `except` clauses that can catch a cancellation."""
+DISCARDED_RESULTS: Final = Change(3)
+"""An aborted branch or child workflow that completes anyway runs its compensations."""
+COMPENSATION_INCIDENTS: Final = Change(3)
+"""A failed compensation is an incident of its own, and can be retried."""
+HANDLER_FAILURES: Final = Change(3)
+"""The failure of every interrupt handler is raised, in the `try` where thread 0 stands, and can be rescued."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 
@@ -121,6 +131,10 @@ FROMHEX_POSITION: Final = Change(3)
 """The error of `bytes.fromhex` names the position of the wrong digit."""
 RARE_TYPE_ERRORS: Final = Change(3)
 """As in CPython, `int` with only a base, and `*=` between a member of an int enum and a sequence, raise TypeError."""
+RAISED_OBJECTS: Final = Change(3)
+"""An `except` clause gets the object that the run's code has raised, also from another node or thread."""
+ERRNO_ARGUMENTS: Final = Change(3)
+"""The `args` of a task's OSError are its error number and message."""
 
 
 class UnknownVersion(Exception):

@@ -12,7 +12,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Step(_message.Message):
-    __slots__ = ("kind", "name", "place", "label")
+    __slots__ = ("kind", "name", "place", "label", "is_failed_compensation")
     class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         CODE: _ClassVar[Step.Kind]
@@ -37,11 +37,13 @@ class Step(_message.Message):
     NAME_FIELD_NUMBER: _ClassVar[int]
     PLACE_FIELD_NUMBER: _ClassVar[int]
     LABEL_FIELD_NUMBER: _ClassVar[int]
+    IS_FAILED_COMPENSATION_FIELD_NUMBER: _ClassVar[int]
     kind: Step.Kind
     name: str
     place: str
     label: str
-    def __init__(self, kind: _Optional[_Union[Step.Kind, str]] = ..., name: _Optional[str] = ..., place: _Optional[str] = ..., label: _Optional[str] = ...) -> None: ...
+    is_failed_compensation: bool
+    def __init__(self, kind: _Optional[_Union[Step.Kind, str]] = ..., name: _Optional[str] = ..., place: _Optional[str] = ..., label: _Optional[str] = ..., is_failed_compensation: bool = ...) -> None: ...
 
 class CurrentStep(_message.Message):
     __slots__ = ("step", "retried_error", "failure")

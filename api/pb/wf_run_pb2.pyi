@@ -28,7 +28,7 @@ INTERRUPT: ThreadType
 FAILURE_HANDLER: ThreadType
 
 class WfRun(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "old_wf_spec_versions", "status", "greatest_threadrun_number", "start_time", "end_time", "thread_runs", "pending_interrupts", "pending_failures", "parent_trigger", "workflow_migration_plan_id", "migration_variables", "thread_run_queue", "failure", "compensations", "compensations_succeeded", "compensations_failed", "rescuable", "masked", "handlers_kept", "handlers_dropped", "trace_parent", "generation", "incarnation", "machine_version", "threads_kept", "published_bytes_kept", "scheduled_by", "concurrent_handlers", "has_stored_interrupts", "may_have_successor")
+    __slots__ = ("id", "wf_spec_id", "old_wf_spec_versions", "status", "greatest_threadrun_number", "start_time", "end_time", "thread_runs", "pending_interrupts", "pending_failures", "parent_trigger", "workflow_migration_plan_id", "migration_variables", "thread_run_queue", "failure", "compensations", "compensations_succeeded", "compensations_failed", "rescuable", "masked", "handlers_kept", "handlers_dropped", "trace_parent", "generation", "incarnation", "machine_version", "threads_kept", "published_bytes_kept", "handlers_failed", "scheduled_by", "concurrent_handlers", "has_stored_interrupts", "may_have_successor")
     class ParentTriggerReference(_message.Message):
         __slots__ = ("triggering_node_run", "waiting_node_run")
         TRIGGERING_NODE_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -71,6 +71,7 @@ class WfRun(_message.Message):
     MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
     THREADS_KEPT_FIELD_NUMBER: _ClassVar[int]
     PUBLISHED_BYTES_KEPT_FIELD_NUMBER: _ClassVar[int]
+    HANDLERS_FAILED_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_BY_FIELD_NUMBER: _ClassVar[int]
     CONCURRENT_HANDLERS_FIELD_NUMBER: _ClassVar[int]
     HAS_STORED_INTERRUPTS_FIELD_NUMBER: _ClassVar[int]
@@ -103,11 +104,12 @@ class WfRun(_message.Message):
     machine_version: int
     threads_kept: int
     published_bytes_kept: int
+    handlers_failed: int
     scheduled_by: _schedules_pb2.ScheduledBy
     concurrent_handlers: _containers.RepeatedScalarFieldContainer[int]
     has_stored_interrupts: bool
     may_have_successor: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., generation: _Optional[int] = ..., incarnation: _Optional[str] = ..., machine_version: _Optional[int] = ..., threads_kept: _Optional[int] = ..., published_bytes_kept: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., concurrent_handlers: _Optional[_Iterable[int]] = ..., has_stored_interrupts: bool = ..., may_have_successor: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., generation: _Optional[int] = ..., incarnation: _Optional[str] = ..., machine_version: _Optional[int] = ..., threads_kept: _Optional[int] = ..., published_bytes_kept: _Optional[int] = ..., handlers_failed: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., concurrent_handlers: _Optional[_Iterable[int]] = ..., has_stored_interrupts: bool = ..., may_have_successor: bool = ...) -> None: ...
 
 class Compensation(_message.Message):
     __slots__ = ("task_name", "succeeded", "failure", "thread_run_number", "node_run_position")
@@ -124,7 +126,7 @@ class Compensation(_message.Message):
     def __init__(self, task_name: _Optional[str] = ..., succeeded: bool = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ...) -> None: ...
 
 class ThreadRun(_message.Message):
-    __slots__ = ("wf_spec_id", "number", "status", "thread_spec_name", "start_time", "end_time", "error_message", "child_thread_ids", "parent_thread_id", "halt_reasons", "interrupt_trigger_id", "failure_being_handled", "current_node_position", "handled_failed_children", "type", "output", "failure", "group_position", "group_index", "output_masked", "pending_failure", "aborted", "aborted_by_parent", "rescuable", "failed_handler", "dropped_steps")
+    __slots__ = ("wf_spec_id", "number", "status", "thread_spec_name", "start_time", "end_time", "error_message", "child_thread_ids", "parent_thread_id", "halt_reasons", "interrupt_trigger_id", "failure_being_handled", "current_node_position", "handled_failed_children", "type", "output", "failure", "group_position", "group_index", "output_masked", "pending_failure", "aborted", "aborted_by_parent", "rescuable", "failed_handler", "aborted_again", "repeated_stops", "is_unraised", "dropped_steps")
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -150,6 +152,9 @@ class ThreadRun(_message.Message):
     ABORTED_BY_PARENT_FIELD_NUMBER: _ClassVar[int]
     RESCUABLE_FIELD_NUMBER: _ClassVar[int]
     FAILED_HANDLER_FIELD_NUMBER: _ClassVar[int]
+    ABORTED_AGAIN_FIELD_NUMBER: _ClassVar[int]
+    REPEATED_STOPS_FIELD_NUMBER: _ClassVar[int]
+    IS_UNRAISED_FIELD_NUMBER: _ClassVar[int]
     DROPPED_STEPS_FIELD_NUMBER: _ClassVar[int]
     wf_spec_id: _ids_pb2.WfSpecId
     number: int
@@ -176,8 +181,11 @@ class ThreadRun(_message.Message):
     aborted_by_parent: bool
     rescuable: bool
     failed_handler: int
+    aborted_again: bool
+    repeated_stops: int
+    is_unraised: bool
     dropped_steps: int
-    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., number: _Optional[int] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., thread_spec_name: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error_message: _Optional[str] = ..., child_thread_ids: _Optional[_Iterable[int]] = ..., parent_thread_id: _Optional[int] = ..., halt_reasons: _Optional[_Iterable[_Union[ThreadHaltReason, _Mapping]]] = ..., interrupt_trigger_id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., failure_being_handled: _Optional[_Union[FailureBeingHandled, _Mapping]] = ..., current_node_position: _Optional[int] = ..., handled_failed_children: _Optional[_Iterable[int]] = ..., type: _Optional[_Union[ThreadType, str]] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., group_position: _Optional[int] = ..., group_index: _Optional[int] = ..., output_masked: bool = ..., pending_failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., aborted: bool = ..., aborted_by_parent: bool = ..., rescuable: bool = ..., failed_handler: _Optional[int] = ..., dropped_steps: _Optional[int] = ...) -> None: ...
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., number: _Optional[int] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., thread_spec_name: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error_message: _Optional[str] = ..., child_thread_ids: _Optional[_Iterable[int]] = ..., parent_thread_id: _Optional[int] = ..., halt_reasons: _Optional[_Iterable[_Union[ThreadHaltReason, _Mapping]]] = ..., interrupt_trigger_id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., failure_being_handled: _Optional[_Union[FailureBeingHandled, _Mapping]] = ..., current_node_position: _Optional[int] = ..., handled_failed_children: _Optional[_Iterable[int]] = ..., type: _Optional[_Union[ThreadType, str]] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., group_position: _Optional[int] = ..., group_index: _Optional[int] = ..., output_masked: bool = ..., pending_failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., aborted: bool = ..., aborted_by_parent: bool = ..., rescuable: bool = ..., failed_handler: _Optional[int] = ..., aborted_again: bool = ..., repeated_stops: _Optional[int] = ..., is_unraised: bool = ..., dropped_steps: _Optional[int] = ...) -> None: ...
 
 class InactiveThreadRun(_message.Message):
     __slots__ = ("thread_run", "archived", "queued", "id")

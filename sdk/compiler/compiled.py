@@ -112,6 +112,7 @@ def _translate(source: Source, deadline: timedelta | None) -> tuple[Translator, 
     with to.within(place=ir.Place(source.file, tree.lineno, "")):
         to.announce()
         with deadlines.time_limit(Known(deadline), tree, to):
+            thread.deadline = to.context.deadline
             with to.within(block=body.body):
                 to.statements(body_of(tree))
                 to.emit(*([["assign", result, None]] if result else []))
@@ -203,6 +204,8 @@ class Assembler:
 
     def _write_nodes(self, thread: Thread, spec: ThreadSpec) -> None:
         is_masked = self._to.masking.is_masked
+        if thread.deadline is not None:
+            spec.deadline.program = self._json(["encode", thread.deadline, "datetime"], [])
         for name, each in graph.nodes_of(thread).items():
             node, places = each.node, [each.place] if each.place else []
             for edge, catch in zip(node.failure_edges, each.catches, strict=True):
@@ -210,6 +213,8 @@ class Assembler:
             for argument in each.arguments:
                 argument.field.program = self._json(["encode", argument.code, argument.type], places)
                 argument.field.masked = argument.is_maskable and is_masked(argument.code)
+            if each.shielded_if is not None:
+                node.shielded_if.program = self._json(["encode", each.shielded_if, "bool"], places)
             if each.program is not None:
                 node.nop.program, node.nop.masked = self._json(each.program, places), is_masked(each.program)
                 node.nop.source = "\n".join(dict.fromkeys(filter(None, (place.text for place in places))))

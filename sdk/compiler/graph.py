@@ -37,6 +37,7 @@ class GraphNode:
     catches: tuple[_Catch, ...] = ()
     program: Block | None = None
     arguments: list[ir.Argument] = field(default_factory=list)
+    shielded_if: Code = None
 
 
 @dataclass
@@ -165,7 +166,7 @@ class _Generator:
         self._tails = []
 
     def _step(self, step: ir.Step) -> None:
-        added = GraphNode(step.node, self._place, arguments=step.arguments)
+        added = GraphNode(step.node, self._place, arguments=step.arguments, shielded_if=step.shielded_if)
         self._add(step.name, added)
         self._step_number = step.name.partition("-")[0]
         self._tails = [] if step.node.HasField("exit") else [_Tail(added)]

@@ -30,6 +30,8 @@ class Thread:
     result: "tuple[Variable, Any] | None" = None
     """The variable that a request's handler replies with, and the description of its type."""
     has_steps: bool = False
+    deadline: "Variable | None" = None
+    """The variable with the workflow's `deadline=`."""
     undo_stack: "Variable | None" = None
     """The list of the compensations that are due if the thread fails. None if it can have none."""
     compensations: dict[str, Any] = field(default_factory=dict)
@@ -94,6 +96,8 @@ class Step:
     name: str
     node: Node
     arguments: list[Argument] = field(default_factory=list)
+    shielded_if: Code = None
+    """The condition under which the step is clean-up. It is no argument, because no data flows from it to the step."""
 
 
 @dataclass
@@ -185,6 +189,15 @@ def method(receiver: Code, name: str, *arguments: Code) -> Code:
     return ["method", receiver, name, list(arguments), {}]
 
 
+CANCELLATIONS = ("Aborted", "DeadlineReached")
+
+
+def is_cancellation(*errors: Variable) -> Code:
+    """Whether one of the exceptions is an abort or a deadline."""
+    tests = [["isinstance", each, [f"exception:{name}" for name in CANCELLATIONS]] for each in errors]
+    return tests[0] if len(tests) == 1 else ["or", *tests]
+
+
 def last_of(*expressions: Code) -> Code:
     """Evaluates the expressions in order and gives the last one."""
     return expressions[0] if len(expressions) == 1 else ["item", ["tuple", *expressions], -1]
@@ -261,6 +274,12 @@ def expressions_of(statement: object) -> list[Code]:
             return [each.code for each in statement.arguments]
         case _:
             return [statement] if isinstance(statement, list) else []
+
+
+def reads(block: Block, variable: Variable) -> bool:
+    """Whether the variable occurs in the block, at any depth."""
+    is_direct = any(leaf is variable for each in block for code in expressions_of(each) for leaf in leaves_of(code))
+    return is_direct or any(reads(inner, variable) for each in block for inner in blocks_of(each))
 
 
 def lowered(statement: object) -> Code:

@@ -96,6 +96,8 @@ class Context:
     deadline: Variable | None = None
     """The earliest deadline of the enclosing `timeout` blocks."""
     is_shielded: bool = False
+    cancellations: tuple[Variable, ...] = ()
+    """The exceptions of the enclosing `except` clauses that can catch a cancellation."""
     awaited: ast.expr | None = None
     task_arguments: tuple[ast.expr, ...] = ()
     """Of the task call that is being translated."""
@@ -374,6 +376,8 @@ class Translator:
             raise self.refuse(at, f"a workflow has {STEPS_MAX} steps at most. Use a loop or child workflows")
         step = ir.Step(f"{self.steps}-{label}-{str(node.WhichOneof('node')).upper()}", node)
         node.shielded = self.context.is_shielded
+        if self.context.cancellations and not node.shielded:
+            step.shielded_if = ir.is_cancellation(*self.context.cancellations)
         if self.context.deadline is not None:
             self.argument(step, node.deadline, self.context.deadline, "datetime")
         self.emit(step)

@@ -46,8 +46,8 @@ class NotInTime(TaskFailed, TimeoutError):
 class Aborted(BaseException):
     """The run was aborted, or a concurrent branch has failed. Its text is the reason.
 
-    It is raised once, at the step where the run waits. `except Exception` does not catch it. `finally` blocks and
-    compensations run normally.
+    Each abort is raised once, at the step where the run waits. `except Exception` does not catch it. An `except` that
+    does, `finally` blocks and compensations run normally.
     """
 
 

@@ -194,7 +194,8 @@ def workflow(function: Any = None, /, **options: Unpack[WorkflowOptions]) -> Any
     """Makes a function a workflow: `@workflow`, or `@workflow(name="…")`.
 
     The name defaults to the function's, with dashes for underscores. A run that has not finished within the `deadline`
-    is cancelled where it waits, runs its `finally` blocks and compensations, and fails with TimeoutError.
+    is cancelled where it waits, even in a pause or a handler. It runs its `finally` blocks and compensations, and fails
+    with TimeoutError.
 
     `client.runs` finds runs by the inputs that `searchable` lists, such as `["order.customer", "order.price"]`. By
     default these are the first eight parameters and fields that are strings, UUIDs, enums or integer ids.

@@ -1,14 +1,23 @@
 """The linked programs of a WfSpec that has a module."""
 
+import re
 from functools import cached_property
+from typing import Final
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import version
+from konik.statemachine.plan.clauses import Clauses
 from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.module import Expression, Module, Program, link_module
+
+_HANDOVER: Final = re.compile(
+    r'\["do",\["method",\["var","%undo-[^"]*"\],"extend",\[(\["var","%undo-[^"]*"\])\],\{\}\]\],'
+    r'\["do",\["method",\1,"clear",\[\],\{\}\]\],'
+)
+"""The statements with which a compiled branch gives its compensations to its parent, directly before its EXIT."""
 
 
 class Programs:
@@ -20,6 +29,7 @@ class Programs:
         self._elements = 0
         self._statements: dict[str, Program] = {}
         self._expressions: dict[str, Expression] = {}
+        self._without_handover: dict[str, Program] = {}
 
     @cached_property
     def module(self) -> Module:
@@ -42,11 +52,23 @@ class Programs:
     def conditions(self) -> Conditions:
         return Conditions(self._spec, self.owned[self._spec.entrypoint_thread_name])
 
+    @cached_property
+    def clauses(self) -> dict[str, Clauses]:
+        """By the name of the ThreadSpec."""
+        return {name: Clauses(thread) for name, thread in self._spec.thread_specs.items()}
+
     def statements(self, text: str) -> Program:
         """Links a program of statements. An empty string is a program that does nothing."""
         if text not in self._statements:
             self._statements[text] = self.module.statements(self._counted(text or "[]"))
         return self._statements[text]
+
+    def without_handover(self, text: str) -> Program:
+        """Links a program for a branch that keeps its compensations, because its result is discarded."""
+        if text not in self._without_handover:
+            kept, removed = _HANDOVER.subn("", text)
+            self._without_handover[text] = self.module.statements(kept) if removed else self.statements(text)
+        return self._without_handover[text]
 
     def expression(self, text: str) -> Expression:
         if text not in self._expressions:

@@ -51,7 +51,7 @@ class InvalidProgram(Exception):
 class Error(HeapObject):
     """An exception as a value of a program."""
 
-    __slots__ = ("arguments", "cause", "classes", "content", "failure", "place")
+    __slots__ = ("arguments", "cause", "classes", "content", "failure", "is_masked", "place")
 
     def __init__(self, classes: tuple[str, ...], arguments: list[Value], failure: bytes = b"") -> None:
         self.address = 0
@@ -63,6 +63,8 @@ class Error(HeapObject):
         self.content: Value = None
         self.failure: Value = failure
         """The serialised `Failure` if the exception came from the engine. Raising it again keeps that failure."""
+        self.is_masked = False
+        """Whether it was caught as a masked failure. Raising it again masks the new failure."""
         self.place = ""
         """Where it was first raised."""
 

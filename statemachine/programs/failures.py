@@ -10,10 +10,14 @@ from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.operations import exception_arguments
 from konik.statemachine.programs.operations.text import charged, to_str
 from konik.statemachine.programs.runtime import Runtime
+from konik.statemachine.programs.storage.heap import UNBOUND
 from konik.statemachine.programs.values.classes import ExceptionClass
 
 _CAUSES_MAX: Final = 8
 _CLASSES_MAX: Final = 64
+
+RAISED: Final = "%raised"
+"""The name under which a thread keeps an exception that has left its program, until `caught` takes it."""
 
 
 def charge_error(meter: Meter, error: Error) -> Error:
@@ -36,6 +40,24 @@ def new_error(runtime: Runtime, cls: ExceptionClass, arguments: list[Value]) -> 
     error = Error(cls.ancestry, [charged(runtime, text)])
     error.content = content
     return charge_error(runtime, error)
+
+
+def keep(runtime: Runtime, error: Error, failure: Failure) -> None:
+    """Stores the exception that has become `failure`. A thread has at most one on its way to an `except` clause."""
+    failure.raising_thread = runtime.frame.thread
+    slot = runtime.slot(runtime.frame.thread, RAISED)
+    slot.value, slot.changed = charge_error(runtime, error), True
+
+
+def caught(runtime: Runtime, failure: Failure) -> Error:
+    """Returns the exception for an `except` clause: the object itself if the run's code has raised it."""
+    if failure.HasField("raising_thread"):
+        slot = runtime.slot(failure.raising_thread, RAISED)
+        if type(error := runtime.read(slot)) is Error:
+            slot.value, slot.changed = UNBOUND, True
+            error.is_masked |= failure.masked
+            return error
+    return from_failure(runtime, failure)
 
 
 def from_failure(runtime: Runtime, failure: Failure) -> Error:

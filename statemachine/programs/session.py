@@ -6,6 +6,7 @@ from typing import Final, NamedTuple, TypeVar
 
 from konik.api.pb.node_run_pb2 import Failure, LogLine
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
 from konik.statemachine.programs import failures
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, Raised
 from konik.statemachine.programs.host import Host
@@ -30,9 +31,11 @@ _HEAP_RESERVE: Final = HEAP_BYTES_MAX // 4
 class ProgramFailed(Exception):
     """A program raised an exception or reached a limit. What it had written stays written."""
 
-    def __init__(self, failure: Failure) -> None:
+    def __init__(self, failure: Failure, is_masked: bool = False) -> None:
         super().__init__(failure.message)
         self.failure = failure
+        self.is_masked = is_masked
+        """Whether the failure must be masked even if the program is not."""
 
 
 class Rebinding(NamedTuple):
@@ -90,10 +93,10 @@ class Session:
                 runtime.spend(_START_COST)
                 return action(runtime.frame)
             except LimitExceeded as limit:
-                failure = self._limit_failure(limit)
+                failure, is_masked = self._limit_failure(limit), False
             except Raised as exception:
-                failure = self._failure(exception.error)
-        raise ProgramFailed(failure)
+                failure, is_masked = self._failure(exception.error), exception.error.is_masked
+        raise ProgramFailed(failure, is_masked)
 
     def _limit_failure(self, limit: LimitExceeded) -> Failure:
         return failures.plain_failure(BUILT_IN_ERRORS["LimitExceeded"], str(limit), self._runtime.place)
@@ -103,7 +106,10 @@ class Session:
         error.place, runtime.stack = error.place or runtime.place, 0
         try:
             with runtime.reserve(_REPORT_FUEL):
-                return failures.to_failure(runtime, error)
+                failure = failures.to_failure(runtime, error)
+                if version.RAISED_OBJECTS.is_in(runtime.language):
+                    failures.keep(runtime, error, failure)
+                return failure
         except LimitExceeded as limit:
             return self._limit_failure(limit)
         except Raised as second:

@@ -74,7 +74,7 @@ class Engine(ABC):
 
     @abstractmethod
     def abort(self, run: Run, reason: str, *, by_parent: bool = False) -> None:
-        """Cancels the run, and lets it clean up if it can. Does nothing if it is aborted or has finished."""
+        """Cancels the run, and lets it clean up if it can. Does nothing if it has finished."""
 
     @abstractmethod
     def terminate(self, run: Run, failure: Failure, *, is_deleted_next: bool = False) -> None:

@@ -91,14 +91,11 @@ def business(
 
 def of_child(plan: Plan, failure: Failure) -> Failure:
     """A child workflow has failed. Its parent may have a class for a business error that the child knew by name."""
-    if "TaskException" not in failure.classes:
-        return failure
-    classes = plan.programs.module.failure_classes(failure.failure_name, failure.classes)
-    if classes == tuple(failure.classes):
-        return failure
     named = Failure()
     named.CopyFrom(failure)
-    named.classes[:] = classes
+    named.ClearField("raising_thread")  # That is a thread of the child.
+    if "TaskException" in named.classes:
+        named.classes[:] = plan.programs.module.failure_classes(named.failure_name, named.classes)
     return named
 
 

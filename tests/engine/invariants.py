@@ -291,7 +291,12 @@ def check_incidents(view: MemoryView) -> None:
     }
     live = [key[:-1] for key, run in objects(view, WF_RUNS) if run.status == RUNNING]
     may_be_stuck = {run + keys.PART_INCIDENT_CAUSE + membership.STALL for run in live}
-    assert causes.keys() - may_be_stuck == failed | retrying
+    compensations = {
+        key[: keys.end_of_wf_run(key)] + keys.PART_INCIDENT_CAUSE + b"\x02" + keys.text(task.id.task_guid)
+        for key, task in objects(view, TASK_RUNS)
+        if task.is_failed_compensation and task.status not in (TASK_PENDING, TASK_SCHEDULED, TASK_RUNNING)
+    }
+    assert causes.keys() - may_be_stuck == failed | retrying | compensations
 
 
 OWN_TABLES: dict[Table[Message], bytes] = {

@@ -32,6 +32,7 @@ from tests.mutants import (
     routes,
     simulated,
     splits,
+    stopping,
     tickets,
 )
 from tests.mutants.mutant import Mutant
@@ -65,6 +66,7 @@ MUTANTS = (
     *routes.MUTANTS,
     *parts.MUTANTS,
     *splits.MUTANTS,
+    *stopping.MUTANTS,
     *merging.MUTANTS,
     *tickets.MUTANTS,
     *messages.MUTANTS,

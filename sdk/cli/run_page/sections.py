@@ -107,7 +107,10 @@ def _compensations(page: Page) -> list[str]:
         return []
     lines = [f"[bold]Compensations:[/] {run.compensations_succeeded:,} succeeded, {run.compensations_failed:,} failed"]
     failed = (each for each in run.compensations if not each.succeeded)
-    return lines + [f"  [red]{each.task_name} failed:[/] {escape(str(cause_of(each.failure)))}" for each in failed]
+    lines += [f"  [red]{each.task_name} failed:[/] {escape(str(cause_of(each.failure)))}" for each in failed]
+    if run.compensations_failed:
+        lines.append(f"  `konik incidents {escape(run.wf_spec_id.name)}` lists those that can be retried.")
+    return lines
 
 
 def _waits(page: Page) -> list[str]:

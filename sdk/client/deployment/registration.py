@@ -154,6 +154,9 @@ def fingerprints(workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
         for node in nodes_of(request):
             node.ClearField("places")
             node.ClearField("source")
+            node.ClearField("shielded_if")  # This and the deadline follow from the code, and release 0.2.0 had neither.
+        for thread in request.thread_specs.values():
+            thread.ClearField("deadline")
         children = {node.run_child_wf.wf_spec_name for node in nodes_of(request) if node.HasField("run_child_wf")}
         structs = map(struct_definition, workflow.structs)
         messages: list[Message] = [request, *structs, *workflow.events, *workflow.thrown, *workflow.forms]

@@ -36,7 +36,7 @@ def new_thread(name: str, to: Translator, is_handler: bool = False) -> Generator
     thread = Thread(name, to.require_thread(), is_handler=is_handler)
     to.threads.append(thread)
     changes = {"can_return": False, "in_loop": False, "item": None, "deadline": None, "is_shielded": False}
-    with to.within(thread=thread, block=thread.body, is_conditional=True, **changes):
+    with to.within(thread=thread, block=thread.body, is_conditional=True, cancellations=(), **changes):
         to.announce()
         yield thread
     exit = exit_step(to)

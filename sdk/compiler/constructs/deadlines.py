@@ -13,7 +13,7 @@ from datetime import UTC, datetime, timedelta
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.arguments import bind_syntax
-from konik.sdk.compiler.ir import Code
+from konik.sdk.compiler.ir import Code, Variable
 from konik.sdk.compiler.operands import Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import class_of
@@ -56,6 +56,19 @@ def time_limit(time: Operand, node: ast.AST, to: Translator) -> Generator[None]:
     with to.collecting(deadline=deadline) as body:
         yield
     to.emit(ir.Try(body, [ir.Handler([DEADLINE_REACHED], caught, handler)]))
+
+
+@contextmanager
+def cleanup_after(caught: Variable, to: Translator) -> Generator[None]:
+    """Translates an `except` clause that can catch a cancellation. If it has caught one, its steps are clean-up."""
+    outer = to.context.deadline
+    # Without a slot of its own, so that a clause without steps changes no other name.
+    deadline = outer and Variable(f"{caught.name}-deadline", caught.thread)
+    with to.collecting(deadline=deadline, cancellations=(*to.context.cancellations, caught)) as body:
+        yield
+    if deadline is not None and ir.reads(body, deadline):
+        to.emit(["assign", to.bind(deadline, outer), ["choose", ir.is_cancellation(caught), None, outer]])
+    to.emit(*body)
 
 
 def wait_for(node: ast.Call, to: Translator) -> Operand:

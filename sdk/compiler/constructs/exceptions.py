@@ -4,11 +4,12 @@ import ast
 import asyncio
 import inspect
 from collections.abc import Iterator
+from contextlib import nullcontext
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import classes
 from konik.sdk.compiler.constructs.arguments import Arguments
-from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
+from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED, cleanup_after
 from konik.sdk.compiler.constructs.operators import truth
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import content_type
@@ -103,7 +104,9 @@ def _handler(node: ast.ExceptHandler, to: Translator) -> ir.Handler:
             scope.names[node.name] = to.bind(to.temporary(caught.type), caught)
             scope.expired.pop(node.name, None)
             to.emit(["assign", scope.names[node.name], caught])
-        to.statements(node.body)
+        catches_cancellation = not names or not set(names).isdisjoint(ir.CANCELLATIONS)
+        with cleanup_after(caught, to) if catches_cancellation else nullcontext():
+            to.statements(node.body)
     if node.name and scope:
         del scope.names[node.name]
         scope.names |= {node.name: outer} if outer else {}

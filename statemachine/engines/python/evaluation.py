@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
-from konik.api.pb.node_run_pb2 import Failure, LogLine, NodeRun
+from konik.api.pb.node_run_pb2 import LogLine, NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.engines.python import mirror, wakeups
@@ -34,17 +34,18 @@ class Evaluator:
         self._session = Session(self._programs.module, self.host)
         self.logs: list[LogLine] = []
 
-    def run(self, node: NodePlan) -> str:
+    def run(self, node: NodePlan, keeps_compensations: bool = False) -> str:
         """Runs a program node and returns the name of the next node."""
         nop = node.node.nop
+        link = self._programs.without_handover if keeps_compensations else self._programs.statements
         masked = nop.masked or self._run.wf_run.masked
         try:
             self._session.meter.spend(limits.FUEL_PER_PROGRAM)
-            edge = self._session.run(self._programs.statements(nop.program), self._thread, node.places)
+            edge = self._session.run(link(nop.program), self._thread, node.places)
         except LimitExceeded as error:
             raise NodeFailed(failures.limit_exceeded(str(error))) from None
         except ProgramFailed as error:
-            raise _raised(error.failure, masked=masked) from None
+            raise _raised(error, masked=masked) from None
         finally:
             self._take_logs(masked=masked)
         if edge >= len(node.edges):
@@ -61,7 +62,7 @@ class Evaluator:
                 self._programs.module.statements(json.dumps(preamble.statements, separators=(",", ":"))), self._thread
             )
         except ProgramFailed as error:
-            raise _raised(error.failure, masked=masked) from None
+            raise _raised(error, masked=masked) from None
         finally:
             self._take_logs(masked=masked)
 
@@ -69,7 +70,7 @@ class Evaluator:
         try:
             value = self._session.evaluate(self._programs.expression(assignment.program), self._thread)
         except ProgramFailed as error:
-            raise _raised(error.failure, masked=self._run.masks(assignment)) from None
+            raise _raised(error, masked=self._run.masks(assignment)) from None
         finally:
             self._take_logs(masked=self._run.masks(assignment))
         if value.ByteSize() > limits.VALUE_BYTES_MAX:
@@ -131,8 +132,9 @@ class Evaluator:
                     wakeups.wake_all(run, wakeups.watching(key), removes=True)
 
 
-def _raised(failure: Failure, *, masked: bool) -> NodeFailed:
-    if masked:
+def _raised(error: ProgramFailed, *, masked: bool) -> NodeFailed:
+    failure = error.failure
+    if masked or error.is_masked:
         failures.mask(failure)
     return NodeFailed(failure)
 

@@ -5,6 +5,7 @@ from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import external_events
 from konik.statemachine.runs import failures
+from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import node_run_part
@@ -64,6 +65,7 @@ def _record_compensation(at: At, failure: Failure | None) -> None:
         wf_run.compensations_succeeded += 1
     else:
         wf_run.compensations_failed += 1
+        compensations.on_failed(at, failure)
     at.run.save()
     listed = wf_run.compensations
     if len(listed) >= limits.COMPENSATIONS_LISTED_MAX:

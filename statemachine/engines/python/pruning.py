@@ -16,9 +16,11 @@ from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python import retracing, threads, totals, wakeups
 from konik.statemachine.engines.python.host import RunHost
+from konik.statemachine.programs.failures import RAISED
 from konik.statemachine.programs.session import Session
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import guids
+from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.runs.tasks import attempts, queue, task_runs
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys, tables
@@ -46,6 +48,14 @@ def on_thread_end(run: Run, thread: ThreadRun) -> None:
         wakeups.add(run, _unlisted(thread.parent_thread_id, thread.group_position), thread.number)
 
 
+def on_handler_rescued(run: Run, handler: ThreadRun) -> None:
+    """Reverts `on_thread_end`."""
+    if wakeups.contains(run, _unlisted(0, 0), handler.number):
+        wakeups.remove(run, _unlisted(0, 0), handler.number)
+        run.wf_run.handlers_kept -= 1
+        run.save()
+
+
 def _unlisted(parent: int, position: int) -> bytes:
     return threads.group_of(wakeups.UNLISTED, parent, position)
 
@@ -68,6 +78,12 @@ def _on_drop_handlers(context: Context, id: WfRunId) -> None:
     run = wf_runs.find(context, id)
     if run is not None and not _finishes(_drop_handlers(run)):
         context.send(_on_drop_handlers, id)
+
+
+@task_runs.DROP.on_receipt()
+def _on_drop_task(context: Context, id: TaskRunId) -> None:
+    if not _finishes(_drop_task(context, id)):
+        context.send(task_runs.DROP, id)
 
 
 def _finishes(work: Iterator[None]) -> bool:
@@ -125,7 +141,7 @@ def _drop_names(run: Run, thread: ThreadRun) -> None:
     assert plan is not None, "a version is stored for as long as it has NodeRuns"
     names = plan.threads[thread.thread_spec_name]
     session = Session(run.plan.programs.module, RunHost(run))
-    session.rename(thread.number, [*names.variables, *names.spec.temporaries], {})
+    session.rename(thread.number, [*names.variables, *names.spec.temporaries, RAISED], {})
     session.commit()
     for name in names.variables:
         run.context.remove(tables.VARIABLES, run.prefix + tables.variable_part(thread.number, name))
@@ -156,8 +172,16 @@ def _drop_node_run(run: Run, node_run: NodeRun) -> Iterator[None]:
         timers.stop(context, milliseconds(node_run.sleep.maturation_time), key)
     else:
         retracing.drop_child_result(run, node_run)
-        wf_runs.delete_awaited_child(context, node_run)
+        if not _child_owes_compensation(context, node_run):
+            wf_runs.delete_awaited_child(context, node_run)
     context.remove(tables.NODE_RUNS, key)
+
+
+def _child_owes_compensation(context: Context, node_run: NodeRun) -> bool:
+    """A child workflow with a failed compensation outlasts its step, so that an operator can retry that."""
+    if not node_run.wait_for_child_wf.HasField("child_wf_run_id"):
+        return False
+    return compensations.is_owed(context, node_run.wait_for_child_wf.child_wf_run_id)
 
 
 def _members(run: Run, group: NodeRun) -> Iterator[ThreadRun]:
@@ -173,7 +197,7 @@ def _members(run: Run, group: NodeRun) -> Iterator[ThreadRun]:
 
 def _drop_task(context: Context, id: TaskRunId) -> Iterator[None]:
     task = task_runs.find(context, id)
-    if task is None:
+    if task is None or task.task_run.is_failed_compensation:  # A failed compensation stays until it is resolved.
         return
     if task.task_run.status in task_runs.OPEN:  # Only the reminder of a form can outlast its step.
         attempts.forget(task)

@@ -1,16 +1,18 @@
 """Rescuing: threads that have failed at a step resume at that step.
 
 That is sound only if no code has reacted to the failure. A thread that has run an `except` or `finally` block, or a
-compensation, fails at a program node, and is not rescued. A failure travels up through groups and child workflows, so
-a rescue starts at the top of that chain and resumes everything that failed or was aborted below it.
+compensation, fails at a program node, and is not rescued. A failure travels up from handlers, and through groups and
+child workflows, so a rescue starts at the top of that chain and resumes everything that failed or was aborted below it.
 """
 
 from functools import partial
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Repair
-from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
-from konik.statemachine.engines.python import retracing, threads, transitions, wakeups
+from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
+from konik.statemachine import version
+from konik.statemachine.engines.python import pruning, retracing, threads, transitions, wakeups
+from konik.statemachine.engines.python.control import abort, deadline, handler_failures, interrupts
 from konik.statemachine.engines.python.steps import child_wf, group, task
 from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.rejection import Rejection, failed_precondition
@@ -23,15 +25,21 @@ from konik.statemachine.storage import keys
 
 def is_possible(at: At) -> bool:
     """Returns whether a thread that is failing at this node can be rescued later."""
-    return _obstacle(at) is None
+    # A rescue would lose an operator's abort that the failure has overtaken.
+    is_aborted = abort.is_pending(at.thread) and not at.thread.aborted_by_parent
+    return _obstacle(at) is None and not (is_aborted and version.REPEATED_ABORTS.is_active(at.run.context.txn))
 
 
 def _obstacle(at: At) -> str | None:
-    failure, thread = at.node_run.failures[-1], at.thread
-    if at.plan.kind in ("nop", "exit") or failure.failure_name == "VAR_ERROR":
+    failure, handler = at.node_run.failures[-1], handler_failures.origin_of(at)
+    is_handler_rescued = handler is not None and version.HANDLER_FAILURES.is_active(at.run.context.txn)
+    is_code = at.plan.kind == "nop" or (at.plan.kind == "exit" and not is_handler_rescued)
+    if is_code or failure.failure_name == "VAR_ERROR":
         return "the workflow's own code raised the failure, or has already handled or compensated it"
-    if thread.HasField("failed_handler") and at.run.thread(thread.failed_handler).failure == failure:
+    if handler is not None and not is_handler_rescued:
         return "an interrupt handler failed"
+    if handler is not None and not handler.rescuable:
+        return "an interrupt handler raised the failure, or has already handled it"
     if at.node_run.start_multiple_threads.group.unrescuable:
         return "a thread of its group raised a failure, or has already handled or compensated one"
     if at.node_run.wait_for_child_wf.HasField("child_wf_run_id"):
@@ -64,7 +72,9 @@ def _rescue_chain(origin: At, *, skip: bool) -> None:
         chain.append(waiting)
     for at in chain:
         if not at.thread.rescuable:
-            raise _refusal(at, _obstacle(at) or "it was terminated, or its child workflow has changed since")
+            is_aborted = at.thread.aborted and version.REPEATED_ABORTS.is_active(at.run.context.txn)
+            otherwise = "it was aborted" if is_aborted else "it was terminated, or its child workflow has changed since"
+            raise _refusal(at, _obstacle(at) or otherwise)
     if not skip and origin.node_run.wait_for_child_wf.HasField("child_wf_run_id") and child_wf.child_of(origin) is None:
         raise _refusal(origin, "its child workflow was deleted")
     for at in chain:
@@ -90,12 +100,14 @@ def _refusal(at: At, reason: str) -> Rejection:
 
 
 def _origin(at: At) -> At:
-    """Follows a failure down through groups and child workflows to the step at which it began."""
+    """Follows a failure down through handlers, groups and child workflows to the step at which it began."""
     while True:
         members = at.node_run.start_multiple_threads.group
         child = child_wf.child_of(at) if at.node_run.wait_for_child_wf.HasField("child_wf_run_id") else None
         deciding = at.run.active_thread(members.deciding_thread) if members.HasField("deciding_thread") else None
-        if deciding is not None and deciding.status in FAILED:
+        if (handler := _rescued_handler(at)) is not None:
+            at = node_type.current_node(at.run, handler)
+        elif deciding is not None and deciding.status in FAILED:
             at = node_type.current_node(at.run, deciding)
         elif child is not None and child.plan.semantics is PYTHON and child.wf_run.status == ERROR:
             at = node_type.current_node(child, child.threads[0])
@@ -103,12 +115,21 @@ def _origin(at: At) -> At:
             return at
 
 
+def _rescued_handler(at: At) -> ThreadRun | None:
+    """Returns the handler that a rescue of this failed node has to resume too."""
+    return handler_failures.origin_of(at) if version.HANDLER_FAILURES.is_active(at.run.context.txn) else None
+
+
 def _waiting_for(at: At) -> At | None:
     """Returns the node of a Python run that has failed because of this thread. Raises if one has moved on instead."""
     run, thread = at.run, at.thread
+    if thread.type == INTERRUPT:
+        main = node_type.current_node(run, run.threads[0])
+        if main.thread.status not in FAILED or _rescued_handler(main) != thread:
+            is_old = not version.HANDLER_FAILURES.is_active(run.context.txn)
+            raise _refusal(at, "it is an interrupt handler" if is_old else "the run has not ended with its failure")
+        return main
     if thread.number != 0:
-        if thread.type != CHILD:
-            raise _refusal(at, "it is an interrupt handler")
         id = group.node_run_of(run, thread).id
     elif (parent := wf_runs.awaiting_parent(run)) is not None and parent.plan.semantics is PYTHON:
         id = run.wf_run.parent_trigger.waiting_node_run
@@ -129,10 +150,16 @@ def revive(run: Run, thread: ThreadRun) -> None:
 
 def _revive(at: At, *, skip: bool) -> None:
     run, thread, node_run = at.run, at.thread, at.node_run
+    if (handler := _rescued_handler(at)) is not None:
+        revive(run, handler)
     retracing.record_repair(run, node_run, Repair(kind=Repair.SKIP if skip else Repair.RESCUE))
     threads.reopen(run, thread)
     wakeups.wake(run, thread.number)
-    if thread.type == CHILD:
+    if thread.type == INTERRUPT:
+        interrupts.on_handler_rescued(run, thread)
+        pruning.on_handler_rescued(run, thread)
+        deadline.watch(run)
+    elif thread.type == CHILD:
         group_node = group.node_run_of(run, thread)
         group_node.start_multiple_threads.group.failed -= 1
         run.save_node_run(group_node)
@@ -144,6 +171,8 @@ def _revive(at: At, *, skip: bool) -> None:
         transitions.arrive(run, thread, at.plan, partial(task.repeat, earlier=task.task_of(at).task_run))
     else:
         transitions.arrive(run, thread, at.plan)
+    if thread.number == 0:
+        handler_failures.make_next_pending(run)
 
 
 def _skip(at: At) -> None:
@@ -157,7 +186,7 @@ def _wait_again(at: At) -> None:
     """Reopens the NodeRun of a group or a child workflow, because the children refer to it by its position."""
     run, node_run = at.run, at.node_run
     node_run.status = RUNNING
-    for field in ("failures", "error_message", "end_time", "cancellation", "timeout", "deadline"):
+    for field in ("failures", "error_message", "end_time", "cancellation", "children_aborted", "timeout", "deadline"):
         node_run.ClearField(field)
     transitions.admit(at)
     run.save_node_run(node_run)

@@ -23,7 +23,7 @@ from konik.statemachine.engines.python import (
     threads,
     transitions,
 )
-from konik.statemachine.engines.python.control import abort, interrupts, pause, termination
+from konik.statemachine.engines.python.control import abort, deadline, discarding, interrupts, pause, termination
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.engines.python.steps import STEPS, group
 from konik.statemachine.runs import failures, node_type
@@ -68,16 +68,18 @@ def _turn(run: Run, thread: ThreadRun) -> list[int]:
         if thread.status not in FAILED or thread.type != CHILD or not group.is_being_rescued(run, thread):
             return []
         rescue.revive(run, thread)
-    if thread.type == CHILD and not thread.aborted:
-        group_node = group.node_run_of(run, thread)
-        if group_node.start_multiple_threads.group.stopping:
-            abort.abort_thread(run, thread, abort.reason_for_children(group_node), by_parent=True)
+    if thread.type == CHILD:
+        abort.follow_group(run, thread, group.node_run_of(run, thread))
     is_paused = pause.refresh(run, thread)
     if thread.current_node_position == 0 and thread.number == 0 and not is_paused:
         interrupts.on_start(run)
         if run.wf_run.pending_interrupts:  # Handlers need the variables that the code before the first step assigns.
             return [*_move(run, thread), 0]
     handlers = interrupts.start_handlers(run) if thread.number == 0 and not is_paused else []
+    if handlers:
+        deadline.on_handler_start(run)
+    elif is_paused and thread.number == 0:
+        deadline.watch(run)
     if is_paused or interrupts.hold_back(run, thread):
         holds.on_held(node_type.current_node(run, thread))
         return handlers
@@ -126,7 +128,7 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
         if at.plan.kind == "task" and not at.node_run.failures:
             return []
         # A pause or an abort reaches a child workflow through the node that waits for it, so the thread must get there.
-        if at.plan.kind != "run_child_wf" and not backlog.has_fuel(run.context):
+        if at.plan.kind != "run_child_wf" and not backlog.has_fuel(run.context) and not discarding.is_committed(at):
             return [thread.number]
 
 
@@ -163,7 +165,7 @@ def _end(at: At) -> list[int]:
         with evaluator(run, thread.number) as programs:
             programs.forget(list(temporaries))
     (interrupts.on_handler_end if thread.type == INTERRUPT else group.on_member_end)(run, thread)
-    if run.plan.steps_kept:
+    if run.plan.steps_kept and not thread.is_unraised:
         pruning.on_thread_end(run, thread)
     return [thread.parent_thread_id]
 

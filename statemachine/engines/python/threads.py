@@ -110,7 +110,7 @@ def clear_interrupts(run: Run, reason: str, *, keeps: bool = False) -> None:
 def reopen(run: Run, thread: ThreadRun) -> None:
     """Reverts `end` for a thread that has failed."""
     thread.status = RUNNING
-    for field in ("end_time", "error_message", "failure", "rescuable", "aborted", "aborted_by_parent"):
+    for field in ("end_time", "error_message", "failure", "rescuable", "aborted", "aborted_by_parent", "aborted_again"):
         thread.ClearField(field)
     save(run, thread)
     if thread.number == 0:

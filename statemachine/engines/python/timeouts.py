@@ -7,6 +7,7 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import Failure
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python import node_runs, wakeups
+from konik.statemachine.engines.python.control import abort, deadline
 from konik.statemachine.engines.python.steps import STEPS
 from konik.statemachine.engines.python.steps.step import value_of
 from konik.statemachine.runs import failures
@@ -43,12 +44,19 @@ def cancel(at: At, failure: Failure) -> None:
 
     Work outside the run stops at once, even in a pause: a form must not be answered after its timeout.
     """
-    if at.node_run.status in TERMINAL or at.node_run.HasField("cancellation"):
+    if at.node_run.status in TERMINAL:
+        return
+    if at.node_run.HasField("cancellation"):
+        if at.node_run.children_aborted:
+            abort.abort_children_again(at)
+            wakeups.wake(at.run, at.thread.number)
         return
     at.node_run.cancellation.CopyFrom(failure)
     at.run.save_node_run(at.node_run)
     step = STEPS[at.plan.kind]
-    if not step.has_children:
+    if step.has_children:
+        deadline.watch(at.run)  # They may survive this cancellation, and the node has no further timer.
+    else:
         step.cancel(at)
     wakeups.wake(at.run, at.thread.number)
 

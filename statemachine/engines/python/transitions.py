@@ -7,7 +7,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import backlog, migration, node_runs, pruning, retracing, threads, timeouts
-from konik.statemachine.engines.python.control import abort
+from konik.statemachine.engines.python.control import abort, discarding, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.steps import STEPS
 from konik.statemachine.plan.compiled import NodePlan
@@ -21,7 +21,10 @@ from konik.statemachine.runs.wf_runs import Run
 
 def leave(at: At, output: VariableValue | None) -> None:
     """Continues after a step that has succeeded."""
-    _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None)
+    clause = None
+    if at.thread.HasField("pending_failure") and handler_failures.is_pending(at.run, at.thread):
+        clause = handler_failures.clause_for(at, is_cleanup=abort.is_cleanup(at))
+    _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause)
 
 
 def recover(at: At) -> bool:
@@ -30,12 +33,16 @@ def recover(at: At) -> bool:
     sink = _failure_sink(at.run, at.thread, at.plan, failure)
     if sink is None:
         return False
-    caught = Failure()
+    _catch(at, sink)
+    return True
+
+
+def _catch(at: At, sink: str) -> None:
+    failure, caught = at.node_run.failures[-1], Failure()
     caught.CopyFrom(failure)
     failure.was_properly_handled = True
     at.run.save_node_run(at.node_run)
     _continue_at(at.run, at.thread, sink, None, caught)
-    return True
 
 
 def fail(at: At, failure: Failure) -> None:
@@ -43,8 +50,13 @@ def fail(at: At, failure: Failure) -> None:
     was_pending = failure == at.thread.pending_failure
     node_runs.fail(at, failure)
     if was_pending:
+        is_of_handler = handler_failures.is_pending(at.run, at.thread)
         at.thread.ClearField("pending_failure")
         threads.save(at.run, at.thread)
+        if is_of_handler:
+            handler_failures.on_raised(at.run)
+        if at.thread.number == 0:
+            handler_failures.make_next_pending(at.run)
 
 
 def _failure_sink(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> str | None:
@@ -61,17 +73,25 @@ def _failure_sink(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure)
         )
 
 
-def _continue_at(run: Run, thread: ThreadRun, name: str, output: VariableValue | None, caught: Failure | None) -> None:
+def _continue_at(
+    run: Run,
+    thread: ThreadRun,
+    name: str,
+    output: VariableValue | None,
+    caught: Failure | None,
+    clause: str | None = None,
+) -> None:
     """Runs the programs from node `name` on, until the thread stands at a new NodeRun.
 
     The programs read the last step's `output`, or the failure that was `caught`. Each round is one session, which ends
-    in one of three ways:
+    in one of four ways:
 
     * It reaches a step. The step starts while the evaluator is still open, with new fuel, so that its arguments use the
       heap that is already loaded.
     * It reaches a step at which the run migrates. The evaluator belongs to the old version, so it is committed first.
       The new version's step starts with an evaluator of its own.
     * A program fails. Its writes stay, as in Python, and the next round continues at the matching failure edge.
+    * It is about to leave the `try` body of `clause`, which is to catch the pending failure. That is raised now.
 
     A failure that is caught needs no NodeRun, so `try` in a loop does not fill the history. The program gets one only
     if something must be stored: its log lines, a failure that ends the thread, or the position of a thread whose tenant
@@ -81,7 +101,9 @@ def _continue_at(run: Run, thread: ThreadRun, name: str, output: VariableValue |
     while True:
         with evaluator(run, thread.number) as programs:
             programs.host.step_output, programs.host.failure = output, caught
-            node, failure = _session(run, thread, programs, nodes[name])
+            node, failure = _session(run, thread, programs, nodes[name], clause)
+            if clause is not None and failure is None and _has_left(run, thread, clause, node):
+                break
             target = None
             if failure is None and run.migration is not None:
                 target = migration.target_of(run, thread, node, programs.logs.append, programs.has_record_keys)
@@ -104,15 +126,25 @@ def _continue_at(run: Run, thread: ThreadRun, name: str, output: VariableValue |
             return
         run.context.fuel += limits.FUEL_PER_WAKEUP
         failures.shorten(failure)
-        name, output, caught = sink, None, failure
+        name, output, caught, clause = sink, None, failure, None
+    assert clause is not None
+    at = _enter(run, thread, nodes[clause])
+    fail(at, thread.pending_failure)
+    _catch(at, clause)
 
 
-def _session(run: Run, thread: ThreadRun, programs: Evaluator, node: NodePlan) -> tuple[NodePlan, Failure | None]:
-    """Runs consecutive programs. Returns the next step, or the program that has failed with its failure."""
+def _has_left(run: Run, thread: ThreadRun, clause: str, node: NodePlan) -> bool:
+    return not run.plan.programs.clauses[thread.thread_spec_name].guards(clause, node.name)
+
+
+def _session(
+    run: Run, thread: ThreadRun, programs: Evaluator, node: NodePlan, clause: str | None
+) -> tuple[NodePlan, Failure | None]:
+    """Runs consecutive programs. Returns the node at which they stop, and its failure if it is one that has failed."""
     nodes, logger = run.thread_plan(thread).nodes, None
-    while node.kind == "nop":
+    while node.kind == "nop" and (clause is None or not _has_left(run, thread, clause, node)):
         try:
-            following = nodes[programs.run(node)]
+            following = nodes[programs.run(node, thread.aborted and discarding.is_discarded(run, thread))]
         except NodeFailed as error:
             return node, error.failure
         if logger is None and programs.logs:

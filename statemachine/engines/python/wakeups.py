@@ -43,6 +43,8 @@ BEATEN: Final = keys.PART_THREAD_SET + b"\x53"
 """Threads that have an event, and wait until the thread of the parent run that waits for them has moved."""
 IN_REVIEW: Final = keys.PART_THREAD_SET + b"\x52"
 """Thread 0, while a message is on its way that checks whether the run is stuck. Never woken."""
+UNRAISED: Final = keys.PART_THREAD_SET + b"\x80"
+"""Interrupt handlers whose failures thread 0 has yet to raise, in the order in which they failed. Never woken."""
 
 
 def add(run: Run, threads: bytes, number: int) -> None:
@@ -61,6 +63,12 @@ def first(run: Run, threads: bytes) -> int | None:
     prefix = run.prefix + threads
     found = run.context.txn.first(prefix, keys.after(prefix))
     return None if found is None else last_number(found[0])
+
+
+def remove_first(run: Run, threads: bytes) -> None:
+    prefix = run.prefix + threads
+    if (found := run.context.txn.first(prefix, keys.after(prefix))) is not None:
+        run.context.txn.delete(found[0])
 
 
 def watching(heap_key: bytes) -> bytes:

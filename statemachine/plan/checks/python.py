@@ -38,6 +38,10 @@ def check_python(spec: WfSpec, definitions: Definitions, active: int) -> None:
         with within(f"ThreadSpec {scope.name} invalid"):
             _check_names(scope.thread)
             _check_interrupts(scope)
+            if scope.thread.HasField("deadline"):
+                if scope.name != spec.entrypoint_thread_name:
+                    raise invalid("Only the entrypoint thread can have a deadline")
+                _check_assignments(Node(deadline=scope.thread.deadline), programs)
             if sum(node.HasField("entrypoint") for node in scope.thread.nodes.values()) != 1:
                 raise invalid("A thread needs exactly one ENTRYPOINT node")
             for name, node in sorted(scope.thread.nodes.items()):

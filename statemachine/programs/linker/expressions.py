@@ -306,7 +306,7 @@ def _caught(linking: Linking) -> Code:
 
     def convert(frame: Frame) -> Value:
         failure = frame.runtime.host.caught(frame.thread)
-        return None if failure is None else failures.from_failure(frame.runtime, failure)
+        return None if failure is None else failures.caught(frame.runtime, failure)
 
     return convert
 

@@ -6,11 +6,12 @@ arguments into the failure's content. A worker does not, so a message that may s
 
 import json
 import math
+import re
 from typing import Final
 
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.programs.errors import Error, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
@@ -20,6 +21,8 @@ _LENGTH_MAX: Final = limits.CAUSE_BYTES_MAX // 2
 """The engine drops larger content from a cause."""
 _LOST: Final = "args"
 """The content of a failure whose arguments could not be kept."""
+_ERRNO: Final = re.compile(r"\[Errno (-?[0-9]{1,10})\] (.*)", re.DOTALL)
+_FILE_NAME: Final = re.compile(r""": b?['"]""")
 
 
 def attach(meter: Meter, error: Error, failure: Failure) -> None:
@@ -59,8 +62,16 @@ def known_arguments(meter: Meter, error: Error) -> list[Value] | None:
     if "KeyError" in error.classes:
         is_simple = len(text) > 1 and text[0] == text[-1] == "'" and "\\" not in text
         return [text[1:-1]] if is_simple else None
+    if "OSError" in error.classes and version.ERRNO_ARGUMENTS.is_in(meter.language) and (match := _ERRNO.match(text)):
+        return [int(match[1]), _without_file_names(match[2])]
     is_number = not text.strip("0123456789.-")
     return None if is_number or text[0] + text[-1] in ("()", "[]", "{}") or text.startswith("[Errno ") else [text]
+
+
+def _without_file_names(text: str) -> str:
+    """The text of an OSError ends with the `repr` of its file names, which are not among its `args`."""
+    found = _FILE_NAME.search(text) if text.endswith(("'", '"')) else None
+    return text if found is None else text[: found.start()]
 
 
 def arguments_of(meter: Meter, error: Error) -> list[Value]:

@@ -148,7 +148,7 @@ class Heap:
                 stored[added] = self._codec.added_field(class_id, added, loaded(value.extra), self._meter)
             value.fields = {field: stored[field] for field in value.cls.fields}
         elif kind is Error:
-            value.classes = tuple(content[0])
+            value.classes, value.is_masked = tuple(content[0]), len(content) > 2
             value.cause, value.content, value.failure, *value.arguments = self._values(content[1])
         elif isinstance(value, Sequence):
             value.items = self._restore_items(address, layout, content)
@@ -252,7 +252,7 @@ class Heap:
             content = [value.cls.id, list(value.fields), self._items([value.extra, *value.fields.values()], references)]
         elif isinstance(value, Error):
             values = [value.cause, value.content, value.failure, *value.arguments]
-            content = [value.classes, self._items(values, references)]
+            content = [value.classes, self._items(values, references), *(["masked"] if value.is_masked else [])]
         elif isinstance(value, Sequence):
             layout, content = self._store_collection(address, value.items, None, references)
         elif isinstance(value, HashTable):

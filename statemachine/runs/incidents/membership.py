@@ -9,7 +9,7 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.incidents import patterns, records, steps
+from konik.statemachine.runs.incidents import compensations, patterns, records, steps
 from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
@@ -50,18 +50,17 @@ def _on_task_run_changed(context: Context, id: TaskRunId) -> None:
     if run is None:
         return
     task_run, cause = context.load(TASK_RUNS, task_run_key(context.tenant, id)), keys.rare_text(id.task_guid)
+    if task_run is not None and task_run.is_failed_compensation:
+        compensations.review(run, task_runs.Task(context, task_run_key(context.tenant, id), task_run))
     attempt = steps.retried_attempt(task_run)
     # A form's reminder is a task too, but the WfRun does not wait for it.
     if task_run is None or attempt is None or not task_run.source.HasField("task_node"):
         records.leave(context, run.prefix, cause)
         return
-    source = task_run.source.task_node.node_run_id
-    node_run = run.find_node_run(source.thread_run_number, source.position)
-    assert node_run is not None, "an open TaskRun without its NodeRun"
     error, error_class = steps.error_of(attempt, run.wf_run), next(iter(attempt.error.classes), "")
     member = IncidentRun(wf_run_id=id.wf_run_id, error=patterns.excerpt(error))
     set_timestamp(member.time, context.now_ms)
-    incident = _incident(run, Incident.RETRYING, steps.describe(context, node_run), error, error_class)
+    incident = _incident(run, Incident.RETRYING, steps.describe_task(context, task_run), error, error_class)
     records.join(context, cause, incident, member)
 
 

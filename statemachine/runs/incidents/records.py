@@ -3,7 +3,7 @@
 An incident exists while it has WfRuns. Like an index, it belongs to the log and changes in its WfRuns' transactions.
 Each WfRun records which incidents it is in and why, so leaving one needs no search:
 
-    cause (the WfRun's failure, or one retried task) ──► membership ──► entry in the incident's list, and its counts
+    cause (the WfRun's failure, or one task) ──► membership ──► entry in the incident's list, and its counts
 
 A WfRun with many retried tasks has many causes, but one membership for each incident.
 """
@@ -135,4 +135,5 @@ def _id(incident: Incident) -> str:
     """A step with a name is identified without its place, so that an incident spans versions in which lines moved."""
     step: Step = incident.step
     parts = (incident.wf_spec_name, incident.state, step.kind, step.name or step.place, incident.pattern)
-    return sha256("\0".join(map(str, parts)).encode()).hexdigest()[:_ID_DIGITS]
+    undo = ("undo",) if step.is_failed_compensation else ()
+    return sha256("\0".join(map(str, (*parts, *undo))).encode()).hexdigest()[:_ID_DIGITS]

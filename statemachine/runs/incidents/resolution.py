@@ -8,18 +8,18 @@ from itertools import islice
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.incidents_pb2 import IncidentRun, ResolveIncidentRequest
-from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentOutcome
-from konik.statemachine import limits, messages
+from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentMembership, IncidentOutcome
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.incidents import membership, records
+from konik.statemachine.runs.incidents import compensations, membership, records, steps
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
-from konik.statemachine.storage.tables import BULK_JOBS, INCIDENT_MEMBERSHIPS, bulk_job_key
+from konik.statemachine.storage.tables import BULK_JOBS, INCIDENT_MEMBERSHIPS, INCIDENTS, bulk_job_key
 
 
 def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
@@ -55,6 +55,12 @@ def _on_action(context: Context, action: IncidentAction) -> None:
     joined = None if run is None else context.load(INCIDENT_MEMBERSHIPS, records.membership_key(run.prefix, request.id))
     if run is None or joined is None or joined.entry != action.entry:
         outcome.skipped = True
+    elif _is_of_compensations(context, joined):
+        if request.action == ResolveIncidentRequest.RESCUE and not joined.rescuable:
+            raise failed_precondition(
+                "its compensation could not start, so there is no call to repeat; undo it by hand"
+            )
+        context.send(compensations.act, action)
     elif records.incident_of(context, run.prefix, membership.FAILURE) != request.id:
         if is_abort:
             _abort(run, request.reason)
@@ -65,6 +71,11 @@ def _on_action(context: Context, action: IncidentAction) -> None:
     else:
         engine_of(run.plan).rescue(run, None, skip=request.action == ResolveIncidentRequest.SKIP)
     context.send(_on_outcome, outcome)
+
+
+def _is_of_compensations(context: Context, joined: IncidentMembership) -> bool:
+    incident = context.load(INCIDENTS, joined.incident)
+    return incident is not None and incident.step.is_failed_compensation
 
 
 def _retry_now(run: Run, incident: str) -> None:
@@ -85,9 +96,15 @@ def _on_retry_now(context: Context, id: TaskRunId) -> None:
 def _abort(run: Run, reason: str) -> None:
     if run.wf_run.status in TERMINAL:
         raise failed_precondition("the run has already ended; its task stops after its last attempt")
-    if run.threads[0].aborted:
+    if run.threads[0].aborted and not _has_survived_abort(run):
         raise failed_precondition("the run is already aborted and is cleaning up; terminate it to stop that too")
     engine_of(run.plan).abort(run, reason)
+
+
+def _has_survived_abort(run: Run) -> bool:
+    if not version.REPEATED_ABORTS.is_active(run.context.txn):
+        return False
+    return not any(run.node_plan(each).node.shielded for each in steps.waiting(run.context, run.wf_run))
 
 
 @messages.on("RecordOutcomeOfIncidentAction", IncidentOutcome)

@@ -4,14 +4,15 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
-from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_TIMEOUT
+from konik.api.pb.enums_pb2 import TASK_EXCEPTION, TASK_FAILED, TASK_TIMEOUT
 from konik.api.pb.incidents_pb2 import Step
 from konik.api.pb.node_run_pb2 import NodeRun, WaitForThreadsRun
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.names import TECHNICAL_FAILURES
+from konik.statemachine.plan.compiled import ThreadPlan
 from konik.statemachine.runs.tasks import history
 from konik.statemachine.runs.tasks.task_runs import OPEN, RETRIED
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
@@ -21,6 +22,7 @@ from konik.statemachine.storage.tables import (
     NODE_RUNS,
     TASK_RUNS,
     inactive_thread_run_part,
+    node_run_key,
     node_run_part,
     task_run_key,
     wf_spec_key,
@@ -76,7 +78,7 @@ def failed(reader: Reader, wf_run: WfRun) -> NodeRun | None:
     origin = None
     while thread is not None and (last := _current(reader, wf_run, thread)) is not None:
         origin = _first_raised(reader, last)
-        thread = _failed_child(reader, wf_run, thread, origin)
+        thread = _failed_handler(reader, wf_run, thread, origin) or _failed_child(reader, wf_run, thread, origin)
     return origin
 
 
@@ -91,9 +93,26 @@ def _first_raised(reader: Reader, last: NodeRun) -> NodeRun:
             break
         if earlier.failures and not earlier.HasField("entrypoint"):
             raised = earlier.failures[-1]
-            if (raised.failure_name, raised.place) == (failure.failure_name, failure.place):
+            is_same = (raised.failure_name, raised.place) == (failure.failure_name, failure.place)
+            if is_same and not _is_compensation(reader, earlier):
                 return earlier
     return last
+
+
+def _is_compensation(reader: Reader, node_run: NodeRun) -> bool:
+    """In `undo(put_back, take(amount))`, both tasks have the same place."""
+    is_active = version.COMPENSATION_INCIDENTS.is_active(reader.txn)
+    return is_active and _thread_plan(reader, node_run).nodes[node_run.node_name].node.compensates
+
+
+def _failed_handler(reader: Reader, wf_run: WfRun, thread: ThreadRun, node_run: NodeRun) -> ThreadRun | None:
+    """Returns the interrupt handler whose failure has become that of the NodeRun, or None."""
+    if not (thread.HasField("failed_handler") and node_run.failures and version.HANDLER_FAILURES.is_active(reader.txn)):
+        return None
+    handler, raised = _thread(reader, wf_run, thread.failed_handler), node_run.failures[-1]
+    if handler is None or (handler.failure.message, handler.failure.place) != (raised.message, raised.place):
+        return None
+    return handler
 
 
 def _failed_child(reader: Reader, wf_run: WfRun, thread: ThreadRun, node_run: NodeRun) -> ThreadRun | None:
@@ -159,6 +178,15 @@ def error_of(attempt: TaskAttempt, wf_run: WfRun) -> str:
     return ": ".join(filter(None, (*error.classes[:1], text))) or "failed"
 
 
+def final_error_of(task_run: TaskRun, wf_run: WfRun) -> tuple[str, str]:
+    """Returns the class and the message of the error with which a TaskRun has ended."""
+    attempt = task_run.attempts[-1]
+    if attempt.status != TASK_EXCEPTION:
+        return next(iter(attempt.error.classes), ""), error_of(attempt, wf_run)
+    raised = attempt.exception
+    return raised.name, ": ".join(filter(None, (raised.name, "*****" if wf_run.masked else raised.message)))
+
+
 def failure_of(reader: Reader, wf_run: WfRun, origin: NodeRun) -> tuple[str, str]:
     """Returns the class and the message of a failed WfRun's error. It never reads `Failure.text`, which is unmasked.
 
@@ -181,11 +209,23 @@ def failure_of(reader: Reader, wf_run: WfRun, origin: NodeRun) -> tuple[str, str
     return failure.failure_name, ": ".join(filter(None, (failure.failure_name, message)))
 
 
-def describe(reader: Reader, node_run: NodeRun) -> Step:
-    """Returns the step that a NodeRun visits. The place of failed code is that of its `raise`."""
+def _thread_plan(reader: Reader, node_run: NodeRun) -> ThreadPlan:
     plan = reader.plan(wf_spec_key(reader.tenant, node_run.wf_spec_id))
     assert plan is not None, "the WfSpec of a NodeRun is gone"
-    planned = plan.threads[node_run.thread_spec_name].nodes[node_run.node_name]
+    return plan.threads[node_run.thread_spec_name]
+
+
+def describe_task(reader: Reader, task_run: TaskRun) -> Step:
+    """Returns the step that has called a task. A failed compensation can outlast its NodeRun, and then has no place."""
+    node_run = reader.load(NODE_RUNS, node_run_key(reader.tenant, task_run.source.task_node.node_run_id))
+    name = task_run.task_def_id.name
+    return Step(kind=Step.TASK, name=name, label=name) if node_run is None else describe(reader, node_run)
+
+
+def describe(reader: Reader, node_run: NodeRun) -> Step:
+    """Returns the step that a NodeRun visits. The place of failed code is that of its `raise`."""
+    thread = _thread_plan(reader, node_run)
+    planned = thread.nodes[node_run.node_name]
     step, node = Step(kind=_KINDS.get(planned.kind, Step.CODE), place=next(iter(planned.places), "")), planned.node
     match planned.kind:
         case "task":
@@ -200,7 +240,7 @@ def describe(reader: Reader, node_run: NodeRun) -> Step:
         case "run_child_wf":
             step.name = node.run_child_wf.wf_spec_name
         case "wait_for_child_wf":
-            source = plan.threads[node_run.thread_spec_name].nodes.get(node.wait_for_child_wf.child_wf_run_source_node)
+            source = thread.nodes.get(node.wait_for_child_wf.child_wf_run_source_node)
             step.name = "" if source is None else source.node.run_child_wf.wf_spec_name
     if step.kind == Step.CODE and node_run.failures and node_run.failures[-1].place:
         step.place = node_run.failures[-1].place

@@ -205,6 +205,9 @@ def find(context: Context, id: TaskRunId) -> Task | None:
     return None if task_run is None else Task(context, key, task_run)
 
 
+DROP: Final = messages.MessageKind("DropTaskRun", TaskRunId)
+"""Deletes a finished TaskRun that has outlasted its NodeRun."""
+
 REVIEW_INCIDENT: Final = messages.MessageKind("ReviewIncidentOfTaskRun", TaskRunId)
 
 

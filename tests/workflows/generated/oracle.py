@@ -10,7 +10,7 @@ import functools
 import math
 import sys
 import types
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -56,7 +56,7 @@ class Thread:
 class World:
     def __init__(self, disturbance):
         self.disturbance, self.calls, self.threads, self.now_s, self.handler = disturbance, [], [], 0.0, None
-        self.calls_in_children = set()
+        self.calls_in_children, self.steps = set(), 0
 
     # Cancellation
 
@@ -64,14 +64,15 @@ class World:
         thread = self.threads[index]
         if thread.is_shielded or thread.cancellation or thread is self.threads[-1]:
             thread.pending = thread.pending or error
+            if isinstance(error, Aborted) and thread.cancellation and thread is not self.threads[-1]:
+                self.abort(index + 1, str(error))
         else:
             thread.cancellation = error
             self.abort(index + 1, str(error))
 
     def abort(self, index, reason):
-        if not self.threads[index].was_aborted:
-            self.threads[index].was_aborted = True
-            self.cancel(index, Aborted(reason))
+        self.threads[index].was_aborted = True
+        self.cancel(index, Aborted(reason))
 
     def disturb(self):
         disturbance, self.disturbance = self.disturbance, None
@@ -95,6 +96,7 @@ class World:
     def arrive(self):
         """A step is about to start."""
         self.raise_pending()
+        self.steps += 1
         if self.threads[-1].deadline_s <= self.now_s:
             raise DeadlineReached
 
@@ -117,13 +119,15 @@ class World:
                 return False
 
     @contextmanager
-    def thread(self, is_branch):
+    def thread(self, is_branch, is_last=True):
         parent = self.threads[-1] if self.threads else None
         self.threads.append(thread := Thread(not is_branch))
         try:
             yield
-            if parent is None and thread.pending:
+            if thread.pending and (parent is None or thread.compensations):
                 raise thread.pending
+            if is_branch and thread.was_aborted and thread.compensations and not is_last:
+                raise Aborted
             if is_branch:
                 parent.compensations += thread.compensations
         except BaseException:
@@ -202,11 +206,11 @@ def each_branch(items, body):
     """A parallel loop with `limit=1`."""
     world.arrive()
     results, thread = [], world.threads[-1]
-    for item in items:
+    for number, item in enumerate(items := list(items), 1):
         if thread.cancellation:
             error, thread.cancellation = thread.cancellation, None
             raise error
-        with world.thread(is_branch=True):
+        with world.thread(is_branch=True, is_last=number == len(items)):
             results.append(body(item))
     world.finish_step()
     return results
@@ -259,6 +263,20 @@ def shield():
         thread.is_shielded, thread.deadlines_s = before
 
 
+@contextmanager
+def guarded(caught):
+    """The body of a `try`. A handler's exception that it catches is raised at its end, if no step has raised it."""
+    thread, steps = world.threads[-1], world.steps
+    yield
+    is_handlers = len(world.threads) == 1 and isinstance(thread.pending, Exception)
+    if is_handlers and isinstance(thread.pending, caught) and world.steps > steps:
+        world.raise_pending()
+
+
+def cleanup_if(error):
+    return shield() if isinstance(error, Aborted | DeadlineReached) else nullcontext()
+
+
 def undo(compensation, *arguments):
     world.threads[-1].compensations.append(lambda: compensation(*arguments))
 
@@ -271,13 +289,20 @@ def interrupt(event):
 
 
 class Instrument(ast.NodeTransformer):
-    """Makes `finally` clauses and parallel loops visible to the functions above, and drops the SDK's import."""
+    """Makes the parts of `try` and parallel loops visible to the functions above, and drops the SDK's import."""
 
     def visit_ImportFrom(self, node):
         return None if node.module.startswith(("konik", "tests")) else node
 
     def visit_Try(self, node):
         self.generic_visit(node)
+        for handler in node.handlers:
+            (block,) = ast.parse("with cleanup_if(sys.exception()): pass").body
+            block.body, handler.body = handler.body, [block]
+        if node.handlers:
+            caught = ", ".join(ast.unparse(each.type) if each.type else "BaseException" for each in node.handlers)
+            (block,) = ast.parse(f"with guarded(({caught},)): pass").body
+            block.body, node.body = node.body, [block]
         if node.finalbody:
             (block,) = ast.parse("with shield(): pass").body
             block.body, node.finalbody = node.finalbody, [block]

@@ -1,50 +1,129 @@
-"""Aborting: `Aborted` becomes pending in a thread, which raises it once, at an unshielded step."""
+"""Aborting: `Aborted` becomes pending in a thread, which raises it once, at the next step outside clean-up.
+
+Aborts that arrive before the thread has raised the first one count as one. A later one is raised again, because code
+can catch an abort, or lose it to an exception in its clean-up.
+"""
 
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import version
 from konik.statemachine.engines.python import threads, wakeups
 from konik.statemachine.engines.python.control import interrupts, pause
-from konik.statemachine.runs import failures
+from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.values.expressions.evaluate import evaluate
 
 
 def abort_run(run: Run, reason: str, *, by_parent: bool = False) -> None:
-    """Aborts thread 0 and the interrupt handlers."""
+    """Aborts the interrupt handlers, and then thread 0."""
     main = run.threads[0]
-    if main.status in TERMINAL or main.aborted:
+    if main.status in TERMINAL or _ignores_abort(run, main):
         return
     threads.clear_interrupts(run, "the run was aborted before it handled the event")
-    run.wake_callers()  # Requests that were queued get no reply.
-    for number in (*interrupts.handlers(run), 0):
-        abort_thread(run, run.thread(number), reason, by_parent=by_parent or number != 0)
-        wakeups.wake(run, number)
+    abort_handlers(run, reason)
+    abort_thread(run, main, reason, by_parent=by_parent)
+    wakeups.wake(run, 0)
     wakeups.wake_all(run, wakeups.INTERRUPTED, removes=True)
+
+
+def abort_handlers(run: Run, reason: str) -> None:
+    """Aborts the running interrupt handlers, after the caller has dropped the queued ones."""
+    run.wake_callers()  # Requests that were queued get no reply.
+    for number in interrupts.handlers(run):
+        abort_thread(run, run.thread(number), reason, by_parent=True)
+        wakeups.wake(run, number)
+
+
+def follow_group(run: Run, member: ThreadRun, group_node: NodeRun) -> None:
+    """Aborts a member if its group has asked for that since the member's last turn."""
+    group = group_node.start_multiple_threads.group
+    if group.stopping and (not member.aborted or member.repeated_stops < group.repeated_stops):
+        member.repeated_stops = group.repeated_stops
+        abort_thread(run, member, reason_for_children(group_node), by_parent=True)
 
 
 def abort_thread(run: Run, thread: ThreadRun, reason: str, *, by_parent: bool) -> None:
     """A paused thread is resumed, because it has to run its cleanup."""
-    if thread.aborted:
+    if _ignores_abort(run, thread):
         return
-    thread.aborted, thread.aborted_by_parent = True, by_parent
-    thread.pending_failure.CopyFrom(failures.aborted(reason))
-    failures.shorten(thread.pending_failure)
+    if is_pending(thread):
+        thread.aborted_by_parent &= by_parent
+    else:
+        _make_pending(run, thread, failures.aborted(reason))
+        thread.aborted_by_parent = by_parent
+    thread.aborted, thread.aborted_again = True, thread.aborted
     threads.save(run, thread)
+    if version.REPEATED_ABORTS.is_active(run.context.txn):
+        abort_children_again(node_type.current_node(run, thread))
     pause.resume(run, thread)
+
+
+def _ignores_abort(run: Run, thread: ThreadRun) -> bool:
+    return thread.aborted and not version.REPEATED_ABORTS.is_active(run.context.txn)
+
+
+def _make_pending(run: Run, thread: ThreadRun, abort: Failure) -> None:
+    """An abort goes before the failure of a handler, also at a step that this failure is already cancelling."""
+    failures.shorten(abort)
+    if thread.HasField("pending_failure") and version.HANDLER_FAILURES.is_active(run.context.txn):
+        node_run = run.node_run(thread)
+        if node_run.cancellation == thread.pending_failure:
+            node_run.cancellation.CopyFrom(abort)
+            run.save_node_run(node_run)
+    thread.pending_failure.CopyFrom(abort)
+
+
+def is_pending(thread: ThreadRun) -> bool:
+    """Returns whether the thread has yet to raise an abort."""
+    return thread.aborted and _is_abort(thread.pending_failure)
 
 
 def due_at(at: At) -> Failure | None:
     """Returns the thread's pending failure if it is to be raised at this node.
 
     A thread or child workflow that reaches its EXIT has done its work. Its parent gets the result and can compensate
-    it, so the parent's abort is not raised there.
+    it, so the parent's abort is not raised there. `discarding.py` has the exceptions.
     """
     thread = at.thread
-    if not thread.HasField("pending_failure") or at.plan.node.shielded or at.plan.kind == "entrypoint":
+    if not thread.HasField("pending_failure") or at.plan.kind == "entrypoint" or is_cleanup(at):
         return None
     if at.plan.kind == "exit" and thread.aborted_by_parent and _is_abort(thread.pending_failure):
         return None
     return thread.pending_failure
+
+
+def is_cleanup(at: At) -> bool:
+    """Returns whether the step is a compensation, in `finally`, or in an `except` clause that caught a cancellation."""
+    node, programs = at.plan.node, at.run.plan.programs
+    if node.shielded:
+        return True
+    if node.HasField("shielded_if"):
+        try:
+            return evaluate(node.shielded_if, Scope(at.run, at.thread)).bool
+        except failures.NODE_ERRORS:
+            return False
+    # An older WfSpec does not mark its clauses, and its code relies on being aborted only once.
+    if at.thread.aborted_again and not version.MARKED_CLEANUP.is_in(programs.module.definitions.language):
+        return at.plan.name in programs.clauses[at.thread.thread_spec_name].after_abort
+    return False
+
+
+def is_new_for_children(at: At) -> bool:
+    """Returns whether the node's threads or child workflow have yet to get its cancellation. Notes that they get it."""
+    if not version.REPEATED_ABORTS.is_active(at.run.context.txn) or at.node_run.children_aborted:
+        return False
+    at.node_run.children_aborted = True
+    at.run.save_node_run(at.node_run)
+    return True
+
+
+def abort_children_again(at: At) -> None:
+    """Passes a further cancellation on at the thread's next turn. Its children may have survived the first one."""
+    if at.node_run.children_aborted and not is_cleanup(at):
+        at.node_run.children_aborted = False
+        at.run.save_node_run(at.node_run)
 
 
 def reason_for_children(node_run: NodeRun) -> str:

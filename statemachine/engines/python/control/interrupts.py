@@ -12,6 +12,7 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.wf_run_pb2 import INTERRUPT, Interrupted, ThreadHaltReason, ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python import threads, turns, wakeups
+from konik.statemachine.engines.python.control import handler_failures
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key
@@ -72,10 +73,7 @@ def start_handlers(run: Run) -> list[int]:
         handler.interrupt_trigger_id.CopyFrom(queue[0].external_event_id)
         if _replies(run, handler):
             _link_request(run, handler)
-        if handler.thread_spec_name in run.plan.concurrent_handlers:
-            run.wf_run.concurrent_handlers.append(handler.number)
-        else:
-            main.halt_reasons.append(_reason(handler))
+        _register(run, handler)
         started.append(handler.number)
         del queue[0]
     return started
@@ -125,22 +123,29 @@ def hold_back(run: Run, thread: ThreadRun) -> bool:
 
 
 def on_handler_end(run: Run, handler: ThreadRun) -> None:
-    """Makes the handler's failure pending in thread 0, unless an abort or an earlier failure is.
-
-    The failure of a request's handler is the reply, and only its caller gets it.
-    """
-    main = run.threads[0]
+    """Passes the handler's failure to thread 0. That of a request's handler is the reply, for its caller alone."""
     if handler.number in run.wf_run.concurrent_handlers:
         run.wf_run.concurrent_handlers.remove(handler.number)
     else:
-        main.halt_reasons.remove(_reason(handler))
-    has_failed = handler.HasField("failure") and not handler.aborted
-    if has_failed and not main.HasField("pending_failure") and not _replies(run, handler):
-        main.pending_failure.CopyFrom(handler.failure)
-        main.failed_handler = handler.number
+        run.threads[0].halt_reasons.remove(_reason(handler))
+    if handler.HasField("failure") and not handler.aborted and not _replies(run, handler):
+        handler_failures.add(run, handler)
     run.save()
     if not holding(run):
         wakeups.wake_all(run, wakeups.INTERRUPTED, removes=True)
+
+
+def on_handler_rescued(run: Run, handler: ThreadRun) -> None:
+    """Reverts `on_handler_end`."""
+    _register(run, handler)
+    run.save()
+
+
+def _register(run: Run, handler: ThreadRun) -> None:
+    if handler.thread_spec_name in run.plan.concurrent_handlers:
+        run.wf_run.concurrent_handlers.append(handler.number)
+    else:
+        run.threads[0].halt_reasons.append(_reason(handler))
 
 
 def _reason(handler: ThreadRun) -> ThreadHaltReason:

@@ -1,9 +1,9 @@
 """RUN_CHILD_WF and WAIT_FOR_CHILD_WF. Unless the child is detached, the second directly follows the first."""
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python import retracing, wakeups
-from konik.statemachine.engines.python.control import abort
+from konik.statemachine.engines.python.control import abort, discarding
 from konik.statemachine.engines.python.steps.step import StepType
 from konik.statemachine.runs import indexed_inputs, wf_runs
 from konik.statemachine.runs.engine import engine_of
@@ -65,6 +65,8 @@ def _has_completed(at: At) -> bool:
     child = child_of(at)
     if child is not None and at.run.plan.entrypoint.interrupts:
         wakeups.wake_all(child, wakeups.BEATEN, removes=True)
+    if child is not None and discarding.reopen_child(at, child):
+        return False
     if child is not None and child.wf_run.status in FAILED:
         if at.node_run.HasField("cancellation") and child.threads[0].aborted:
             return False
@@ -82,7 +84,8 @@ def _abort(at: At) -> bool:
     child = child_of(at)
     if child is None:
         return True
-    engine_of(child.plan).abort(child, abort.reason_for_children(at.node_run), by_parent=True)
+    if abort.is_new_for_children(at) or not version.REPEATED_ABORTS.is_active(at.run.context.txn):
+        engine_of(child.plan).abort(child, abort.reason_for_children(at.node_run), by_parent=True)
     return child.wf_run.status in TERMINAL
 
 

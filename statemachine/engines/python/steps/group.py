@@ -10,6 +10,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import threads, wakeups
+from konik.statemachine.engines.python.control import abort
 from konik.statemachine.engines.python.steps.step import StepType, optional_int
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
@@ -104,8 +105,12 @@ def _winner(at: At) -> VariableValue | None:
 
 
 def _cancel(at: At) -> bool:
+    group = at.node_run.start_multiple_threads.group
+    if abort.is_new_for_children(at) and group.stopping:
+        group.repeated_stops += 1
+        group.stopping = False  # So that `_stop` wakes the members again.
     _stop(at.run, at.node_run)
-    return not _has_unfinished(at.node_run.start_multiple_threads.group)
+    return not _has_unfinished(group)
 
 
 GROUP = StepType(_arrive, _proceed, _winner, _cancel, has_children=True)

@@ -1,9 +1,9 @@
 """Steps without work of their own: ENTRYPOINT, EXIT and THROW_EVENT."""
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python import totals
-from konik.statemachine.engines.python.control import abort
+from konik.statemachine.engines.python.control import abort, discarding
 from konik.statemachine.engines.python.steps.step import StepType, value_of
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.throw_event import THROW_EVENT_NODE
@@ -26,6 +26,7 @@ def _interrupt_content(at: At) -> VariableValue | None:
 
 
 def _return(at: At) -> None:
+    discarding.check_exit(at)
     if at.plan.node.exit.HasField("return_content"):
         content = at.plan.node.exit.return_content
         output = value_of(at, content)
@@ -34,11 +35,14 @@ def _return(at: At) -> None:
         at.thread.output_masked = at.run.masks(content)
 
 
-def _has_joined(at: At) -> bool:
-    """The run ends after its concurrent handlers, and with the exception that one of them has raised."""
-    if at.thread.number != 0 or not at.run.plan.concurrent_handlers:
+def _may_end(at: At) -> bool:
+    """Thread 0 waits at its EXIT for concurrent and rescued handlers. It raises what has become pending meanwhile."""
+    if at.thread.number == 0 and at.run.wf_run.concurrent_handlers:
+        return False
+    if not at.thread.HasField("pending_failure") or not version.HANDLER_FAILURES.is_active(at.run.context.txn):
         return True
-    return not at.run.wf_run.concurrent_handlers and abort.due_at(at) is None
+    discarding.check_exit(at)
+    return abort.due_at(at) is None
 
 
 def _throw(at: At) -> None:
@@ -56,5 +60,5 @@ def _throw(at: At) -> None:
 
 
 ENTRYPOINT = StepType(proceed=_begin, output=_interrupt_content)
-EXIT = StepType(_return, _has_joined)
+EXIT = StepType(_return, _may_end)
 THROW_EVENT = StepType(arrive=_throw)

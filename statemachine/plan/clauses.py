@@ -1,0 +1,66 @@
+"""The `try` statements around the nodes of a thread, as its failure edges show them."""
+
+from collections.abc import Iterator
+from functools import cached_property
+
+from konik.api.pb.wf_spec_pb2 import FailureEdge, ThreadSpec
+
+
+class Clauses:
+    """An `except` clause is identified by the name of its first node."""
+
+    def __init__(self, thread: ThreadSpec) -> None:
+        self._nodes = thread.nodes
+        self._around: dict[str, list[FailureEdge]] = {}
+
+    def around(self, node: str) -> list[FailureEdge]:
+        """Returns the edges to the `except` clauses of all `try` statements that contain the node, innermost first."""
+        if node not in self._around:
+            self._around[node] = [edge for edge in self._edges(node) if not edge.only_if and not _is_finally(edge)]
+        return self._around[node]
+
+    def _edges(self, node: str) -> Iterator[FailureEdge]:
+        """A node lists no edge after one that matches everything. The sink of that edge has the outer ones."""
+        seen = set()
+        while node not in seen:
+            seen.add(node)
+            yield from (edges := self._nodes[node].failure_edges)
+            if edges and not edges[-1].classes and not edges[-1].only_if:
+                node = edges[-1].sink_node_name
+
+    def guards(self, clause: str, node: str) -> bool:
+        """Returns whether the node is in the body of the clause's `try` statement."""
+        return any(edge.sink_node_name == clause for edge in self.around(node))
+
+    @cached_property
+    def outside_cleanup(self) -> frozenset[str]:
+        """The clauses that guard a step which is never shielded. Their `try` statements are not part of clean-up."""
+        steps = (
+            name
+            for name, node in self._nodes.items()
+            if not (node.HasField("nop") or node.shielded or node.HasField("shielded_if"))
+        )
+        return frozenset(edge.sink_node_name for name in steps for edge in self.around(name))
+
+    @cached_property
+    def after_abort(self) -> frozenset[str]:
+        """The nodes that a thread reaches only through an `except` clause that can catch an abort."""
+        pending = [name for name, node in self._nodes.items() if node.HasField("entrypoint")]
+        unreached = set(self._nodes) - set(pending)
+        while pending:
+            node = self._nodes[pending.pop()]
+            failed = (edge for edge in node.failure_edges if not _catches_abort(edge))
+            sinks = {edge.sink_node_name for edge in node.outgoing_edges} | {edge.sink_node_name for edge in failed}
+            following = unreached & sinks
+            unreached -= following
+            pending += following
+        return frozenset(name for name in unreached if not self._nodes[name].HasField("exit"))
+
+
+def _is_finally(edge: FailureEdge) -> bool:
+    """The compiler names the first node of a `finally` clause like `3-finally-NOP`."""
+    return not edge.classes and edge.sink_node_name.partition("-")[2].startswith("finally-")
+
+
+def _catches_abort(edge: FailureEdge) -> bool:
+    return (not edge.classes or "Aborted" in edge.classes) and not edge.only_if and not _is_finally(edge)

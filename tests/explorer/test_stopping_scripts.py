@@ -1,0 +1,32 @@
+"""Scripts for the laws of compensation, stopping and exceptions that lie beyond the bounds of `make test`."""
+
+import pytest
+
+from tests.explorer import scripts
+
+SCRIPTS = {
+    "loser": "Script([First([Wait()], [Task(), Undo()])], [Start(), Send('a'), Succeed(0)])",
+    "losing child": "Script([First([Wait()], [Child([Task(), Undo()])])], [Start(), Send('a'), Succeed(0)])",
+    "failed compensation": "Script([Undo(), Wait()], [Start(), Abort(), Fail(0), Rescue()])",
+    "failed run and compensation": "Script([Undo(), Task()], [Start(), Fail(0), Fail(0), Rescue()])",
+    "second abort": "Script([Swallow([Wait()]), Wait()], [Start(), Abort(), Abort()])",
+    "second abort of a child": "Script([Child([Swallow([Wait()]), Wait()])], [Start(), Abort(), Abort()])",
+    "second abort in a pause": "Script([Task()], [Start(), Abort(), Pause(), Abort(), Succeed(0)])",
+    "second abort in finally": "Script([Finally([Wait()], [Form()])], [Start(), Abort(), Pause(), Answer(0), Abort()])",
+    "second abort in except": "Script([Reraise([Wait()], [Task()])], [Start(), Abort(), Abort()])",
+    "timeout and except": "Script([Timeout([Reraise([Wait()], [Task()])])], [Start(), Time()])",
+    "deadline and handler": "Script([OnInterrupt('waits'), Deadline([Wait()])], [Start(), Interrupt('waits'), Time()])",
+    "reminder": "Script([Form()], [StopWorker(), Start(), Time(), Terminate(), StartWorker()])",
+    "two handlers": (
+        "Script([OnInterrupt('raises'), Catch([Wait()])], [Start(), Pause(), Interrupt('raises'), Interrupt('raises')])"
+    ),
+    "rescued handler": "Script([OnInterrupt('calls'), Wait()], [Start(), Interrupt('calls'), Fail(0), Rescue()])",
+}
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_the_laws_hold_in_a_script(name):
+    script = scripts.parse(SCRIPTS[name])
+    history, found = script.replay()
+    assert not found, script.described()
+    assert len(history) > len(script.stimuli), "a stimulus was not possible"

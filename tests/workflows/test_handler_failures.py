@@ -1,0 +1,263 @@
+"""The exception of an interrupt handler is raised in the `try` where the workflow stands, and can be rescued."""
+
+from dataclasses import dataclass
+from datetime import timedelta
+
+import pytest
+
+from konik.sdk import (
+    Aborted,
+    Event,
+    Failure,
+    ask,
+    first,
+    interrupt,
+    parallel,
+    sleep,
+    task,
+    task_context,
+    undo,
+    wait_until,
+    workflow,
+)
+from konik.statemachine import limits
+from konik.testing import Cluster
+
+SECOND, HOUR, DAY = timedelta(seconds=1), timedelta(hours=1), timedelta(days=1)
+
+cancel = Event("cancel", str)
+confirmed = Event("confirmed", str)
+paid = Event("paid", str)
+moved = Event("moved", str)
+
+
+class Cancelled(Failure):
+    content: str
+
+
+@dataclass
+class Approval:
+    approved: bool
+
+
+@task(retries=0)
+def charge() -> str:
+    return "charged"
+
+
+@task(retries=0)
+def note(text: str) -> None: ...
+
+
+@workflow
+def pays() -> str:
+    return paid.wait("o-1")
+
+
+@workflow
+def order(step: str) -> str:
+    @interrupt(cancel)
+    def stop(why: str) -> None:
+        confirmed.wait("o-1")
+        raise Cancelled(why)
+
+    try:
+        if step == "event":
+            return paid.wait("o-1")
+        if step == "form":
+            return str(ask(Approval, group="sales").approved)
+        if step == "child":
+            return pays()
+        if step == "first":
+            return first(lambda: paid.wait("o-1"), lambda: confirmed.wait("nobody"))
+        try:
+            sleep(SECOND)
+            return charge()
+        finally:
+            if step == "finally":
+                try:
+                    paid.wait("o-1")
+                except Exception:
+                    note("the clean-up has caught it")
+    except Cancelled as error:
+        return error.content
+
+
+@pytest.mark.parametrize("step", ["event", "form", "child", "first", "task", "finally"])
+def test_the_exception_reaches_the_except_although_the_step_has_ended_meanwhile(step):
+    cluster = Cluster(order)
+    run = cluster.start(order, step)
+    if step == "task":
+        cluster.replace(charge, lambda: cluster.interrupt(run, cancel, "too slow") or "charged")
+    cluster.skip(HOUR)
+    if step != "task":
+        cluster.interrupt(run, cancel, "too slow")
+    cluster.answer(Approval(True)) if step == "form" else cluster.send(paid, "o-1", "visa")
+    cluster.send(confirmed, "o-1", "")
+    assert run.result == "too slow" and ("note", "the clean-up has caught it") not in cluster.calls
+
+
+@workflow
+def registers_first() -> None:
+    @interrupt(cancel)
+    def stop(why: str) -> None:
+        raise Cancelled(why)
+
+    try:
+        undo(note, charge())
+    except Cancelled:
+        raise ValueError("caught") from None
+
+
+def test_a_task_that_succeeds_anyway_is_still_compensated():
+    cluster = Cluster(registers_first)
+    cluster.replace(charge, lambda: cluster.interrupt(task_context().wf_run_id, cancel, "") or "charged")
+    run = cluster.start(registers_first)
+    assert (run.read().failure.text, cluster.calls[-1]) == ("caught", ("note", "charged"))
+
+
+@workflow(keep_steps=limits.STEPS_KEPT_MIN)
+def collects(count: int) -> list[str]:
+    @interrupt(cancel)
+    def stop(line: str) -> None:
+        if line == "slow":
+            sleep(HOUR)
+        raise Cancelled(line)
+
+    lines: list[str] = []
+    while len(lines) < count:
+        try:
+            paid.wait("o-1")
+        except Cancelled as error:
+            lines.append(error.content)
+    return lines
+
+
+@pytest.mark.parametrize(
+    ("sent", "caught"),
+    [
+        (["a", "b"], ["a", "b"]),
+        (["a", "a", "a"], ["a", "a", "a"]),
+        (["a", "slow", "b"], ["a", "b", "slow"]),
+        (["slow", *"abcdefghijklmnopqrstuvwxyz"], [*"abcdefghijklmnopqrstuvwxyz", "slow"]),
+    ],
+)
+def test_the_exceptions_of_several_handlers_are_raised_in_the_order_of_their_failures(sent, caught, monkeypatch):
+    monkeypatch.setattr(limits, "HANDLERS_KEPT_MIN", 2)
+    cluster = Cluster(collects)
+    run = cluster.start(collects, len(sent))
+    cluster.pause(run)
+    for line in sent:
+        cluster.interrupt(run, cancel, line)
+    cluster.resume(run)
+    cluster.skip(DAY)
+    assert run.result == caught
+
+
+@workflow
+def survives_abort() -> str:
+    @interrupt(cancel)
+    def stop(why: str) -> None:
+        raise Cancelled(why)
+
+    try:
+        charge()
+        sleep(DAY)
+    except Aborted:
+        note("aborted")
+    try:
+        sleep(DAY)
+    except Cancelled as error:
+        return error.content
+    return "lost"
+
+
+def test_an_abort_goes_before_the_exception_and_does_not_displace_it():
+    cluster = Cluster(survives_abort)
+
+    def disturbed():
+        cluster.interrupt(task_context().wf_run_id, cancel, "raised once")
+        cluster.abort(task_context().wf_run_id)
+        raise ConnectionError
+
+    cluster.replace(charge, disturbed)
+    assert (cluster.start(survives_abort).result, cluster.calls[-1]) == ("raised once", ("note", "aborted"))
+
+
+# Rescues
+
+
+@task(retries=0)
+def look_up(address: str) -> str:
+    return address
+
+
+class Service:
+    def __init__(self, cluster):
+        self.is_down, self.keys = True, {}
+        cluster.replace(look_up, self.look_up)
+
+    def look_up(self, address):
+        self.keys.setdefault(address, set()).add(task_context().idempotency_key)
+        if self.is_down:
+            raise ConnectionError("no answer")
+        return address
+
+
+@workflow
+def parcel(step: str) -> list[str]:
+    addresses: list[str] = []
+
+    @interrupt(moved)
+    def change(to: str) -> None:
+        addresses.extend([look_up(each) for each in parallel([to])] if step == "branches" else [look_up(to)])
+
+    if step == "condition":
+        wait_until(lambda: len(addresses) > 0)
+    elif step == "child":
+        pays()
+    elif step == "branches":
+        first(lambda: paid.wait("o-1"), lambda: sleep(DAY))
+    else:
+        sleep(SECOND)
+        charge()
+    return addresses
+
+
+@workflow
+def parcel_in_child(step: str) -> list[str]:
+    return parcel(step)
+
+
+@pytest.mark.parametrize("flow", [parcel, parcel_in_child])
+@pytest.mark.parametrize("step", ["condition", "child", "branches", "last task"])
+def test_a_task_that_has_failed_in_a_handler_can_be_rescued(flow, step):
+    cluster = Cluster(flow)
+    service, run = Service(cluster), cluster.start(flow, step)
+    (target,) = cluster.runs(parcel)
+    if step == "last task":
+        cluster.replace(charge, lambda: cluster.interrupt(target, moved, "Rome") or "charged")
+        cluster.skip(SECOND)
+    else:
+        cluster.interrupt(target, moved, "Rome")
+    assert [(each.step, each.rescuable) for each in cluster.incidents(parcel)] == [("look-up", 1)]
+    cluster.rescue_incident(*cluster.incidents(flow))
+    assert run.status == "ERROR"
+    service.is_down = False
+    cluster.rescue_incident(*cluster.incidents(flow))
+    cluster.send(paid, "o-1", "visa")
+    assert (run.result, cluster.incidents(), len(service.keys["Rome"])) == (["Rome"], [], 1)
+
+
+def test_each_of_two_failed_handlers_is_rescued():
+    cluster = Cluster(parcel)
+    service, run = Service(cluster), cluster.start(parcel, "child")
+    cluster.pause(run)
+    for address in ("Rome", "Oslo"):
+        cluster.interrupt(run, moved, address)
+    cluster.resume(run)
+    service.is_down = False
+    for _ in range(2):
+        cluster.rescue_incident(*cluster.incidents(parcel))
+    cluster.send(paid, "o-1", "visa")
+    assert run.result == ["Rome", "Oslo"]
