@@ -8,8 +8,8 @@ import ast
 import builtins
 import inspect
 import json
-import linecache
 import textwrap
+import warnings
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -24,6 +24,7 @@ from typing import Any, cast
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import SourceText
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
+from konik.sdk.language.source_files import lines_of
 from konik.sdk.values.narrowing import is_plain_dict
 
 Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
@@ -35,13 +36,14 @@ class Source:
 
     function: FunctionType
     file: str
+    lines: tuple[str, ...]
     tree: Definition
     outside: dict[str, Any]
 
     def error(self, node: ast.AST, message: str) -> WorkflowSyntaxError:
         """An error that shows the user's line and marks the node in it."""
         at: Any = next(each for each in ast.walk(node) if hasattr(each, "lineno"))
-        lines = linecache.getlines(self.file)
+        lines = self.lines
 
         def column(line: int, byte_offset: int) -> int:
             return len(lines[line - 1].encode()[:byte_offset].decode()) + 1
@@ -52,26 +54,28 @@ class Source:
 
 
 def source_of(function: FunctionType) -> Source:
-    """Raises WorkflowError if the function has no source, such as one that was typed at Python's prompt."""
+    """Raises WorkflowError if the function's source is lost, or it has none, such as one typed at Python's prompt."""
     name, code = function.__name__, function.__code__
     if hasattr(function, "__wrapped__"):
         raise WorkflowError(f"{name} has a decorator, which the cluster cannot run. Remove it, or call it in a @task")
-    text = "".join(linecache.getlines(code.co_filename, function.__globals__))
-    found = _definitions(text).get((code.co_firstlineno, code.co_name), [])
+    lines = lines_of(function)
+    found = _definitions(lines).get((code.co_firstlineno, code.co_name), [])
     if len(found) != 1:
         raise WorkflowError(f"{name} has no source that can be read. Define it with `def`, in a file")
     outside = {**vars(builtins), **function.__globals__}
     for free, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
         with suppress(ValueError):  # the enclosing function has not assigned it yet
             outside[free] = cell.cell_contents
-    return Source(function, code.co_filename, found[0], outside)
+    return Source(function, code.co_filename, lines, found[0], outside)
 
 
 @lru_cache(maxsize=64)
-def _definitions(text: str) -> dict[tuple[int, str], list[Definition]]:
+def _definitions(lines: tuple[str, ...]) -> dict[tuple[int, str], list[Definition]]:
     """The functions of a file by first line and name. The first line is that of the first decorator."""
     found = defaultdict[tuple[int, str], list[Definition]](list)
-    for each in ast.walk(ast.parse(text)):
+    with warnings.catch_warnings(action="ignore"):  # The import has shown them.
+        tree = ast.parse("".join(lines))
+    for each in ast.walk(tree):
         if isinstance(each, ast.Lambda):
             found[each.lineno, "<lambda>"].append(each)
         elif isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef):
@@ -170,7 +174,7 @@ def source_texts(sources: Iterable[Source], events: Iterable[str], request: PutW
 
 def _function(source: Source) -> SourceText:
     first = source.function.__code__.co_firstlineno
-    lines = linecache.getlines(source.file)[first - 1 : source.tree.end_lineno]
+    lines = source.lines[first - 1 : source.tree.end_lineno]
     text = textwrap.dedent("".join(lines)).rstrip()
     return SourceText(name=source.function.__name__, file=PurePath(source.file).name, first_line=first, text=text)
 

@@ -2,7 +2,6 @@
 
 import functools
 import inspect
-import linecache
 import math
 import typing
 from collections.abc import Callable, Mapping, Sequence
@@ -18,7 +17,7 @@ from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
 from konik.sdk.client.starts import IfExists, WithOptions, set_id, start_run
 from konik.sdk.errors import WorkflowError
-from konik.sdk.language import rehearsal
+from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.primitives import Callee, timeout
 from konik.sdk.language.tasks import Task
 from konik.sdk.names import dashed, is_a_name
@@ -70,8 +69,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
             raise WorkflowError(f"the deadline of a workflow is a positive timedelta, not {deadline!r}")
         if not inspect.isfunction(function) or function.__name__ == "<lambda>":
             raise WorkflowError(f"{function!r} is not a function; write one that calls it, with @workflow above it")
-        # Caches the source now, because the file may change before the function is compiled.
-        linecache.getlines(function.__code__.co_filename, function.__globals__)
+        source_files.remember(function)  # The file may change before the function is compiled.
         name = name or dashed(function.__name__)
         if not is_a_name(name):
             raise WorkflowError(f"{name!r} is not a valid workflow name; use letters, digits and hyphens in name='…'")

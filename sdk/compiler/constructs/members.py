@@ -21,6 +21,7 @@ from konik.sdk.compiler.translator import MemberUse, NeedsInlining, Translator
 from konik.sdk.compiler.types import class_of, is_exception_class
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.primitives import Failure
+from konik.sdk.language.source_files import SourceLost
 from konik.sdk.values.records import is_record, record_of
 
 _OPERATORS = frozenset(
@@ -83,6 +84,8 @@ def _add_special_methods(kind: type, to: Translator) -> None:
         uses = len(to.members)
         try:
             _add(kind, name, to)
+        except SourceLost:
+            raise
         except WorkflowError:  # the workflow may never need it
             del to.members[uses:]
             unsupported.append(name)

@@ -1,0 +1,127 @@
+"""Finds the text of a file from which Python has compiled a function.
+
+A workflow is compiled on first use. By then its files may have been edited, replaced by a deploy, or reloaded. A text
+therefore counts only if it compiles to the function's own code object.
+"""
+
+import __future__
+
+import ast
+import linecache
+import os
+import time
+import traceback
+import warnings
+from collections import defaultdict, deque
+from collections.abc import Iterator
+from functools import lru_cache
+from importlib.machinery import SourceFileLoader
+from types import CodeType, FunctionType
+from typing import Final, NamedTuple
+from zipimport import zipimporter
+
+from konik.sdk.errors import WorkflowError
+
+_TEXTS_PER_FILE_MAX: Final = 8
+_STARTED_NS: Final = time.time_ns()
+
+
+class SourceLost(WorkflowError):
+    """A function's file has changed since Python loaded it."""
+
+
+class _Text(NamedTuple):
+    lines: tuple[str, ...]
+    is_unedited: bool
+    """Whether the file cannot have changed between its import and the time when it was read."""
+
+
+_remembered = defaultdict[str, deque[_Text]](lambda: deque(maxlen=_TEXTS_PER_FILE_MAX))
+"""By file, the latest first."""
+
+
+def remember(function: FunctionType) -> None:
+    """Keeps the current text of the function's file, for `lines_of`."""
+    texts, text = _remembered[function.__code__.co_filename], _read(function)
+    if text.lines and (not texts or texts[0] != text):
+        texts.appendleft(text)
+
+
+def lines_of(function: FunctionType) -> tuple[str, ...]:
+    """Returns the lines of the function's file as Python has loaded it, or none if it has no source.
+
+    Raises SourceLost if the file has changed and the earlier text is gone.
+    """
+    code, texts = function.__code__, list[_Text]()
+    for text in _candidates(function):
+        if _defines(text.lines, code):
+            return text.lines
+        texts += [text] if text.lines else []
+    if not texts:
+        return ()
+    if _may_be_rewritten(function) and (unedited := [each for each in texts if each.is_unedited]):
+        return unedited[0].lines
+    raise SourceLost(
+        f"{code.co_filename} has changed since Python loaded {function.__name__}, so the source of that function is "
+        "lost. Restart the process. If the error remains, delete the file's __pycache__ folder"
+    )
+
+
+def _candidates(function: FunctionType) -> Iterator[_Text]:
+    file = function.__code__.co_filename
+    yield from list(_remembered.get(file, ()))
+    cached = tuple(linecache.getlines(file, function.__globals__))
+    yield _read(function)
+    yield _Text(cached, False)
+
+
+def _read(function: FunctionType) -> _Text:
+    file = function.__code__.co_filename
+    linecache.checkcache(file)
+    lines = tuple(linecache.getlines(file, function.__globals__))
+    try:
+        is_old = os.stat(file).st_mtime_ns < _STARTED_NS
+    except (OSError, ValueError):  # A notebook has put the text into `linecache` itself.
+        return _Text(lines, True)
+    return _Text(lines, is_old or _is_being_imported(function))
+
+
+def _is_being_imported(function: FunctionType) -> bool:
+    frames = (frame for frame, _ in traceback.walk_stack(None))
+    return any(each.f_globals is function.__globals__ and each.f_code.co_name == "<module>" for each in frames)
+
+
+def _may_be_rewritten(function: FunctionType) -> bool:
+    """Import hooks and notebooks change code before they compile it. For example, pytest rewrites `assert`."""
+    loader = function.__globals__.get("__loader__")
+    if not os.path.exists(function.__code__.co_filename):
+        return not isinstance(loader, zipimporter)
+    return loader is not None and type(loader) is not SourceFileLoader
+
+
+def _defines(lines: tuple[str, ...], code: CodeType) -> bool:
+    found = _compiled(lines, code.co_flags & __future__.annotations.compiler_flag)
+    return _without_positions(code) in map(_without_positions, found.get((code.co_firstlineno, code.co_name), ()))
+
+
+@lru_cache(maxsize=64)
+def _compiled(lines: tuple[str, ...], flags: int) -> dict[tuple[int, str], list[CodeType]]:
+    """The code objects of a text by first line and name. None at all if the text is not Python."""
+    found = defaultdict[tuple[int, str], list[CodeType]](list)
+    try:
+        with warnings.catch_warnings(action="ignore"):  # The import has shown them.
+            flags |= ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
+            pending = [compile("".join(lines), "<source>", "exec", flags, dont_inherit=True)]
+    except (SyntaxError, ValueError):
+        return {}
+    while pending:
+        code = pending.pop()
+        found[code.co_firstlineno, code.co_name].append(code)
+        pending += [each for each in code.co_consts if isinstance(each, CodeType)]
+    return found
+
+
+def _without_positions(code: CodeType) -> CodeType:
+    """Cached bytecode may come from another patch release of Python, which records other positions."""
+    constants = tuple(_without_positions(each) if isinstance(each, CodeType) else each for each in code.co_consts)
+    return code.replace(co_consts=constants, co_firstlineno=1, co_linetable=b"")
