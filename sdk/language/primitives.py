@@ -1,4 +1,4 @@
-"""The functions that only a workflow has. They also work when a workflow is called as plain Python."""
+"""The functions that only a workflow has. They also work when it is called as plain Python, and raise in a task."""
 
 from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
@@ -21,6 +21,8 @@ C = TypeVar("C")
 BLOCK_TIMED_OUT: Final = "the block did not finish before its timeout"
 
 QUEUE_MAX: Final = 1_000
+
+_MOVE: Final = "Move the call into the workflow"
 
 
 class Failure(TaskException):
@@ -72,6 +74,7 @@ class Event(Generic[T]):
 
     def wait(self, key: object, timeout: timedelta | None = None) -> T:
         """Waits for the event with this key and returns its content. Raises TimeoutError after `timeout`."""
+        rehearsal.refuse_in_task("Event.wait()", _MOVE)
         content: T = rehearsal.take_event(self.name, timeout, NotInTime(f"{self.name} did not arrive in time"))
         return content
 
@@ -104,6 +107,7 @@ class WorkflowEvent(Generic[T]):
 
     def throw(self, content: T) -> None:
         """Publishes the event to current and future waiters."""
+        rehearsal.refuse_in_task("WorkflowEvent.throw()", "Return the content, and publish it in the workflow")
         rehearsal.throw(self.name, content)
 
 
@@ -132,6 +136,7 @@ class Reminder:
 
 def reminder(after: timedelta, task: Task[Callable[P, Any]], /, *args: P.args, **kwargs: P.kwargs) -> Reminder:
     """Runs a task if the form is still open after this time. The form stays open, even if the task fails."""
+    rehearsal.refuse_in_task("reminder()", _MOVE, is_local=True)
     return Reminder(after, lambda: task(*args, **kwargs))
 
 
@@ -149,6 +154,7 @@ def ask(
     The form goes to one `user`, to any member of a `group`, or to both. `notes` are shown with it. Raises TimeoutError
     if nobody has answered within the `deadline`.
     """
+    rehearsal.refuse_in_task("ask()", _MOVE)
     name = form_name(form)
     try:
         answer: T = rehearsal.take_event(name, deadline, NotInTime(f"{name} was not answered in time"))
@@ -163,6 +169,7 @@ def ask(
 
 def sleep(until: timedelta | datetime) -> None:
     """Waits for a duration or until a timestamp. No process is occupied meanwhile."""
+    rehearsal.refuse_in_task("sleep()", "Use time.sleep(), or sleep in the workflow")
     rehearsal.deliver_interrupts()
     rehearsal.wait(until)
 
@@ -172,6 +179,7 @@ def wait_until(condition: Callable[[], object], timeout: timedelta | None = None
 
     Raises TimeoutError after `timeout`.
     """
+    rehearsal.refuse_in_task("wait_until()", _MOVE)
     while not condition():
         if not rehearsal.deliver_interrupt():
             rehearsal.wait(timeout)
@@ -186,6 +194,7 @@ def timeout(limit: timedelta | datetime | None) -> Generator[None]:
 
     When the time is over, the current step is cancelled, `finally` blocks run, and the block raises TimeoutError.
     """
+    rehearsal.refuse_in_task("timeout()", "Use @task(timeout=…) or asyncio.timeout()", is_local=True)
     with rehearsal.time_limit(limit, NotInTime(BLOCK_TIMED_OUT)):
         yield
 
@@ -197,6 +206,7 @@ def first(*options: Callable[[], T]) -> T:
 
     If the first to finish fails, its exception is raised.
     """
+    rehearsal.refuse_in_task("first()", _MOVE, is_local=True)
     return rehearsal.first(options)
 
 
@@ -223,6 +233,8 @@ def interrupt(event: Event[T], *, pauses: bool = True) -> Callable[[Callable[[T]
     completes after the handler has finished. If the workflow fails, the handler is aborted.
     """
 
+    rehearsal.refuse_in_task("@interrupt", "Define the handler in the workflow", is_local=True)
+
     def register(handler: Callable[[T], Any]) -> Callable[[T], Any]:
         is_request = isinstance(event, Request)
         rehearsal.add_interrupt_handler(event.name, rehearsal.replying(event.name, handler) if is_request else handler)
@@ -233,6 +245,7 @@ def interrupt(event: Event[T], *, pauses: bool = True) -> Callable[[Callable[[T]
 
 def undo(task: Task[Callable[P, Any]], /, *args: P.args, **kwargs: P.kwargs) -> None:
     """Registers a compensation: the task runs if the workflow later fails or is aborted. The latest runs first."""
+    rehearsal.refuse_in_task("undo()", "Call it in the workflow, after this task", is_local=True)
     rehearsal.add_compensation(lambda: task(*args, **kwargs))
 
 
@@ -241,11 +254,13 @@ def spawn(workflow: Spawnable[P], /, *args: P.args, **kwargs: P.kwargs) -> str:
 
     The child is independent: its failure does not reach this run, and aborting this run does not abort it.
     """
+    rehearsal.refuse_in_task("spawn()", "Use client.start(), or spawn in the workflow")
     return rehearsal.spawn(lambda: workflow(*args, **kwargs))
 
 
 def run_id() -> str:
     """The id of the current run."""
+    rehearsal.refuse_in_task("run_id()", "Use task_context().wf_run_id", is_local=True)
     return rehearsal.run_id()
 
 
@@ -264,6 +279,7 @@ def parallel(
 
     When a branch fails, the others are aborted, and its exception is raised once all have ended.
     """
+    rehearsal.refuse_in_task("parallel()", "Use threads or asyncio.gather()", is_local=True)
     if limit is not None and limit < 1:
         raise ValueError("the limit must be a whole number from 1 on, or None")
     return nullcontext() if items is None else list(items)

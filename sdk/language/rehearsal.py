@@ -20,7 +20,7 @@ from typing import Any, TypeVar, cast
 from uuid import uuid4
 
 from konik.api.pb.task_requests_pb2 import ScheduledTask
-from konik.sdk.errors import TaskException, TaskFailed
+from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language.retries import RetryPolicy
 from konik.sdk.language.task_context import TaskContext, activate
 
@@ -80,6 +80,10 @@ _rehearsal: ContextVar[Rehearsal | None] = ContextVar("rehearsal", default=None)
 _run: ContextVar[_LocalRun | None] = ContextVar("run", default=None)
 """None outside of workflows, and inside their tasks."""
 _is_probing = ContextVar("is_probing", default=False)
+_is_in_task = ContextVar("is_in_task", default=False)
+"""It stays set in a workflow that a task calls as plain Python, unless the task rehearses that workflow."""
+_running_tasks: set[object] = set()
+"""One token for each. A thread that a task starts inherits no context variables."""
 
 
 @contextmanager
@@ -89,7 +93,7 @@ def rehearse(events: Mapping[str, list[Any]] | None = None, *, retries: bool = F
     With `retries`, a failed task is retried as its options say. The delays take no real time.
     """
     started = Rehearsal({name: list(contents) for name, contents in (events or {}).items()}, retries=retries)
-    with _setting(_rehearsal, started):
+    with _setting(_rehearsal, started), _setting(_is_in_task, False):
         yield started
 
 
@@ -100,6 +104,30 @@ def _setting(variable: ContextVar[Any], value: object) -> Generator[None]:
         yield
     finally:
         variable.reset(token)
+
+
+@contextmanager
+def running_task() -> Generator[None]:
+    """Marks the code of a task, in which the primitives of workflows raise."""
+    _running_tasks.add(token := object())
+    try:
+        with _setting(_run, None), _setting(_is_in_task, True):
+            yield
+    finally:
+        _running_tasks.discard(token)
+
+
+def refuse_in_task(primitive: str, instead: str, *, is_local: bool = False) -> None:
+    """Raises WorkflowError in a task, where the primitive would have no effect on the run.
+
+    A primitive that `is_local` needs no cluster, so it works in a workflow that a task calls as plain Python.
+    """
+    if _run.get() is not None:
+        is_refused = _is_in_task.get() and not is_local
+    else:
+        is_refused = _is_in_task.get() or (bool(_running_tasks) and _rehearsal.get() is None)
+    if is_refused:
+        raise WorkflowError(f"{primitive} works only in a workflow, and a task has called it. {instead}")
 
 
 # Runs
@@ -315,7 +343,7 @@ def _attempt(name: str, number: int, policy: RetryPolicy) -> Generator[None]:
     # A local run inside a real task otherwise keeps that task's idempotency key, heartbeats and log.
     context = activate(TaskContext(ScheduledTask(attempt_number=number))) if retries else nullcontext()
     try:
-        with _setting(_run, None), context:
+        with running_task(), context:
             yield
     except TaskException:
         raise

@@ -20,6 +20,7 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException
 from konik.sdk import tracing
 from konik.sdk.errors import TaskException, ValueConversionError, WorkerError
+from konik.sdk.language.rehearsal import running_task
 from konik.sdk.language.task_context import CANCELLED, Checkpoints, TaskContext, activate
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import hints_of
@@ -116,7 +117,7 @@ async def run(
     try:
         arguments = task.arguments(scheduled, context)
         stage = FUNCTION
-        with activate(context), tracing.attempt_span(scheduled):
+        with activate(context), running_task(), tracing.attempt_span(scheduled):
             result = task.function(*arguments)
             if task.is_async:
                 result = await cancellation.guard(result)
