@@ -21,12 +21,12 @@ from konik.sdk import Client, DeadlineExceeded, RequestError, SyncClient, Task, 
 from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.clock import Clock, seconds
 from konik.sdk.errors import ClientClosed
-from konik.sdk.transport.statuses import BY_STATUS, from_status
+from konik.sdk.transport.statuses import BY_STATUS
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code
 from konik.testing.engine import Endless, Engine, Refused
-from konik.testing.worker import ENDLESS, InProcessWorker, outside_event_loop
+from konik.testing.worker import ENDLESS, InProcessWorker, client_errors, outside_event_loop
 
 Response = TypeVar("Response", bound=Message)
 T = TypeVar("T")
@@ -66,14 +66,12 @@ class EngineClient(Client):
 
     def _answer(self, name: str, request: Message, answer: type[Response], last_first: bool) -> Response:
         engine = self._engine
-        try:
+        with client_errors(name):
             if _is_command(name):
                 return cast(Response, engine.call(name, request, answer))
             if not engine.machine.time_ms:
                 engine.wait(0)  # A state machine answers no query before its first entry.
             return cast(Response, engine.get(name, request, answer, last_first=last_first))
-        except Refused as refusal:
-            raise from_status(name, grpc.StatusCode[refusal.code.name], refusal.message) from None
 
     async def put_wf_spec(self, request: PutWfSpecRequest) -> WfSpec:
         return await super().put_wf_spec(self._adapt(request))

@@ -4,11 +4,13 @@ import asyncio
 import copy
 import inspect
 import warnings
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Generator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from typing import Any, TypeVar, cast
+
+import grpc
 
 from konik.api.pb.ids_pb2 import CheckpointId
 from konik.api.pb.task_requests_pb2 import (
@@ -18,7 +20,8 @@ from konik.api.pb.task_requests_pb2 import (
     ScheduledTask,
 )
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
-from konik.sdk import Task, from_value, task_context
+from konik.sdk import Task, TaskContext, WorkerError, task_context
+from konik.sdk.transport.statuses import from_status
 from konik.sdk.worker import attempts
 from konik.sdk.worker.attempts import Cancellation
 from konik.sdk.worker.executors import run_blocking
@@ -36,7 +39,7 @@ class InProcessWorker:
     """Serves tasks for an `Engine`. It acts only while `work` runs."""
 
     def __init__(self, engine: Engine, on_call: Callable[[tuple[Any, ...]], None]) -> None:
-        """`on_call` gets the task's name and its arguments before each attempt."""
+        """`on_call` gets the task's name and its arguments before each call of its function."""
         self.tasks: dict[str, Task[Any]] = {}
         """The served tasks by name."""
         self.on_delivery: Callable[[ScheduledTask], None] = self._take
@@ -120,7 +123,10 @@ class InProcessWorker:
             report = self._run_attempt(scheduled, cancellation)
         finally:
             del self._running[cancellation]
-        self._engine.call("ReportTask", report)
+        try:
+            self._engine.call("ReportTask", report)
+        except Refused as refusal:
+            self._engine.call("ReportTask", attempts.refused(report, refusal.message))
 
     def _pass_on_cancellations(self) -> None:
         for cancellation, scheduled in self._running.copy().items():
@@ -130,12 +136,22 @@ class InProcessWorker:
 
     def _run_attempt(self, scheduled: ScheduledTask, cancellation: Cancellation) -> ReportTaskRun:
         task = self.tasks[scheduled.task_def_id.name]
-        taken = [each for each in task.parameters if not each.is_context]
-        values = [
-            from_value(given.value, each.annotation) for given, each in zip(scheduled.variables, taken, strict=False)
-        ]
-        self._on_call((task.name, *values))
-        return _await_report(attempts.run(task, scheduled, self._checkpoints, cancellation), task.is_async)
+        attempt = attempts.run(_Recorded(task, self._on_call), scheduled, self._checkpoints, cancellation)
+        return _await_report(attempt, task.is_async)
+
+
+class _Recorded:
+    """A task whose calls are recorded. An attempt whose arguments cannot be converted makes no call."""
+
+    def __init__(self, task: Task[Any], on_call: Callable[[tuple[Any, ...]], None]) -> None:
+        self.name, self.function, self.is_async, self.returns = task.name, task.function, task.is_async, task.returns
+        self._task, self._on_call = task, on_call
+
+    def arguments(self, scheduled: ScheduledTask, context: TaskContext) -> list[Any]:
+        """The record gets objects of its own, because the task may change its arguments."""
+        arguments, recorded = (self._task.arguments(scheduled, context) for _ in range(2))
+        self._on_call((self.name, *[each for each in recorded if each is not context][: len(scheduled.variables)]))
+        return arguments
 
 
 class _Checkpoints:
@@ -145,16 +161,30 @@ class _Checkpoints:
         self.engine = engine
 
     async def put(self, request: PutCheckpointRequest) -> PutCheckpointResponse:
-        return cast(PutCheckpointResponse, self.engine.call("PutCheckpoint", request, PutCheckpointResponse))
+        with client_errors("PutCheckpoint"):
+            return cast(PutCheckpointResponse, self.engine.call("PutCheckpoint", request, PutCheckpointResponse))
 
     async def get(self, id: CheckpointId) -> Checkpoint:
-        return cast(Checkpoint, self.engine.get("GetCheckpoint", id, Checkpoint))
+        with client_errors("GetCheckpoint"):
+            return cast(Checkpoint, self.engine.get("GetCheckpoint", id, Checkpoint))
 
     def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
         return run_blocking(call)
 
     def beat(self, heartbeat: ReportTaskRun) -> None:
-        self.engine.call("ReportTask", heartbeat)
+        try:
+            self.engine.call("ReportTask", heartbeat)
+        except Refused as refusal:
+            raise WorkerError(refusal.message) from None
+
+
+@contextmanager
+def client_errors(method: str) -> Generator[None]:
+    """Raises a refusal of the state machine as the error that a client gets for it."""
+    try:
+        yield
+    except Refused as refusal:
+        raise from_status(method, grpc.StatusCode[refusal.code.name], refusal.message) from None
 
 
 def _await_report(attempt: Coroutine[Any, Any, ReportTaskRun], is_async: bool) -> ReportTaskRun:
@@ -162,7 +192,7 @@ def _await_report(attempt: Coroutine[Any, Any, ReportTaskRun], is_async: bool) -
     if is_async:
         with ThreadPoolExecutor(1) as thread:
             return thread.submit(asyncio.run, attempt).result()
-    return run_blocking(attempt)
+    return outside_event_loop(lambda: run_blocking(attempt))
 
 
 def outside_event_loop(function: Callable[[], T]) -> T:

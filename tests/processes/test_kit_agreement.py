@@ -23,6 +23,7 @@ from konik.sdk import (
 )
 from konik.testing import Cluster
 from tests.processes.client_clusters import client_cluster
+from tests.unit.testing.troubles import OUTCOMES, outcome_of, troubled
 
 
 @dataclass
@@ -145,6 +146,7 @@ def scenario(client):
         "schedules": lambda: [each.id for each in client.schedules()],
         "end": schedule.end,
         "ended": lambda: schedule.status,
+        **{how: lambda how=how: outcome_of(client.start(troubled, how, {}).result) for how in OUTCOMES},
         "close": client.close,
         "closed": lambda: run.status,
     }
@@ -154,11 +156,11 @@ def scenario(client):
 def test_the_kit_and_a_cluster_agree(tmp_path):
     async def on_the_cluster(cluster):
         async with Client(cluster.addresses) as client:
-            await client.deploy(buy, review)
-            async with Worker(client, buy.tasks):
+            await client.deploy(buy, review, troubled)
+            async with Worker(client, [*buy.tasks, *troubled.tasks]):
                 return await asyncio.to_thread(scenario, SyncClient(cluster.addresses))
 
-    in_the_kit = scenario(Cluster(buy, review, retries=True).sync_client())
+    in_the_kit = scenario(Cluster(buy, review, troubled, retries=True).sync_client())
     with client_cluster(tmp_path, 1) as cluster:
         assert in_the_kit == asyncio.run(on_the_cluster(cluster.bootstrap()))
     assert in_the_kit["id"] == (str, "'order_a'")
