@@ -84,6 +84,7 @@ _FIELDS_BY_LIMIT: Final = {
         VariableAssignment.json_path VariableMutation.lhs_json_path VariableMutation.NodeOutputSource.jsonpath
         JsonIndex.field_path LHPath.Selector.key SourceText.file InputMatch.path
         LHTaskError.classes[] LHTaskException.classes[] ServerACL.name ServerACL.prefix
+        ClassOrigins.paths[] ClassOrigins.namesakes[]
     """,
     TEXT_BYTES_MAX: """
         PutStructDefRequest.description PutTaskDefRequest.description PutUserTaskDefRequest.description
@@ -150,7 +151,7 @@ _FIELDS_BY_LIMIT: Final = {
     LIST_ITEMS_MAX: """
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
-        AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports
+        AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes
     """,
     DEFINITION_ITEMS_MAX: """
         PutTaskDefRequest.input_vars PutUserTaskDefRequest.fields PutWfSpecRequest.thread_specs

@@ -272,6 +272,8 @@ LOG_LINE_BYTES_MAX = 2_000
 
 FAILURE_CONTENT_BYTES_MAX = 200_000
 FAILURE_CLASSES_MAX = 32
+FAILURE_ORIGINS_BYTES_MAX = 2_000
+"""The paths of a failure's classes. Without them, a parent workflow matches the classes by name."""
 FAILURE_CAUSES_MAX = 8
 CAUSE_BYTES_MAX = 4_000
 """Each of the message, the text and the content of a failure's cause."""

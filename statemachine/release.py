@@ -80,6 +80,9 @@ _ADDED_IN_2: Final = {
 _ADDED_IN_3: Final = {
     "InterruptDef": "concurrent",
     "PutCorrelatedEventRequest": "guid",
+    "ClassOrigins": "paths namesakes incomplete",
+    "LHTaskError": "origins",
+    "LHTaskException": "origins",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

@@ -109,6 +109,8 @@ FROMHEX_POSITION: Final = Change(3)
 """The error of `bytes.fromhex` names the position of the wrong digit."""
 RARE_TYPE_ERRORS: Final = Change(3)
 """As in CPython, `int` with only a base, and `*=` between a member of an int enum and a sequence, raise TypeError."""
+CLASS_ORIGINS: Final = Change(3)
+"""Exception classes with one name are told apart by their paths. See `programs/class_names.py`."""
 
 
 class UnknownVersion(Exception):

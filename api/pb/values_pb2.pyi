@@ -173,3 +173,13 @@ class ReturnType(_message.Message):
     RETURN_TYPE_FIELD_NUMBER: _ClassVar[int]
     return_type: TypeDefinition
     def __init__(self, return_type: _Optional[_Union[TypeDefinition, _Mapping]] = ...) -> None: ...
+
+class ClassOrigins(_message.Message):
+    __slots__ = ("paths", "namesakes", "incomplete")
+    PATHS_FIELD_NUMBER: _ClassVar[int]
+    NAMESAKES_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    paths: _containers.RepeatedScalarFieldContainer[str]
+    namesakes: _containers.RepeatedScalarFieldContainer[str]
+    incomplete: bool
+    def __init__(self, paths: _Optional[_Iterable[str]] = ..., namesakes: _Optional[_Iterable[str]] = ..., incomplete: bool = ...) -> None: ...

@@ -16,6 +16,7 @@ from konik.sdk.errors import (
     TaskFailed,
     ValueConversionError,
 )
+from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Failure
 from konik.sdk.values.conversion import from_value
 
@@ -29,7 +30,7 @@ def cause_of(failure: RecordedFailure) -> Cause:
     """Converts a failure. Without Python classes, its name and message stand in for the class and the text."""
     cause = cause_of(failure.cause) if failure.HasField("cause") else None
     if failure.classes:
-        return Cause(tuple(failure.classes), failure.text, failure.place, cause)
+        return Cause(tuple(each.rpartition(".")[2] for each in failure.classes), failure.text, failure.place, cause)
     return Cause((failure.failure_name,), failure.text or failure.message, failure.place, cause)
 
 
@@ -87,8 +88,15 @@ def _combined(base: type[Exception] | None) -> type[HandlerFailed]:
 
 
 def _class_of(failure: RecordedFailure, namespace: Namespace) -> type[Exception] | None:
-    """Looks for each class name in the workflow's module, the built-ins, and the imported subclasses of Failure."""
-    for name in failure.classes:
+    """Looks for each class by its path, and by name in the workflow's module, the built-ins and business errors."""
+    for given in failure.classes:
+        name = given.rpartition(".")[2]
+        paths = {given, *failure.origins.paths} - {name}
+        exact = {
+            each for each in _subclasses(Exception) if paths and each.__name__ == name and class_path(each) in paths
+        }
+        if len(exact) == 1:
+            return exact.pop()
         imported = {each for each in _subclasses(Failure) if each.__name__ == name}
         unique = imported.pop() if len(imported) == 1 else None
         for found in (namespace.get(name), vars(builtins).get(name), _OWN.get(name), unique):
@@ -98,7 +106,7 @@ def _class_of(failure: RecordedFailure, namespace: Namespace) -> type[Exception]
 
 
 def _subclasses(kind: type[Exception]) -> Iterator[type[Exception]]:
-    for each in kind.__subclasses__():
+    for each in type.__subclasses__(kind):
         if not issubclass(each, HandlerFailed):
             yield each
             yield from _subclasses(each)

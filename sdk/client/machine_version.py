@@ -26,6 +26,9 @@ _RELEASES: Final = {2: "0.2.0", 3: "0.3.0"}
 _FUNCTION, _STATEMENT = "%language", "language version (needs Konik 0.3.0)"
 """How a module states its language version. `statemachine/programs/language.py` has the reasons."""
 
+EXCEPTIONS: Final = "exceptions"
+"""The key of a module that has the paths of its exception classes. The first language version lacks it."""
+
 _ACTIVATION_WAIT_S, _POLL_S = 10.0, 0.05
 """The leader raises the version shortly after a cluster starts, or after its last node is upgraded."""
 
@@ -81,6 +84,8 @@ def with_language(module: str, language: int) -> str:
     document = json.loads(module)
     functions = document.setdefault("functions", {})
     functions.pop(_FUNCTION, None)
-    if language != PROGRAMS:
+    if language == PROGRAMS:
+        document.pop(EXCEPTIONS, None)
+    else:
         functions[_FUNCTION] = {"parameters": [], "body": [[_STATEMENT, language]]}
     return json.dumps(document, separators=(",", ":"))

@@ -74,6 +74,7 @@ TYPES = frozenset(
 )
 
 _RESTORED = "an object of a class with validators"
+NAMESAKES = "an exception class that shares its name with another one"
 _VALIDATED = "building a pydantic dataclass"
 
 SINCE = {
@@ -81,6 +82,7 @@ SINCE = {
     "dict.fromkeys()": 3,
     _RESTORED: 3,
     _VALIDATED: 3,
+    NAMESAKES: 3,
 }
 """The features that need more than the first language version, as `features_of` spells them."""
 

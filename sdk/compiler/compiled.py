@@ -16,19 +16,21 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
-from konik.sdk.client.machine_version import LANGUAGE, with_language
+from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, with_language
 from konik.sdk.compiler import catalog, graph, ir
+from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
 from konik.sdk.compiler.input_index import input_index
 from konik.sdk.compiler.ir import Place, Thread, Variable
-from konik.sdk.compiler.module import unique
+from konik.sdk.compiler.module import Module, unique
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.source import Source, body_of, parameter_at, source_of, source_texts
 from konik.sdk.compiler.translator import Activation, Context, Translator
 from konik.sdk.compiler.types import unwrapped
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
+from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
 from konik.sdk.values.conversion import to_value
@@ -56,6 +58,7 @@ class Compiled:
     """The source line of each step as a traceback writes it, by the name of its node."""
     variables: Mapping[str, Any]
     """The declared or inferred annotation of each variable of the workflow's body, if it is known."""
+    traits: Traits
     needs: Mapping[str, int]
     """The features that the first language version lacks, each with the version that has it.
 
@@ -72,15 +75,22 @@ def compiled(
 ) -> Compiled:
     """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run."""
     source = source_of(typing.cast(FunctionType, function))
-    to, inputs = _translate(source, deadline)
-    members.resolve(to)
+    with compiling(function):
+        return _compile(name, source, deadline, searchable)
+
+
+def _compile(name: str, source: Source, deadline: timedelta | None, searchable: Sequence[str] | None) -> Compiled:
+    to, inputs = _translate(source, deadline, Module())
+    if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
+        to, inputs = _translate(source, deadline, Module(ambiguous))
     to.masking.solve()
     assembler = Assembler(to, inputs)
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
     request.sources.extend(source_texts([source, *found.sources], found.declarations, request))
-    request.module = with_language(request.module, LANGUAGE)  # Last, so that its number discloses no constant.
+    # Last, so that the number and the paths disclose no constant.
+    request.module = with_language(_with_exceptions(request.module, to), LANGUAGE)
     return Compiled(
         request,
         structs=structs_in([*found.annotations, *(each for task in found.tasks.values() for each in task.types)]),
@@ -90,18 +100,22 @@ def compiled(
         forms=list(found.forms.values()),
         children=list(found.children.values()),
         places=assembler.places,
-        needs=assembler.needs,
+        traits=Traits(frozenset(to.module.exception_names)),
+        needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if ambiguous else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
     )
 
 
-def _translate(source: Source, deadline: timedelta | None) -> tuple[Translator, dict[ir.Variable, inspect.Parameter]]:
+def _translate(
+    source: Source, deadline: timedelta | None, module: Module
+) -> tuple[Translator, dict[ir.Variable, inspect.Parameter]]:
     tree, hints = source.tree, _annotations(source)
     thread, body = ir.Thread(ENTRYPOINT), ir.Inlined()
     returns = hints.get("return")
     result = None if returns is NoneType else ir.Variable("%result", thread)
     scope = new_scope(source, tree, None, thread)
-    to = Translator(source.function, Context(scope, thread, thread.body, (Activation(tree, body, result, returns),)))
+    context = Context(scope, thread, thread.body, (Activation(tree, body, result, returns),))
+    to = Translator(source.function, context, module)
     to.threads.append(thread)
     inputs = {scope.variable(name): each for name, each in inspect.signature(source.function).parameters.items()}
     for variable in inputs:
@@ -121,7 +135,23 @@ def _translate(source: Source, deadline: timedelta | None) -> tuple[Translator, 
         to.check_round_trip(returns, getattr(tree, "returns", tree))
         to.argument(exit, exit.node.exit.return_content, result, to.describe(returns, getattr(tree, "returns", tree)))
     compensation.guard(thread, exit, to)
+    members.resolve(to)
     return to, inputs
+
+
+def _with_exceptions(module: str, to: Translator) -> str:
+    """Adds the paths of the exception classes. They are no part of the fingerprint, because a class may move."""
+    own = to.module.exception_names
+    if not own:
+        return module
+    plain = {path.rpartition(".")[2] for path in own if not path.startswith(STANDARD)}
+    children = descendants(to.definitions.children.values()) if plain else ()
+    below = {path for each in children for path in each.exception_paths if path not in own}
+    table = {
+        "paths": {name: path for path, name in own.items()},
+        "others": sorted(path for path in below if path.rpartition(".")[2] in plain),
+    }
+    return json.dumps(json.loads(module) | {EXCEPTIONS: table})
 
 
 def _annotations(source: Source) -> dict[str, Any]:

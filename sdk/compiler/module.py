@@ -15,6 +15,7 @@ from konik.sdk.compiler import catalog
 from konik.sdk.compiler.ir import Code, call
 from konik.sdk.compiler.types import Annotation
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
+from konik.sdk.language.class_paths import RAISED_BY_CLUSTER, STANDARD, class_path
 from konik.sdk.language.primitives import Failure
 from konik.sdk.names import dashed
 from konik.sdk.values import schema
@@ -22,7 +23,7 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.conversion import to_value
-from konik.sdk.values.records import STRUCTS, is_record, library_of, record_of
+from konik.sdk.values.records import STRUCTS, is_record, library_of, record_of, validation_of
 
 
 class NotData(Exception):
@@ -32,7 +33,11 @@ class NotData(Exception):
 class Module:
     """What becomes `WfSpec.module`."""
 
-    def __init__(self) -> None:
+    def __init__(self, qualified: frozenset[str] = frozenset()) -> None:
+        self._qualified = qualified
+        """The paths of the exception classes that cannot have their plain names."""
+        self.exception_names: dict[str, str] = {}
+        """The name of each exception class in programs and failure edges, by the class's path."""
         self.class_ids: dict[type, str] = {}
         self.classes: dict[str, dict[str, Any]] = {}
         self.function_ids: dict[Hashable, str | None] = {}
@@ -57,12 +62,25 @@ class Module:
                 raise
         return self.class_ids[kind]
 
+    def exception_name(self, kind: type[BaseException]) -> str:
+        path = class_path(kind)
+        return self.exception_names.setdefault(path, path if path in self._qualified else kind.__name__)
+
+    def ambiguous_exceptions(self) -> frozenset[str]:
+        """The paths of the classes that share their name with another class of the workflow, or of the cluster."""
+        taken = Counter(self.exception_names.values())
+        validates = any(library_of(each) == "pydantic" or validation_of(each) for each in self.class_ids)
+        for package, names in RAISED_BY_CLUSTER.items():
+            taken.update(names if validates or package != "pydantic_core" else ())
+        found = self.exception_names.items()
+        return frozenset(path for path, name in found if taken[name] > 1 and path != STANDARD + name)
+
     def _exception(self, kind: type) -> dict[str, Any]:
         is_failure = issubclass(kind, Failure)
         return {
             "kind": "exception",
             "name": kind.__name__,
-            "mro": [each.__name__ for each in kind.__mro__[:-1]],
+            "mro": [self.exception_name(each) for each in kind.__mro__[:-1]],
             "failure": dashed(kind.__name__) if is_failure else None,
             "content": self.describe(content_type(kind)) if is_failure else None,
         }

@@ -28,6 +28,7 @@ from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import Definition, Source, heading_of
 from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, conflicts, is_immutable, named
 from konik.sdk.errors import TaskSignatureError, WorkflowSyntaxError
+from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema
@@ -137,6 +138,8 @@ class Translator:
     """The class of each argument that a worker validates."""
     raised: Variable = field(default_factory=lambda: Variable("raised", None))
     """Stands for all exceptions in the analysis of masks: what one `raise` gives, any `except` may get."""
+    tested: dict[str, type] = field(default_factory=dict)
+    """The exception classes that the code tests for, by path."""
     steps: int = 0
     numbers: "count[int]" = field(default_factory=lambda: count(1))
 
@@ -358,6 +361,13 @@ class Translator:
             return self.module.class_id(kind)
         except TaskSignatureError as error:
             raise self.refuse(node, str(error)) from None
+
+    def exception_name(self, kind: type[BaseException], node: ast.AST) -> str:
+        """The name by which `except` and `isinstance` test for a class."""
+        self.class_id(kind, node)
+        if self.tested.setdefault(path := class_path(kind), kind) is not kind:
+            raise self.refuse(node, f"two classes are called {path}, so a run cannot tell them apart. Rename one")
+        return self.module.exception_name(kind)
 
     def check_type(self, operand: Operand, wanted: Annotation, node: ast.AST, subject: str) -> None:
         """Refuses a value that cannot have the wanted type. An inferred type is left for the run to check."""

@@ -1,7 +1,7 @@
 """A task's retry policy: which failures are retried, how often, and after which delays."""
 
 import math
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import Any, Literal, Self, cast
@@ -73,22 +73,21 @@ class RetryPolicy:
     def _longest_delay(self) -> timedelta:
         return max(MAX_DELAY, self._first_delay) if self.max_delay is None else self.max_delay
 
-    def write(self, node: TaskNode, *, are_retries_computed: bool) -> None:
-        """Writes the policy into a task's node."""
+    def write(self, node: TaskNode, name_of: Callable[[type[Exception]], str], *, are_retries_computed: bool) -> None:
+        """Writes the policy into a task's node. `name_of` gives the workflow's name for a class."""
         if self.retries == "unlimited":
             node.unlimited_retries = True
         else:
             node.retries = RETRIES if self.retries is None else self.retries
-        node.non_retryable.extend(sorted({each.__name__ for each in self.non_retryable}))
+        node.non_retryable.extend(sorted(set(map(name_of, self.non_retryable))))
         if self._first_delay and (self.retries != 0 or are_retries_computed):
             backoff = node.exponential_backoff
             backoff.base_interval_ms, backoff.max_delay_ms = _ms(self._first_delay), _ms(self._longest_delay)
             backoff.multiplier, backoff.jitter = self.backoff_factor, self.jitter
 
     def allows_retry(self, failed: int, error: BaseException) -> bool:
-        """Whether attempt number `failed` is retried. Classes are compared by name, as the cluster compares them."""
-        names = {each.__name__ for each in self.non_retryable}
-        if any(each.__name__ in names for each in type(error).__mro__):
+        """Whether attempt number `failed` is retried."""
+        if isinstance(error, self.non_retryable):
             return False
         return self.retries == "unlimited" or failed < (RETRIES if self.retries is None else self.retries)
 

@@ -20,6 +20,7 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException
 from konik.sdk import tracing
 from konik.sdk.errors import TaskException, ValueConversionError, WorkerError
+from konik.sdk.language.class_paths import origins_of
 from konik.sdk.language.rehearsal import running_task
 from konik.sdk.language.task_context import CANCELLED, Checkpoints, TaskContext, activate
 from konik.sdk.values.conversion import to_value
@@ -181,6 +182,7 @@ def _failure(task: Runnable, context: TaskContext, stage: Stage, error: BaseExce
         report = _error_report(stage, message)
         if stage is FUNCTION:
             report.error.classes.extend(_classes(error))
+            report.error.origins.CopyFrom(origins_of(type(error)))
             report.error.text = _text(error)
         return report
     except BaseException:  # Formatting an exception calls its own methods, which may raise anything.
@@ -212,6 +214,7 @@ def _business_exception(error: TaskException) -> ReportTaskRun:
     content = _require_size(to_value(error.content, declared))
     exception = LHTaskException(name=error.name, message=error.message, content=content)
     exception.classes.extend(_classes(error))
+    exception.origins.CopyFrom(origins_of(type(error)))
     return ReportTaskRun(status=TaskStatus.TASK_EXCEPTION, exception=exception)
 
 

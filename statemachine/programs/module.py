@@ -10,6 +10,7 @@ from typing import Any, cast
 
 from konik.statemachine import version
 from konik.statemachine.programs import language
+from konik.statemachine.programs.class_names import ClassNames, bare
 from konik.statemachine.programs.codec import Codec, WireType
 from konik.statemachine.programs.documents import expect, expect_name, expect_names, parse
 from konik.statemachine.programs.errors import InvalidProgram
@@ -50,6 +51,8 @@ class Module:
         codec = Codec(classes, _call_default_factory)
         entries = expect(dict, document.get("functions", {}), "the functions")
         variables = expect(dict, document.get("variables", {}), "the variables")
+        self.class_names = ClassNames(document.get("exceptions", {})) if version.CLASS_ORIGINS.is_in(stated) else None
+        """None in a language version that compares exception classes by name alone."""
         self.definitions = Definitions(
             language=stated,
             classes=classes,
@@ -108,11 +111,13 @@ class Module:
         known = tuple(reported)
         if known and not version.FAILURES_BY_NAME.is_in(self.definitions.language):
             return known
-        named = next((cls.ancestry for cls, _ in self.definitions.exceptions.values() if cls.failure == name), ())
-        if not known or not named or named[0] in known:
-            return known or named
+        candidates = [cls.ancestry for cls, _ in self.definitions.exceptions.values() if cls.failure == name]
+        if self.class_names is None:
+            return candidates[0] if candidates else ()
+        decided = set(map(bare, known))  # A class that the worker has reported is either the module's or a namesake.
+        named = dict.fromkeys(each for ancestry in candidates if bare(ancestry[0]) not in decided for each in ancestry)
         own = takewhile(lambda each: each not in named, known)
-        return tuple(dict.fromkeys((*own, *named, *known)))
+        return tuple(dict.fromkeys((*own, *named, *known))) if named else known
 
 
 def _call_default_factory(function_id: str, meter: Meter) -> Value:

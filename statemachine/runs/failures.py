@@ -5,11 +5,12 @@ from typing import Final
 
 from konik.api.pb.enums_pb2 import ERROR, EXCEPTION, LHStatus
 from konik.api.pb.node_run_pb2 import Failure
-from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.values_pb2 import ClassOrigins, VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits
 from konik.statemachine.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.programs.class_names import ROOTS, bare
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.values.errors import EvaluationError
 
@@ -43,7 +44,6 @@ def as_failure(error: NodeFailure | EvaluationError | Rejection) -> NodeFailure:
     return failure
 
 
-_ROOTS: Final = ("Exception", "BaseException")
 _TIMEOUT: Final = ("TimeoutError", "OSError")
 
 
@@ -89,17 +89,40 @@ def business(
     return failure
 
 
-def of_child(plan: Plan, failure: Failure) -> Failure:
+def reported_classes(plan: Plan, classes: Iterable[str], origins: ClassOrigins) -> tuple[str, ...]:
+    """Returns the WfSpec's names for the classes of a failure from a worker or a child workflow."""
+    names = plan.programs.module.class_names if plan.spec.module else None
+    return tuple(classes) if names is None else names.translate(classes, origins)
+
+
+def keep_origins(plan: Plan, failure: Failure, reported: ClassOrigins) -> None:
+    """Stores what a worker has reported about the failure's classes, for the parent workflow."""
+    if reported.paths:
+        failure.origins.CopyFrom(reported)
+    elif plan.programs.module.class_names is not None:
+        failure.origins.incomplete = True
+
+
+def of_child(plan: Plan, child: Plan, failure: Failure) -> Failure:
     """A child workflow has failed. Its parent may have a class for a business error that the child knew by name."""
-    if "TaskException" not in failure.classes:
-        return failure
-    classes = plan.programs.module.failure_classes(failure.failure_name, failure.classes)
-    if classes == tuple(failure.classes):
-        return failure
     named = Failure()
     named.CopyFrom(failure)
-    named.classes[:] = classes
+    _translate(plan, child, named)
+    if "TaskException" in named.classes:
+        named.classes[:] = plan.programs.module.failure_classes(named.failure_name, named.classes)
     return named
+
+
+def _translate(plan: Plan, child: Plan, failure: Failure) -> None:
+    """Replaces the child's names for the classes of the failure and its causes with the parent's."""
+    if (names := child.programs.module.class_names) is not None:
+        names.complete(failure.classes, failure.origins)
+        failure.classes[:] = dict.fromkeys(map(bare, failure.classes))
+    elif plan.programs.module.class_names is not None:
+        failure.origins.incomplete = True
+    failure.classes[:] = reported_classes(plan, failure.classes, failure.origins)
+    if failure.HasField("cause"):
+        _translate(plan, child, failure.cause)
 
 
 def task_timeout(task: str) -> Failure:
@@ -108,7 +131,7 @@ def task_timeout(task: str) -> Failure:
 
 def not_in_time(node: Node) -> Failure:
     """A form that nobody answers is a business outcome, so its name ends the run as EXCEPTION and not as ERROR."""
-    classes = ("NotInTime", "TaskFailed", *_TIMEOUT, *_ROOTS)
+    classes = ("NotInTime", "TaskFailed", *_TIMEOUT, *ROOTS)
     match node.WhichOneof("node"):
         case "user_task":
             return _make("not-answered", f"{node.user_task.user_task_def_name} was not answered in time", classes)
@@ -139,7 +162,7 @@ def limit_exceeded(text: str) -> Failure:
 
 
 def value_error(text: str) -> Failure:
-    return _make("VAR_ERROR", f"ValueError: {text}", ("ValueError", *_ROOTS), text)
+    return _make("VAR_ERROR", f"ValueError: {text}", ("ValueError", *ROOTS), text)
 
 
 def status_of(failure: Failure) -> LHStatus:
@@ -178,6 +201,7 @@ def summary(failure: Failure) -> Failure:
     short.CopyFrom(failure)
     short.ClearField("content")
     short.ClearField("cause")
+    short.ClearField("origins")
     _shorten_one(short, limits.FAILURE_SUMMARY_BYTES_MAX, 0)
     return short
 
@@ -194,6 +218,8 @@ def _shorten_one(failure: Failure, text_max: int, content_max: int) -> None:
         half = limits.FAILURE_CLASSES_MAX // 2
         classes[half:-half] = []
     failure.classes[:] = classes
+    if failure.origins.ByteSize() > limits.FAILURE_ORIGINS_BYTES_MAX:
+        failure.origins.CopyFrom(ClassOrigins(incomplete=True))
     if failure.content.ByteSize() > content_max:
         failure.ClearField("content")
         failure.message += f" (its content was dropped because it exceeds {content_max:,} bytes)"
@@ -205,4 +231,4 @@ def _make(name: str, message: str, classes: Iterable[str], text: str | None = No
 
 def _merged(classes: Iterable[str], *added: str) -> tuple[str, ...]:
     """Returns the classes without duplicates, ending in Exception and BaseException."""
-    return (*dict.fromkeys(name for name in (*classes, *added) if name not in _ROOTS), *_ROOTS)
+    return (*dict.fromkeys(name for name in (*classes, *added) if name not in ROOTS), *ROOTS)

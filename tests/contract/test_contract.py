@@ -42,6 +42,7 @@ ADDITIONS = {
     "worker_pb2",
 }
 EXTENSION_MESSAGES = {
+    "ClassOrigins",
     "Compensation",
     "FailureEdge",
     "GroupRun",

@@ -69,8 +69,7 @@ def is_instance(code: Code, classes: list[type], node: ast.AST, to: Translator) 
 
 def _class_name(kind: type[object], node: ast.AST, to: Translator) -> str:
     if issubclass(kind, BaseException):
-        to.class_id(kind, node)
-        return f"exception:{kind.__name__}"
+        return f"exception:{to.exception_name(kind, node)}"
     if is_users_class(kind):
         return to.class_id(kind, node)
     if kind not in _built_in_classes():

@@ -119,7 +119,7 @@ def class_names(node: ast.expr, to: Translator) -> list[str]:
             raise to.refuse(node, f"{kind.__name__} is not an exception class")
         for each in _with_subclasses(kind):
             to.class_id(each, node)
-    names = [name for each in kinds for name in _STANDS_FOR.get(each, [each.__name__])]
+    names = [name for each in kinds for name in _STANDS_FOR.get(each, [to.exception_name(each, node)])]
     return [] if BaseException in kinds else names or ["nothing"]
 
 

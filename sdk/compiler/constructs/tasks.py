@@ -109,7 +109,7 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     """Writes a call into the node of a task, a compensation or a reminder."""
     configured, task = call.configured, call.configured.task
     node.task_def_id.name = task.name
-    task.retry_policy.write(node, are_retries_computed=configured.retries is not None)
+    task.retry_policy.write(node, to.module.exception_name, are_retries_computed=configured.retries is not None)
     node.timeout_seconds = 0 if task.timeout is None else math.ceil(task.timeout.total_seconds())
     if configured.retries is not None:
         to.argument(step, node.retries_from, configured.retries, to.describe(int | None, at))

@@ -13,7 +13,7 @@ from konik.statemachine.programs.library.tables import LIBRARIES, attribute, met
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.exception_arguments import arguments_of
 from konik.statemachine.programs.operations.formatting import Template
-from konik.statemachine.programs.operations.text import class_of, member_name
+from konik.statemachine.programs.operations.text import class_name, class_of, member_name
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, ExceptionClass, RecordClass, UserClass
 from konik.statemachine.programs.values.kinds import (
@@ -150,7 +150,8 @@ def _format(runtime: Runtime, self: str, /, *arguments: Value, **keywords: Value
 
 attribute("value", EnumMember)(lambda runtime, member: member.value)
 attribute("name", EnumMember)(member_name)
-attribute("__name__", BuiltInClass, EnumClass, ExceptionClass, RecordClass)(lambda runtime, cls: cls.name)
+attribute("__name__", BuiltInClass)(lambda runtime, cls: class_name(runtime, cls.name))
+attribute("__name__", EnumClass, ExceptionClass, RecordClass)(lambda runtime, cls: cls.name)
 attribute("args", Error)(lambda runtime, error: Tuple(runtime, arguments_of(runtime, error)))
 attribute("__cause__", Error)(failures.cause_of)
 attribute("content", Error)(failures.content_of)

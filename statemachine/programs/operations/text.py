@@ -5,6 +5,8 @@ from decimal import Decimal
 from types import NoneType
 from typing import Final
 
+from konik.statemachine import version
+from konik.statemachine.programs.class_names import bare
 from konik.statemachine.programs.errors import Error, type_error, unsupported
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.operations.exception_arguments import known_arguments
@@ -107,11 +109,16 @@ def _compound_repr(runtime: Runtime, value: Value, enclosing: tuple[Value, ...])
         return f"<{value.cls.name}{'' if name is None else '.' + name}: {to_repr(runtime, value.value)}>"
     if type(value) is Error:
         if (arguments := known_arguments(runtime, value)) is not None:
-            return f"{value.classes[0]}({listed(arguments)})"
+            return f"{class_name(runtime, value.classes[0])}({listed(arguments)})"
         text = _error_str(runtime, value)  # For a key, a container or several arguments, this is their repr.
-        return value.classes[0] + (text if text.startswith("(") else f"({text})")
+        return class_name(runtime, value.classes[0]) + (text if text.startswith("(") else f"({text})")
     require_open(value)
     raise unsupported(f"printing a {type_name(value)} object")
+
+
+def class_name(runtime: Runtime, name: str) -> str:
+    """Returns `__name__` of an exception class, whose name in the module may be a path."""
+    return bare(name) if version.CLASS_ORIGINS.is_in(runtime.language) else name
 
 
 def _fields(runtime: Runtime, record: Record, enclosing: tuple[Value, ...]) -> list[str]:

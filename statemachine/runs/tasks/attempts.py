@@ -32,10 +32,12 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.statemachine import limits, version
 from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
+from konik.statemachine.runs import failures
 from konik.statemachine.runs.tasks import queue, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
+from konik.statemachine.storage.tables import wf_spec_key
 from konik.statemachine.timing import timers
 
 _ERROR: Final = ("taskattempt_running_to_error", "taskrun_created_to_error")
@@ -76,7 +78,11 @@ def _may_retry(task: Task) -> bool:
     task_run = task.task_run
     if task.number + 1 >= task_run.total_attempts or task_run.cancelled:
         return False
-    return not any(name in task.attempt.error.classes for name in task_run.non_retryable)
+    if not task_run.non_retryable:
+        return True
+    error, plan = task.attempt.error, task.context.plan(wf_spec_key(task.context.tenant, task_run.source.wf_spec_id))
+    classes = error.classes if plan is None else failures.reported_classes(plan, error.classes, error.origins)
+    return set(classes).isdisjoint(task_run.non_retryable)
 
 
 def _count(task: Task, change: str, since: Timestamp) -> None:

@@ -66,7 +66,7 @@ def _has_completed(at: At) -> bool:
         if at.node_run.HasField("cancellation") and child.threads[0].aborted:
             return False
         if child.wf_run.HasField("failure"):
-            raise NodeFailed(of_child(at.run.plan, child.wf_run.failure))
+            raise NodeFailed(of_child(at.run.plan, child.plan, child.wf_run.failure))
     return WAIT_FOR_CHILD_WF_NODE.proceed(at)
 
 

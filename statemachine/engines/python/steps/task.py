@@ -76,16 +76,20 @@ def _proceed(at: At) -> bool:
 
 
 def _failure(at: At, task: Task) -> Failure:
-    status = task.task_run.status
+    status, plan = task.task_run.status, at.run.plan
     if status == TASK_TIMEOUT:
         return failures.task_timeout(task.task_def)
+    raised, error = task.attempt.exception, task.attempt.error
+    reported = raised if status == TASK_EXCEPTION else error
+    classes = failures.reported_classes(plan, reported.classes, reported.origins)
     if status == TASK_EXCEPTION:
-        raised = task.attempt.exception
-        return failures.business(at.run.plan, raised.name, raised.message, raised.content, raised.classes)
-    error = task.attempt.error
-    text = error.text if error.classes else error.message
-    described = ": ".join(filter(None, (f"Task {task.task_def} failed", *error.classes[:1], text)))
-    return failures.technical(_NAMES.get(status, "TASK_FAILURE"), described, error.classes, text)
+        failure = failures.business(plan, raised.name, raised.message, raised.content, classes)
+    else:
+        text = error.text if error.classes else error.message
+        described = ": ".join(filter(None, (f"Task {task.task_def} failed", *error.classes[:1], text)))
+        failure = failures.technical(_NAMES.get(status, "TASK_FAILURE"), described, classes, text)
+    failures.keep_origins(plan, failure, reported.origins)
+    return failure
 
 
 def _output(at: At) -> VariableValue:

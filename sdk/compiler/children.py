@@ -1,0 +1,40 @@
+"""What the compiler must know about the child workflows whose exceptions a workflow may catch."""
+
+from collections.abc import Generator, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from typing import Any, NamedTuple
+
+from konik.sdk.errors import WorkflowError
+from konik.sdk.language.primitives import Callee
+
+
+class Traits(NamedTuple):
+    """What a workflow's own code means for its ancestors."""
+
+    exception_paths: frozenset[str]
+
+
+_compiling = ContextVar[tuple[object, ...]]("compiling", default=())
+
+
+@contextmanager
+def compiling(function: object) -> Generator[None]:
+    """Marks a workflow as being compiled, so that workflows that call each other do not recurse for ever."""
+    token = _compiling.set((*_compiling.get(), function))
+    try:
+        yield
+    finally:
+        _compiling.reset(token)
+
+
+def descendants(children: Iterable[Callee]) -> Iterator[Traits]:
+    """Compiles the children and theirs. One that is refused is skipped, because its parent cannot be registered."""
+    pending, seen = list[Any](children), set(_compiling.get())
+    while pending:
+        child = pending.pop()
+        if child.function not in seen:
+            seen.add(child.function)
+            with suppress(WorkflowError):
+                pending += child.compiled.children
+                yield child.compiled.traits

@@ -1,0 +1,75 @@
+"""Tells exception classes with one name apart, such as `csv.Error` and `sqlite3.Error`.
+
+Inside a run, classes are compared by name. Each name therefore stands for one class in a module, and a class whose name
+is taken has its path as its name. A failure from a task or a child workflow is translated into these names.
+
+Two paths alone do not prove that there are two classes: a class may have moved since the workflow was deployed, or the
+worker may declare its own copy. So classes with one name are the same, unless one process has seen both, or one of them
+is a class of Python or Konik.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Any, Final
+
+from konik.api.pb.values_pb2 import ClassOrigins
+from konik.statemachine.programs.documents import expect, expect_name, expect_names
+from konik.statemachine.programs.errors import InvalidProgram
+
+STANDARD: Final = "std."
+"""Starts the paths of Python's and Konik's own classes."""
+
+ROOTS: Final = ("Exception", "BaseException")
+
+_NAMESAKES_MAX: Final = 32
+_ENGINE_NAMES: Final = frozenset(
+    "Aborted DeadlineReached Failure LimitExceeded TaskException TaskFailed Terminated".split()
+)
+"""The engine acts on these names, so they are taken in every module."""
+
+
+def bare(name: str) -> str:
+    """Returns Python's `__name__` for a name or a path."""
+    return name.rpartition(".")[2]
+
+
+class ClassNames:
+    """The exception classes that one module names."""
+
+    def __init__(self, document: Any) -> None:
+        """`paths` has the path for each name. `others` are namesakes that the module's child workflows name."""
+        paths = expect(dict, expect(dict, document, "the exceptions").get("paths", {}), "the paths of exceptions")
+        self._paths = {expect_name(name): expect_name(path, "a path") for name, path in paths.items()}
+        self._seen = {*self._paths.values(), *expect_names(document.get("others", []), "the other exceptions")}
+        self._names = defaultdict[str, list[str]](list)
+        for name in self._paths:
+            self._names[bare(name)].append(name)
+        if any(len(each) > _NAMESAKES_MAX for each in self._names.values()):
+            raise InvalidProgram(f"more than {_NAMESAKES_MAX} exception classes have one name")
+
+    def translate(self, classes: Iterable[str], origins: ClassOrigins) -> tuple[str, ...]:
+        """Returns the module's names for the classes of a failure from outside."""
+        found, paths = list[str](), defaultdict[str, list[str]](list)
+        for path in origins.paths:
+            paths[bare(path)].append(path)
+        seen = {*origins.paths, *origins.namesakes}
+        for name in dict.fromkeys(map(bare, classes)):
+            own = self._names.get(name, [])
+            if name not in paths:
+                found += [name, *own]
+            for path in paths.get(name, ()):
+                same = [each for each in own if not self._differ(self._paths[each], path, seen)]
+                is_free = name not in self._paths and (path == STANDARD + name or not (own or name in _ENGINE_NAMES))
+                found += same or [name if is_free else path]
+        return tuple(dict.fromkeys(found))
+
+    def _differ(self, own: str, other: str, seen_outside: set[str]) -> bool:
+        if own == other:
+            return False
+        return own.startswith(STANDARD) or other.startswith(STANDARD) or own in seen_outside or other in self._seen
+
+    def complete(self, classes: Iterable[str], origins: ClassOrigins) -> None:
+        """Adds the paths of the classes that the module's programs or the engine have raised."""
+        known = {*map(bare, origins.paths), *ROOTS}
+        if not origins.incomplete:
+            origins.paths.extend(self._paths.get(name, STANDARD + name) for name in classes if bare(name) not in known)
