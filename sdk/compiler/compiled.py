@@ -2,6 +2,7 @@
 
 import inspect
 import json
+import traceback
 import typing
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
@@ -27,9 +28,9 @@ from konik.sdk.compiler.ir import Place, Thread, Variable
 from konik.sdk.compiler.module import Module, unique
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.source import Source, body_of, parameter_at, source_of, source_texts
-from konik.sdk.compiler.translator import Activation, Context, Translator
+from konik.sdk.compiler.translator import Activation, Context, Crash, Translator
 from konik.sdk.compiler.types import unwrapped
-from konik.sdk.errors import TaskSignatureError, ValueConversionError
+from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
@@ -73,13 +74,33 @@ def compiled(
     *,
     searchable: Sequence[str] | None = None,
 ) -> Compiled:
-    """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run."""
+    """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run.
+
+    The compiler calls the user's objects, which may raise anything. That and its own bugs also become refusals.
+    """
     source = source_of(typing.cast(FunctionType, function))
-    with compiling(function):
-        return _compile(name, source, deadline, searchable)
+    try:
+        with compiling(function):
+            return compile_source(name, source, deadline, searchable)
+    except WorkflowError:
+        raise
+    except Crash as crash:
+        raise crash.source.error(crash.node, _crashed(crash.__cause__)) from crash.__cause__
+    except Exception as error:
+        raise source.error(source.tree, _crashed(error)) from error
 
 
-def _compile(name: str, source: Source, deadline: timedelta | None, searchable: Sequence[str] | None) -> Compiled:
+def _crashed(error: BaseException | None) -> str:
+    return (
+        f"compiling this raised {''.join(traceback.format_exception_only(error)).strip()}. Move the code into a @task. "
+        "If none of your objects has raised that, please report it as a bug of the compiler"
+    )
+
+
+def compile_source(
+    name: str, source: Source, deadline: timedelta | None = None, searchable: Sequence[str] | None = None
+) -> Compiled:
+    """Like `compiled`, but it lets an unexpected exception through."""
     to, inputs = _translate(source, deadline, Module())
     if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
         to, inputs = _translate(source, deadline, Module(ambiguous))

@@ -27,7 +27,7 @@ from konik.sdk.compiler.module import Module, NotData
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import Definition, Source, heading_of
 from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, conflicts, is_immutable, named
-from konik.sdk.errors import TaskSignatureError, WorkflowSyntaxError
+from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
@@ -62,6 +62,16 @@ _WRAPPING_DEPTH = 8
 
 class NeedsInlining(Exception):
     """The helper function that is being translated has a step, so it cannot be a function of the module."""
+
+
+class Crash(Exception):
+    """An unexpected exception, which is its cause, has interrupted the translation of a statement.
+
+    It is no WorkflowError, because the translator treats that as a sign that programs cannot run a method.
+    """
+
+    def __init__(self, source: Source, node: ast.AST) -> None:
+        self.source, self.node = source, node
 
 
 @dataclass(frozen=True)
@@ -189,6 +199,10 @@ class Translator:
                     statement(node, self)
             except RecursionError:
                 raise self.refuse(node, _TOO_DEEP) from None
+            except (WorkflowError, NeedsInlining, Crash):
+                raise
+            except Exception as error:
+                raise Crash(self.context.scope.source, node) from error
             self._check_depth(node, self.context.block[start:])
             # The statements of an inlined function are part of the caller's statement, which may still take slots.
             if thread is not None and len(self.context.calls) == 1:
