@@ -82,7 +82,8 @@ _ADDED_IN_3: Final = {
     "PutCorrelatedEventRequest": "guid",
     "ClassOrigins": "paths namesakes incomplete",
     "LHTaskError": "origins",
-    "LHTaskException": "origins",
+    "LHTaskException": "origins masked",
+    "PutExternalEventDefRequest": "hides_content",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

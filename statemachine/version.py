@@ -92,6 +92,8 @@ SUCCESSORS: Final = Change(3)
 """An event of `IF_EXISTS_USE_RUNNING` that its run finishes without goes to a new run."""
 STUCK_RUNS: Final = Change(3)
 """A run that waits only for itself is in an incident."""
+MASKED_TASKS: Final = Change(3)
+"""A TaskRun to which a `@workflow` gives masked data is masked, and so is its failure, which keeps its message."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

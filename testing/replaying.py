@@ -99,6 +99,8 @@ class _Replay(Cluster):
         self._places = {
             (each.name, node): place for each in with_children(workflow) for node, place in each.compiled.places.items()
         }
+        self._masked: set[str] = set()
+        """The tasks whose outcomes the recording lacks."""
         self._scheduled: list[ScheduledTask] = []
         self._pending: list[Stimulus] = []
         """Stimuli that are due but cannot be applied yet. Two with the same timestamp may have had either order."""
@@ -119,6 +121,9 @@ class _Replay(Cluster):
             ended_ms = max(ended_ms, recording.run.end_time.ToMilliseconds() - started_ms)
         self._wait_until(ended_ms)
         self._compare(recording)
+        if self.differences and self._masked:
+            tasks = ", ".join(sorted(self._masked))
+            self.differences.append(f"the recorded outcomes of {tasks} are masked, which may explain these differences")
 
     def _adapt(self, request: PutWfSpecRequest) -> PutWfSpecRequest:
         """Delays do not recur after jitter or dropped attempts, so such a task is retried at once and then held."""
@@ -168,8 +173,8 @@ class _Replay(Cluster):
         due = [each for each in self._scheduled if each.task_def_id.name == name]
         if not due:
             return False
-        found = next((each for each in due if _values(each) == before), due[0])
-        if _values(found) != before:
+        found = next((each for each in due if _is_same_call(each, task)), due[0])
+        if not _is_same_call(found, task):
             self.differences.append(
                 f"{self._place(found)}{name} gets ({_shown(_values(found))}), not ({_shown(before)})"
             )
@@ -180,6 +185,10 @@ class _Replay(Cluster):
         result = attempt.WhichOneof("result")
         if result is not None:
             getattr(report, result).CopyFrom(getattr(attempt, result))
+        if task.masked and result is not None and (result != "output" or attempt.masked_value):
+            self._masked.add(name)
+            if result == "output" and self._worker.tasks[name].returns is not str:
+                report.output.Clear()  # NULL fits every type, and the asterisks do not.
         self.engine.call("ReportTask", report)
         if name in self._paced and attempt.status in (TASK_FAILED, TASK_TIMEOUT):
             self.engine.wait(_PACED_BACKOFF_MS / 1000)
@@ -331,6 +340,14 @@ def _inputs(
 
 def _values(scheduled: ScheduledTask) -> list[VariableValue]:
     return [each.value for each in scheduled.variables]
+
+
+def _is_same_call(scheduled: ScheduledTask, task: TaskRun) -> bool:
+    """A masked input matches any value."""
+    pairs = zip(_values(scheduled), task.input_variables, strict=False)
+    return len(scheduled.variables) == len(task.input_variables) and all(
+        was.masked or now == was.value for now, was in pairs
+    )
 
 
 def _shown(values: list[VariableValue]) -> str:

@@ -18,16 +18,18 @@ class PutWorkflowEventDefRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., content_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ...) -> None: ...
 
 class PutExternalEventDefRequest(_message.Message):
-    __slots__ = ("name", "retention_policy", "content_type", "correlated_event_config")
+    __slots__ = ("name", "retention_policy", "content_type", "correlated_event_config", "hides_content")
     NAME_FIELD_NUMBER: _ClassVar[int]
     RETENTION_POLICY_FIELD_NUMBER: _ClassVar[int]
     CONTENT_TYPE_FIELD_NUMBER: _ClassVar[int]
     CORRELATED_EVENT_CONFIG_FIELD_NUMBER: _ClassVar[int]
+    HIDES_CONTENT_FIELD_NUMBER: _ClassVar[int]
     name: str
     retention_policy: _external_event_pb2.ExternalEventRetentionPolicy
     content_type: _values_pb2.ReturnType
     correlated_event_config: _external_event_pb2.CorrelatedEventConfig
-    def __init__(self, name: _Optional[str] = ..., retention_policy: _Optional[_Union[_external_event_pb2.ExternalEventRetentionPolicy, _Mapping]] = ..., content_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[_external_event_pb2.CorrelatedEventConfig, _Mapping]] = ...) -> None: ...
+    hides_content: bool
+    def __init__(self, name: _Optional[str] = ..., retention_policy: _Optional[_Union[_external_event_pb2.ExternalEventRetentionPolicy, _Mapping]] = ..., content_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[_external_event_pb2.CorrelatedEventConfig, _Mapping]] = ..., hides_content: bool = ...) -> None: ...
 
 class PutExternalEventRequest(_message.Message):
     __slots__ = ("wf_run_id", "external_event_def_id", "guid", "content", "thread_run_number", "node_run_position")

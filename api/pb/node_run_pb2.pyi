@@ -244,7 +244,7 @@ class SleepNodeRun(_message.Message):
     def __init__(self, maturation_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., matured: bool = ...) -> None: ...
 
 class Failure(_message.Message):
-    __slots__ = ("failure_name", "message", "content", "was_properly_handled", "failure_handler_threadrun_id", "classes", "text", "cause", "place", "masked", "origins")
+    __slots__ = ("failure_name", "message", "content", "was_properly_handled", "failure_handler_threadrun_id", "classes", "text", "cause", "place", "masked", "origins", "unmasked_message")
     FAILURE_NAME_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
@@ -256,6 +256,7 @@ class Failure(_message.Message):
     PLACE_FIELD_NUMBER: _ClassVar[int]
     MASKED_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
+    UNMASKED_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     failure_name: str
     message: str
     content: _values_pb2.VariableValue
@@ -267,4 +268,5 @@ class Failure(_message.Message):
     place: str
     masked: bool
     origins: _values_pb2.ClassOrigins
-    def __init__(self, failure_name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., was_properly_handled: bool = ..., failure_handler_threadrun_id: _Optional[int] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., cause: _Optional[_Union[Failure, _Mapping]] = ..., place: _Optional[str] = ..., masked: bool = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ...) -> None: ...
+    unmasked_message: str
+    def __init__(self, failure_name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., was_properly_handled: bool = ..., failure_handler_threadrun_id: _Optional[int] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., cause: _Optional[_Union[Failure, _Mapping]] = ..., place: _Optional[str] = ..., masked: bool = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., unmasked_message: _Optional[str] = ...) -> None: ...

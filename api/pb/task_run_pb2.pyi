@@ -15,7 +15,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class TaskRun(_message.Message):
-    __slots__ = ("id", "task_def_id", "attempts", "input_variables", "source", "scheduled_at", "status", "timeout_seconds", "total_attempts", "exponential_backoff", "total_checkpoints", "cancelled", "unlimited_retries", "non_retryable", "task_def_revision")
+    __slots__ = ("id", "task_def_id", "attempts", "input_variables", "source", "scheduled_at", "status", "timeout_seconds", "total_attempts", "exponential_backoff", "total_checkpoints", "cancelled", "unlimited_retries", "non_retryable", "task_def_revision", "masked")
     ID_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
@@ -31,6 +31,7 @@ class TaskRun(_message.Message):
     UNLIMITED_RETRIES_FIELD_NUMBER: _ClassVar[int]
     NON_RETRYABLE_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_REVISION_FIELD_NUMBER: _ClassVar[int]
+    MASKED_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.TaskRunId
     task_def_id: _ids_pb2.TaskDefId
     attempts: _containers.RepeatedCompositeFieldContainer[TaskAttempt]
@@ -46,7 +47,8 @@ class TaskRun(_message.Message):
     unlimited_retries: bool
     non_retryable: _containers.RepeatedScalarFieldContainer[str]
     task_def_revision: int
-    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempts: _Optional[_Iterable[_Union[TaskAttempt, _Mapping]]] = ..., input_variables: _Optional[_Iterable[_Union[VarNameAndVal, _Mapping]]] = ..., source: _Optional[_Union[TaskRunSource, _Mapping]] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., timeout_seconds: _Optional[int] = ..., total_attempts: _Optional[int] = ..., exponential_backoff: _Optional[_Union[_expressions_pb2.ExponentialBackoffRetryPolicy, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., cancelled: bool = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., task_def_revision: _Optional[int] = ...) -> None: ...
+    masked: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempts: _Optional[_Iterable[_Union[TaskAttempt, _Mapping]]] = ..., input_variables: _Optional[_Iterable[_Union[VarNameAndVal, _Mapping]]] = ..., source: _Optional[_Union[TaskRunSource, _Mapping]] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., timeout_seconds: _Optional[int] = ..., total_attempts: _Optional[int] = ..., exponential_backoff: _Optional[_Union[_expressions_pb2.ExponentialBackoffRetryPolicy, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., cancelled: bool = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., task_def_revision: _Optional[int] = ..., masked: bool = ...) -> None: ...
 
 class VarNameAndVal(_message.Message):
     __slots__ = ("var_name", "value", "masked")
@@ -119,18 +121,20 @@ class LHTaskError(_message.Message):
     def __init__(self, type: _Optional[_Union[_enums_pb2.LHErrorType, str]] = ..., message: _Optional[str] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ...) -> None: ...
 
 class LHTaskException(_message.Message):
-    __slots__ = ("name", "message", "content", "classes", "origins")
+    __slots__ = ("name", "message", "content", "classes", "origins", "masked")
     NAME_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
     CLASSES_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
+    MASKED_FIELD_NUMBER: _ClassVar[int]
     name: str
     message: str
     content: _values_pb2.VariableValue
     classes: _containers.RepeatedScalarFieldContainer[str]
     origins: _values_pb2.ClassOrigins
-    def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., classes: _Optional[_Iterable[str]] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ...) -> None: ...
+    masked: bool
+    def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., classes: _Optional[_Iterable[str]] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., masked: bool = ...) -> None: ...
 
 class Checkpoint(_message.Message):
     __slots__ = ("id", "value", "logs", "created_at")

@@ -7,7 +7,9 @@ from konik.sdk import Var, task, task_context, workflow
 
 @task
 def greet(name: Annotated[str, Var(masked=True)]) -> str:
-    task_context().log(f"attempt {task_context().attempt_number}")  # `konik show` prints this, but not the masked name.
+    task_context().log(
+        f"attempt {task_context().attempt_number}"
+    )  # Readers see neither the name nor the result or the log.
     return f"Hello, {name}!"
 
 

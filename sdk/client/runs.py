@@ -30,7 +30,7 @@ from konik.sdk.client.long_polls import (
     stream,
 )
 from konik.sdk.deprecation import warn_deprecated
-from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, WorkflowError
+from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, ValueConversionError, WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.values.conversion import from_value
 
@@ -111,7 +111,14 @@ class Run(Generic[R]):
         run = await self.ended(timeout)
         if run.status != COMPLETED:
             raise await self._failed(run)
-        return cast(R, from_value(run.thread_runs[0].output, self._returns))
+        try:
+            return cast(R, from_value(run.thread_runs[0].output, self._returns))
+        except ValueConversionError:
+            if not run.thread_runs[0].output_masked:
+                raise
+            raise ValueConversionError(
+                f"the result of run {self.id} is masked, so clients cannot read it. Wait with ended() instead"
+            ) from None
 
     async def ended(self, timeout: timedelta | float | None = None) -> WfRun:
         """Waits until the run has finished with any status, and returns its WfRun. Raises TimeoutError."""

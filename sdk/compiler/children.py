@@ -13,6 +13,7 @@ class Traits(NamedTuple):
     """What a workflow's own code means for its ancestors."""
 
     exception_paths: frozenset[str]
+    can_fail_masked: bool
 
 
 _compiling = ContextVar[tuple[object, ...]]("compiling", default=())

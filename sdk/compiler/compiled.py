@@ -25,18 +25,19 @@ from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
 from konik.sdk.compiler.input_index import input_index
 from konik.sdk.compiler.ir import Place, Thread, Variable
+from konik.sdk.compiler.masking import holds_mask
 from konik.sdk.compiler.module import Module, unique
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.source import Source, body_of, parameter_at, source_of, source_texts
 from konik.sdk.compiler.translator import Activation, Context, Crash, Translator
-from konik.sdk.compiler.types import unwrapped
+from konik.sdk.compiler.types import is_exception_class, unwrapped
 from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import round_trip_problem
-from konik.sdk.values.typedefs import structs_in, type_definition
+from konik.sdk.values.typedefs import masks_whole_value, structs_in, type_definition
 
 ENTRYPOINT = "entrypoint"
 
@@ -104,7 +105,15 @@ def compile_source(
     to, inputs = _translate(source, deadline, Module())
     if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
         to, inputs = _translate(source, deadline, Module(ambiguous))
-    to.masking.solve()
+    has_masked_content = any(
+        map(holds_mask, [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)])
+    )
+
+    def fails_masked(step: ir.Step) -> bool:
+        child = to.definitions.children.get(step.node.run_child_wf.wf_spec_name)
+        return has_masked_content or any(each.can_fail_masked for each in descendants([child] if child else []))
+
+    to.masking.solve(to.threads, to.module, fails_masked)
     assembler = Assembler(to, inputs)
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
@@ -121,7 +130,7 @@ def compile_source(
         forms=list(found.forms.values()),
         children=list(found.children.values()),
         places=assembler.places,
-        traits=Traits(frozenset(to.module.exception_names)),
+        traits=Traits(frozenset(to.module.exception_names), has_masked_content or assembler.has_masks),
         needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if ambiguous else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
     )
@@ -154,7 +163,10 @@ def _translate(
     exit = exit_step(to)
     if result is not None:
         to.check_round_trip(returns, getattr(tree, "returns", tree))
-        to.argument(exit, exit.node.exit.return_content, result, to.describe(returns, getattr(tree, "returns", tree)))
+        described = to.describe(returns, getattr(tree, "returns", tree))
+        is_masked = returns is not None and masks_whole_value(returns)  # Any other result is meant to be read.
+        code = ir.Sensitivity(result, True) if is_masked else result
+        to.argument(exit, exit.node.exit.return_content, code, described, maskable=is_masked)
     compensation.guard(thread, exit, to)
     members.resolve(to)
     return to, inputs
@@ -198,6 +210,8 @@ class Assembler:
     def __init__(self, to: Translator, inputs: dict[Variable, inspect.Parameter]) -> None:
         self.places: dict[str, str] = {}
         self.needs: dict[str, int] = {}
+        self.has_masks = False
+        """Whether a program or the argument of a step is masked."""
         self._to, self._inputs = to, inputs
         self._tree = to.context.calls[0].tree
         self._used = defaultdict[Thread, set[str]](set)
@@ -267,6 +281,7 @@ class Assembler:
             elif each.place is not None and not node.HasField("exit"):
                 self.places[name] = f'File "{each.place.file}", line {each.place.line}'
                 node.source = each.place.text[:STATEMENT_CHARACTERS_MAX]
+            self.has_masks |= node.nop.masked or any(argument.field.masked for argument in each.arguments)
             node.places.extend(f"{PurePath(place.file).name}:{place.line}" for place in places)
             spec.nodes[name].CopyFrom(node)
 

@@ -213,6 +213,14 @@ class Constant(list[Any]):
     """An expression that builds a copy of a mutable object of the user's module."""
 
 
+class Output(list[Any]):
+    """The expression for the output of a step, which may be computed from what the step was `given`."""
+
+    def __init__(self, type: Any, given: list[Code]) -> None:
+        super().__init__(["output", type])
+        self.given = given
+
+
 MODULE = Variable("module", None)
 """Stands for the owner of those objects."""
 

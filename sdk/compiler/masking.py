@@ -2,53 +2,286 @@
 
 The analysis ignores the order of statements: a variable is masked for the whole run if any assignment or mutation can
 bring masked data into it. It follows data, not decisions: a branch on a masked value masks nothing.
+
+The constructs report the assignments and mutations that they translate. The other flows are read from the finished IR:
+through calls, callbacks and exceptions.
 """
 
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
+from typing import Any, NamedTuple
 
-from konik.sdk.compiler.ir import Code, Sensitivity, Variable, leaves_of, root_of
-from konik.sdk.compiler.types import is_immutable
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.ir import Block, Code, Output, Sensitivity, Thread, Variable, leaves_of, root_of
+from konik.sdk.compiler.module import Module, content_type
+from konik.sdk.compiler.types import class_of, is_immutable
+from konik.sdk.errors import TaskSignatureError
+from konik.sdk.language.primitives import Failure
+from konik.sdk.values import schema
+from konik.sdk.values.records import is_record
+
+_SECRET = Sensitivity(None, True)
+
+
+class _Flow(NamedTuple):
+    """The variable, or the object that it refers to, may keep something of the value."""
+
+    variable: Variable
+    value: Code
+    is_deep: bool = False
+    """Whether a mutation may change an object inside the variable's object."""
 
 
 @dataclass
 class Masking:
     declared: set[Variable] = field(default_factory=set)
     """Variables whose annotation is masked, or has a masked field."""
-    _assignments: list[tuple[Variable, Code]] = field(default_factory=list)
-    _mutations: list[tuple[Variable, Code]] = field(default_factory=list)
+    _assignments: list[_Flow] = field(default_factory=list)
+    _mutations: list[_Flow] = field(default_factory=list)
     _derived: set[Variable] = field(default_factory=set)
+    _classes: set[str] = field(default_factory=set)
+    """The ids of the classes that have a masked field or masked content."""
+    _results: dict[str, Variable] = field(default_factory=dict)
+    _members: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
+    """The functions of the methods and properties with each name."""
 
     def on_assignment(self, variable: Variable, value: Code) -> None:
-        self._assignments.append((variable, value))
+        self._assignments.append(_Flow(variable, value))
 
     def on_mutation(self, receiver: Code, value: Code) -> None:
         """The object of `receiver` may keep something of `value`."""
-        root = root_of(receiver)
-        self._mutations += [(each, value) for each in ([root] if root else _mutable_in(receiver))]
+        root, is_deep = root_of(receiver), not isinstance(receiver, Variable)
+        self._mutations += [_Flow(each, value, is_deep) for each in ([root] if root else _mutable_in(receiver))]
 
-    def solve(self) -> None:
-        """Propagates masks until nothing changes. Call it once, after the whole workflow is translated."""
-        mutated = set[Variable]()
+    def result_of(self, function: str) -> Variable:
+        """A stand-in for the masked data that a function of the module makes without being given any."""
+        return self._results.setdefault(function, Variable(function, None, str))  # Immutable, so it has no aliases.
+
+    def solve(self, threads: Sequence[Thread], module: Module, fails_masked: Callable[[ir.Step], bool]) -> None:
+        """Propagates masks until nothing changes. Call it once, after the whole workflow is translated.
+
+        `fails_masked` says whether a step can fail with masked data although it was given none.
+        """
+        self._read_module(module)
+        blocks = [*(each.body for each in threads), *(each["body"] for each in module.functions.values())]
+        parts = [part for block in blocks for code in _codes(block) for part in _parts(code)]
+        self._add_callbacks(parts)
+        self._add_missing_keys(parts)
+        self._add_calls(parts, module)
+        caught = self._add_exceptions(blocks, threads, fails_masked)
         size = -1
-        while size != (size := len(self._derived) + len(mutated)):
-            mutated.update(variable for variable, value in self._mutations if self.is_masked(value))
-            for variable, value in self._assignments:
-                if variable in mutated:  # the mutated object is also reachable from where it was assigned from
-                    mutated.update(_mutable_in(value))
-                if self.is_masked(value):
+        while size != (size := len(self._derived)):
+            self._derived.update(self._changed(each for each in self._mutations if self.is_masked(each.value)))
+            for variable, value, _ in self._assignments:
+                if variable not in self._derived and self.is_masked(value):
                     self._derived.add(variable)
-            self._derived |= mutated
+        # A failure that is raised again keeps its own mask. Only a name for it can reveal its text.
+        self._derived -= caught
 
     def is_masked(self, code: Code) -> bool:
         """Whether an expression or a step-free statement touches masked data."""
-        return any(self._is_masked(each) for each in leaves_of(code))
+        pending = [code]
+        while pending:
+            match each := pending.pop():
+                case Variable():
+                    if each in self.declared or each in self._derived:
+                        return True
+                case Sensitivity(is_masked=True):
+                    return True
+                case Sensitivity():  # An unmasked field is trusted only if its record has arrived as declared.
+                    owner = _owner_of(each)
+                    if owner in self._derived if isinstance(owner, Variable) else self._was_given_mask(owner):
+                        return True
+                case _ if self._was_given_mask(each) or self._makes_mask(each):
+                    return True
+                case _:
+                    pending += ir.parts_of(each)
+        return False
 
-    def _is_masked(self, leaf: Variable | Sensitivity) -> bool:
-        if isinstance(leaf, Variable):
-            return leaf in self.declared or leaf in self._derived
-        return leaf.is_masked or root_of(leaf) in self._derived
+    def _was_given_mask(self, code: Code) -> bool:
+        return isinstance(code, Output) and self.is_masked(code.given)
+
+    def _makes_mask(self, code: Code) -> bool:
+        match code:
+            case ["new" | "restore" | "validate" | "exception", str(id), _, *_]:
+                return id in self._classes
+            case _:
+                return any(self.is_masked(self.result_of(each)) for each in self._called(code))
+
+    def _called(self, code: Code) -> list[str]:
+        """The functions of the module that an expression itself may call."""
+        match code:
+            case ["function", str(id), list(), dict()]:
+                return [id]
+            case ["method", _, str(name), list(), dict()] | ["attribute", _, str(name)]:
+                return self._members.get(name, [])
+            case _:
+                return []
+
+    def _changed(self, mutations: Iterable[_Flow]) -> dict[Variable, bool]:
+        """The variables whose objects these mutations may change, each with whether that reaches inner objects."""
+        changed, holders = dict[Variable, bool](), set[Variable]()
+
+        def mark(variables: Iterable[Variable], is_deep: bool) -> None:
+            for each in variables:
+                changed[each] = changed.get(each, False) or is_deep
+                holders.update([each] if is_deep else ())
+
+        for each in mutations:
+            mark([each.variable], each.is_deep)
+        size = 0
+        while size != (size := len(changed) + sum(changed.values()) + len(holders)):
+            for variable, value, _ in self._assignments:
+                if variable in changed:  # The object may be a part of what it was assigned from.
+                    mark(_mutable_in(value), True)
+            for variable, value, _ in chain(self._assignments, self._mutations) if holders else ():
+                if not is_immutable(variable.type) and not holders.isdisjoint(_mutable_in(value)):
+                    holders.add(variable)
+            for variable, value, _ in self._mutations:
+                if variable in holders:  # The changed inner object may be one that was stored here.
+                    mark(_mutable_in(value), True)
+        return changed
+
+    # Flows that are read from the IR
+
+    def _read_module(self, module: Module) -> None:
+        self._classes = {id for kind, id in module.class_ids.items() if holds_mask(kind)}
+        for id, function in module.functions.items():
+            self.on_assignment(self.result_of(id), list(_codes(function["body"])))
+        for entry in module.classes.values():
+            for name, id in (entry.get("methods", {}) | entry.get("properties", {})).items():
+                self._members[name].append(id)
+
+    def _add_callbacks(self, parts: list[Code]) -> None:
+        """The parameters of a `key=` or of the function of `map` receive parts of the other arguments."""
+        for arguments in filter(None, map(_arguments, parts)):
+            data = [each for each in arguments if not ir.is_lambda(each)]
+            for _, names, body in (each for each in arguments if ir.is_lambda(each) and len(each) == 3):
+                for variable in _named(names, body):
+                    self.on_assignment(variable, data)
+
+    def _add_missing_keys(self, parts: list[Code]) -> None:
+        """Reading a missing key of a defaultdict stores that key."""
+        makes_one = any(each[:2] == ["call", "collections.defaultdict"] for each in parts)
+        for each in parts:
+            match each:
+                case ["item", owner, key] if (root := root_of(owner)) is not None:
+                    kind = class_of(root.type)
+                    may_be_one = owner is not root or kind is None or issubclass(kind, dict)
+                    if kind is defaultdict or (makes_one and may_be_one):
+                        self.on_mutation(owner, key)
+                case _:
+                    pass
+
+    def _add_calls(self, parts: list[Code], module: Module) -> None:
+        """A function that changes the object of a parameter may store any of its arguments there."""
+        pending: list[tuple[Variable, Code, list[Code]]] = []
+        for call in (each for each in parts if _arguments(each)):
+            for function in (module.functions[id] for id in self._called(call) if id in module.functions):
+                positional = [call[1], *call[3]] if call[0] == "method" else call[2]
+                given = dict(zip(function["parameters"], positional, strict=False)) | call[-1]
+                for parameter in _named(given, list(_codes(function["body"]))):
+                    pending.append((parameter, given[parameter.name], _arguments(call)))
+        found: set[tuple[int, bool]] = set()
+        size = -1
+        while pending and size != (size := len(found)):
+            changed = self._changed(self._mutations)
+            for index, (parameter, argument, arguments) in enumerate(pending):
+                if parameter in changed and (index, changed[parameter]) not in found:
+                    found.add((index, changed[parameter]))
+                    is_deep = changed[parameter] or not isinstance(argument, Variable)
+                    self._mutations += [_Flow(each, arguments, is_deep) for each in _mutable_in(argument)]
+
+    def _add_exceptions(
+        self, blocks: list[Block], threads: Sequence[Thread], fails_masked: Callable[[ir.Step], bool]
+    ) -> set[Variable]:
+        """A caught exception may quote anything that its `try` has touched. Returns the variables that catch."""
+        by_name = {each.name: each for each in threads}
+
+        def touched(block: Block) -> Iterator[Code]:
+            yield from _codes(block)
+            for step in _steps(block):
+                group = step.node.start_multiple_threads
+                for name in {group.thread_spec_name, *group.group.branches} & by_name.keys():
+                    yield from touched(by_name[name].body)
+                yield from [_SECRET] if fails_masked(step) else ()
+
+        found = set[Variable]()
+        for each in (each for block in blocks for each in _statements(block) if isinstance(each, ir.Try)):
+            if targets := [handler.target for handler in each.handlers if handler.target is not None]:
+                # The exception of an interrupt handler is raised at any step.
+                handlers = [thread.body for thread in threads if thread.is_handler and any(_steps(each.body))]
+                sources = [code for block in (each.body, *handlers) for code in touched(block)]
+                self._assignments += [_Flow(target, sources) for target in targets]
+                found.update(targets)
+        return found
+
+
+def holds_mask(kind: type) -> bool:
+    """Whether the class is a record with a masked field, or a business error with masked content."""
+    try:
+        annotation = content_type(kind) if issubclass(kind, Failure) else kind if is_record(kind) else None
+        return annotation is not None and schema.is_masked(annotation)
+    except (NameError, TaskSignatureError):  # No value of it can be sent.
+        return False
+
+
+def _statements(block: Block) -> Iterator[Any]:
+    for statement in block:
+        yield statement
+        for inner in ir.blocks_of(statement):
+            yield from _statements(inner)
+
+
+def _steps(block: Block) -> Iterator[ir.Step]:
+    return (each for each in _statements(block) if isinstance(each, ir.Step))
+
+
+def _codes(block: Block) -> Iterator[Code]:
+    """The expressions and simple statements of a block, at any depth."""
+    for statement in _statements(block):
+        yield from ir.expressions_of(statement)
+        yield from statement.cause if isinstance(statement, ir.Raise) else ()
+
+
+def _parts(code: Code) -> Iterator[list[Code]]:
+    """The compound expressions in an expression, including itself."""
+    pending = [code]
+    while pending:
+        if isinstance(each := pending.pop(), list):
+            yield each
+        pending += ir.parts_of(each)
+
+
+def _arguments(code: Code) -> list[Code]:
+    """The receiver and the arguments of a call. None at all for another expression."""
+    match code:
+        case ["call" | "function", str(), [*positional], {**keywords}]:
+            return [*positional, *keywords.values()]
+        case ["method", receiver, str(), [*positional], {**keywords}]:
+            return [receiver, *positional, *keywords.values()]
+        case _:
+            return []
+
+
+def _owner_of(code: Code) -> Code:
+    """The expression that a chain of fields starts from."""
+    match code:
+        case Sensitivity(inner) | ["attribute" | "item", inner, _]:
+            return _owner_of(inner)
+        case _:
+            return code
+
+
+def _variables_in(code: Code) -> list[Variable]:
+    return [each for each in map(root_of, leaves_of(code)) if each is not None]
+
+
+def _named(names: Iterable[str], code: Code) -> set[Variable]:
+    return {each for each in _variables_in(code) if each.name in names}
 
 
 def _mutable_in(code: Code) -> list[Variable]:
-    found = (root_of(each) for each in leaves_of(code))
-    return [each for each in found if each is not None and not is_immutable(each.type)]
+    return [each for each in _variables_in(code) if not is_immutable(each.type)]

@@ -146,8 +146,6 @@ class Translator:
     members: list[MemberUse] = field(default_factory=list)
     unvalidated: list[type] = field(default_factory=list)
     """The class of each argument that a worker validates."""
-    raised: Variable = field(default_factory=lambda: Variable("raised", None))
-    """Stands for all exceptions in the analysis of masks: what one `raise` gives, any `except` may get."""
     tested: dict[str, type] = field(default_factory=dict)
     """The exception classes that the code tests for, by path."""
     steps: int = 0

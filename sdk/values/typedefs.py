@@ -48,11 +48,12 @@ def type_definition(annotation: Any) -> TypeDefinition:
     """
     found = _definition(_carrier(shape_of(annotation, Dialect.VARIABLE), annotation))
     require_sendable(annotation)
-    found.masked = _needs_mask(annotation)
+    found.masked = masks_whole_value(annotation)
     return found
 
 
-def _needs_mask(annotation: Any) -> bool:
+def masks_whole_value(annotation: Any) -> bool:
+    """Whether the type has a mask that no StructDef applies to a single field."""
     kind = bare(annotation)
     kind = typing.get_origin(kind) or kind
     if not isinstance(kind, type) or kind not in STRUCTS:

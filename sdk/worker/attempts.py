@@ -25,6 +25,7 @@ from konik.sdk.language.rehearsal import running_task
 from konik.sdk.language.task_context import CANCELLED, Checkpoints, TaskContext, activate
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import hints_of
+from konik.sdk.values.typedefs import masks_whole_value
 
 T = TypeVar("T")
 
@@ -213,6 +214,7 @@ def _business_exception(error: TaskException) -> ReportTaskRun:
         declared = hints_of(type(error)).get("content", object)
     content = _require_size(to_value(error.content, declared))
     exception = LHTaskException(name=error.name, message=error.message, content=content)
+    exception.masked = masks_whole_value(declared)
     exception.classes.extend(_classes(error))
     exception.origins.CopyFrom(origins_of(type(error)))
     return ReportTaskRun(status=TaskStatus.TASK_EXCEPTION, exception=exception)

@@ -89,13 +89,25 @@ class Semantics:
     """NULL is a value like any other: a default does not replace it, and a form accepts it."""
     shows_refused_starts: bool
     """A start that a schedule cannot make is stored as a failed run."""
+    follows_masks: bool
+    """What a task makes from masked inputs is masked too."""
 
 
 LITTLEHORSE: Final = Semantics(
-    has_separate_threads=False, holds_events=False, owns_children=False, keeps_null=False, shows_refused_starts=False
+    has_separate_threads=False,
+    holds_events=False,
+    owns_children=False,
+    keeps_null=False,
+    shows_refused_starts=False,
+    follows_masks=False,
 )
 PYTHON: Final = Semantics(
-    has_separate_threads=True, holds_events=True, owns_children=True, keeps_null=True, shows_refused_starts=True
+    has_separate_threads=True,
+    holds_events=True,
+    owns_children=True,
+    keeps_null=True,
+    shows_refused_starts=True,
+    follows_masks=True,
 )
 
 

@@ -81,6 +81,8 @@ def business_failure(runtime: Runtime, error: Error, attribute: str) -> Failure:
     if "TaskException" not in error.classes:
         raise unsupported(f"{error.classes[0]}.{attribute}")
     failure = to_failure(runtime, error, causes=0)
+    if failure.HasField("unmasked_message"):
+        failure.message = failure.unmasked_message
     runtime.spend_text(len(failure.message))
     return failure
 

@@ -5,6 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from hashlib import blake2b
 from itertools import count
+from typing import TypeVar
 
 from konik.api.pb.event_requests_pb2 import AwaitWorkflowEventRequest
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
@@ -38,6 +39,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
+    EXTERNAL_EVENT_DEFS,
     EXTERNAL_EVENTS,
     WF_RUNS,
     WORKFLOW_EVENTS,
@@ -47,13 +49,16 @@ from konik.statemachine.storage.tables import (
     workflow_event_def_key,
     workflow_event_key,
 )
+from konik.statemachine.values.value import MASK
+
+Incoming = TypeVar("Incoming", ExternalEvent, CorrelatedEvent)
 
 
 @query("GetExternalEvent", ExternalEventId, (ACL_EXTERNAL_EVENT, READ), "external_event_def_id")
 def get_external_event(reader: Reader, request: ExternalEventId) -> ExternalEvent:
     event = get(reader, EXTERNAL_EVENTS, external_event_key(reader.tenant, request))
     drops.explain(reader, [event])
-    return visible(event)
+    return _shown(reader, event)
 
 
 @query("ListExternalEvents", ListExternalEventsRequest, (ACL_EXTERNAL_EVENT, READ))
@@ -62,7 +67,17 @@ def list_external_events(reader: Reader, request: ListExternalEventsRequest) -> 
     prefix = keys.wf_run(reader.tenant, request.wf_run_id) + keys.PART_EXTERNAL_EVENT
     page = fill(reader, request, ExternalEventList(), everything(prefix))
     drops.explain(reader, page.results)
-    return visible(page)
+    for event in page.results:
+        _shown(reader, event)
+    return page
+
+
+def _shown(reader: Reader, event: Incoming) -> Incoming:
+    """Masks the event in place, and returns it."""
+    key = external_event_def_key(reader.tenant, event.id.external_event_def_id.name)
+    if (definition := reader.definition(EXTERNAL_EVENT_DEFS, key)) is not None and definition.hides_content:
+        event.content.CopyFrom(MASK)
+    return visible(event)
 
 
 @query("SearchExternalEvent", SearchExternalEventRequest, (ACL_EXTERNAL_EVENT, READ), "external_event_def_id")
@@ -84,7 +99,7 @@ def search_external_event(reader: Reader, request: SearchExternalEventRequest) -
 
 @query("GetCorrelatedEvent", CorrelatedEventId, (ACL_EXTERNAL_EVENT, READ), "external_event_def_id")
 def get_correlated_event(reader: Reader, request: CorrelatedEventId) -> CorrelatedEvent:
-    return visible(get(reader, CORRELATED_EVENTS, correlated_event_key(reader.tenant, request)))
+    return _shown(reader, get(reader, CORRELATED_EVENTS, correlated_event_key(reader.tenant, request)))
 
 
 @query("SearchCorrelatedEvent", SearchCorrelatedEventRequest, (ACL_EXTERNAL_EVENT, READ), "external_event_def_id")

@@ -118,8 +118,8 @@ def current_steps(reader: Reader, wf_run: WfRun) -> list[CurrentStep]:
         current = found.setdefault(step.label, CurrentStep(step=step))
         if wf_run.status in FAILED:
             current.failure = patterns.excerpt(steps.failure_of(reader, wf_run, node_run)[1])
-        elif (attempt := steps.retried_attempt(steps.task_run_of(reader, node_run))) is not None:
-            current.retried_error = patterns.excerpt(steps.error_of(attempt, wf_run))
+        elif (task_run := steps.task_run_of(reader, node_run)) and (attempt := steps.retried_attempt(task_run)):
+            current.retried_error = patterns.excerpt(steps.error_of(attempt, task_run, wf_run))
     own = [each for each in found.values() if each.step.kind not in (Step.BRANCHES, Step.CODE)]
     ordered = sorted(own or found.values(), key=lambda each: not each.HasField("retried_error"))
     return ordered[: limits.STEPS_SUMMARISED_MAX]

@@ -1,8 +1,9 @@
 """Reads and searches of TaskRuns, their checkpoints, and the workers that serve them."""
 
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_TIMEOUT
 from konik.api.pb.ids_pb2 import CheckpointId, TaskDefId, TaskRunId
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, SearchTaskRunRequest, TaskRunIdList, TaskRunList
-from konik.api.pb.security_pb2 import ACL_TASK, ACL_TASK_WORKER_GROUP, ACL_WORKFLOW, READ
+from konik.api.pb.security_pb2 import ACL_TASK, ACL_TASK_WORKER_GROUP, ACL_WORKFLOW, READ, RUN
 from konik.api.pb.task_requests_pb2 import TaskWorkerGroup, TaskWorkerMetadata
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
 from konik.statemachine import limits, meta
@@ -13,6 +14,7 @@ from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import created, everything, fill, in_key
 from konik.statemachine.registry import query
+from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     CHECKPOINTS,
@@ -24,6 +26,7 @@ from konik.statemachine.storage.tables import (
     task_worker_group_key,
     task_workers_prefix,
 )
+from konik.statemachine.values.value import MASK
 
 
 @query("GetTaskRun", TaskRunId, (ACL_WORKFLOW, READ), "wf_run_id")
@@ -49,8 +52,35 @@ def search_task_run(reader: Reader, request: SearchTaskRunRequest) -> TaskRunIdL
 
 @query("GetCheckpoint", CheckpointId, (ACL_TASK, READ), "task_run")
 def get_checkpoint(reader: Reader, request: CheckpointId) -> Checkpoint:
+    """The checkpoint of a masked TaskRun is shown only to a caller that can be the worker of its running attempt.
+
+    Raises FAILED_PRECONDITION if the worker of an attempt that has timed out could take the mask for the value.
+    """
     require_natural(request.checkpoint_number)
-    return get(reader, CHECKPOINTS, checkpoint_key(reader.tenant, request))
+    checkpoint = get(reader, CHECKPOINTS, checkpoint_key(reader.tenant, request))
+    task_run = reader.load(TASK_RUNS, task_run_key(reader.tenant, request.task_run))
+    if task_run is None or not task_run.masked:
+        return checkpoint
+    if _may_run(reader, task_run):
+        if task_run.status == TASK_RUNNING:
+            return checkpoint
+        if any(each.status == TASK_TIMEOUT for each in task_run.attempts):
+            raise failed_precondition(
+                "the TaskRun is masked, so its checkpoints can be read only while an attempt runs"
+            )
+    checkpoint.value.CopyFrom(MASK)
+    if checkpoint.HasField("logs"):
+        checkpoint.logs = MASK.str
+    return checkpoint
+
+
+def _may_run(reader: Reader, task_run: TaskRun) -> bool:
+    """Such a caller could also poll for the task, and get its masked inputs."""
+    try:
+        reader.require((ACL_TASK, RUN), task_run.task_def_id.name)
+    except Rejection:
+        return False
+    return True
 
 
 @query("GetTaskWorkerGroup", TaskDefId, (ACL_TASK_WORKER_GROUP, READ))

@@ -7,11 +7,12 @@ from konik.api.pb.enums_pb2 import ERROR, EXCEPTION, LHStatus
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import ClassOrigins, VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.class_names import ROOTS, bare
 from konik.statemachine.rejection import Rejection
+from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.values.errors import EvaluationError
 
 
@@ -169,13 +170,15 @@ def status_of(failure: Failure) -> LHStatus:
     return ERROR if failure.failure_name in TECHNICAL_FAILURES else EXCEPTION
 
 
-def mask(failure: Failure) -> None:
+def mask(state: Readable, failure: Failure) -> None:
     """Marks the failure and its causes as masked.
 
     Programs can still read `text` and `content`, which are hidden when a client reads them. The message is replaced
     now, because it is copied to fields that are never hidden.
     """
     while True:
+        if not failure.masked and "TaskException" in failure.classes and version.MASKED_TASKS.is_active(state):
+            failure.unmasked_message = failure.message
         failure.masked = True
         failure.message = f"{failure.classes[0] if failure.classes else failure.failure_name}: *****"
         if not failure.HasField("cause"):
@@ -213,6 +216,8 @@ def cut(text: str, bytes_max: int) -> str:
 def _shorten_one(failure: Failure, text_max: int, content_max: int) -> None:
     failure.failure_name = cut(failure.failure_name, limits.PLACE_BYTES_MAX)
     failure.message, failure.text = cut(failure.message, text_max), cut(failure.text, text_max)
+    if failure.unmasked_message:
+        failure.unmasked_message = cut(failure.unmasked_message, text_max)
     classes = [cut(name, limits.PROGRAM_NAME_BYTES_MAX) for name in failure.classes]
     if len(classes) > limits.FAILURE_CLASSES_MAX:
         half = limits.FAILURE_CLASSES_MAX // 2

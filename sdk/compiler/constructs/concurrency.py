@@ -136,7 +136,7 @@ def gather(node: ast.Call, to: Translator) -> Operand:
     def outcome(call: ast.expr) -> Operand:
         if not catches.value:
             return awaited(call, to)
-        result, error = to.temporary(), to.bind(to.temporary(), to.raised)
+        result, error = to.temporary(), to.temporary()
         with to.collecting() as body:
             to.assign(result, to.code(awaited(call, to), call))
         to.emit(ir.Try(body, [ir.Handler(["Exception"], error, [["assign", to.bind(result, error), error]])]))

@@ -57,7 +57,6 @@ def _(node: ast.Raise, to: Translator) -> None:
         return
     nodes = [node.exc, *([node.cause] if node.cause else [])]
     error, *cause = (_instance(each, at, to) for each, at in zip(to.operands(nodes), nodes, strict=True))
-    to.masking.on_assignment(to.raised, [error, *cause])
     to.emit(ir.Raise(error, cause))
 
 
@@ -67,7 +66,6 @@ def _(node: ast.Assert, to: Translator) -> None:
     with to.collecting(is_conditional=True) as failing:
         message = [expression(node.msg, to)] if node.msg else []
         error = construct(AssertionError, Arguments(message, {}), node, to).code
-        to.masking.on_assignment(to.raised, error)
         to.emit(ir.Raise(error))
     to.emit(ir.If(["unary", "not", test], failing))
 
@@ -94,7 +92,7 @@ def _(node: ast.Try, to: Translator) -> None:
 def _handler(node: ast.ExceptHandler, to: Translator) -> ir.Handler:
     kinds = [] if node.type is None else classes.classes_in(expression(node.type, to), node.type, to)
     names = [] if node.type is None else class_names(node.type, to)
-    caught = to.bind(to.temporary(kinds[0] if len(kinds) == 1 else None), to.raised)
+    caught = to.temporary(kinds[0] if len(kinds) == 1 else None)
     scope = to.context.scope.owner_of(node.name) if node.name else None
     outer = scope.names.get(node.name) if node.name and scope else None
     with to.collecting(is_conditional=True, handled=caught) as body:

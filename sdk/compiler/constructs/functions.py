@@ -19,6 +19,7 @@ from konik.sdk.compiler.source import Definition, Source, bindings_of, body_of, 
 from konik.sdk.compiler.translator import Activation, Context, NeedsInlining, Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.errors import WorkflowError
+from konik.sdk.values.typedefs import remarks
 
 
 @dataclass(frozen=True, eq=False)
@@ -112,6 +113,8 @@ def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -
         to.context = outer
     id = unique(source.function.__qualname__.rpartition("<locals>.")[2], to.module.functions)
     to.module.functions[id] = {"parameters": list(parameters), "body": body}
+    if remarks(hints.get("return")).masked:
+        to.masking.declared.add(to.masking.result_of(id))
     mutated = {each.variable for each in to.accesses[accesses:] if each.is_mutation}
     to.module.mutated[id] = {name for name, variable in parameters.items() if variable in mutated}
     return id
@@ -128,6 +131,8 @@ def _inline(
 ) -> Operand:
     thread, inlined = to.require_thread(), ir.Inlined()
     result = to.temporary(hints.get("return"))
+    if remarks(result.type).masked:
+        to.masking.declared.add(result)
     scope = new_scope(source, tree, parent, thread, prefix=f"{result.name}.")
     activation = Activation(tree, inlined, result)
     for name, operand in bound.items():

@@ -58,18 +58,20 @@ def resolve(to: Translator) -> None:
 
 
 def _add_failures(to: Translator) -> None:
-    """`except Failure` does not name the class whose annotation decodes `content`.
-
-    The candidates are the classes that the modules of the workflow's tasks and children can see.
-    """
-    functions: list[object] = [task.function for task in to.definitions.tasks.values()]
-    functions += [child.function for child in to.definitions.children.values()]
-    visible = [value for each in functions for value in getattr(each, "__globals__", {}).values()]
-    found = {each for each in visible if isinstance(each, type) and issubclass(each, Failure)}
-    for kind in sorted(found, key=lambda each: (each.__name__, each.__module__)):
+    """`except Failure` does not name the class whose annotation decodes `content`."""
+    for kind in visible_failures(to):
         with suppress(NameError, TaskSignatureError):
             if content_type(kind) is not None:
                 to.module.class_id(kind)
+
+
+def visible_failures(to: Translator) -> list[type]:
+    """The business errors that the modules of the workflow's tasks and children can see."""
+    functions: list[object] = [task.function for task in to.definitions.tasks.values()]
+    functions += [child.function for child in to.definitions.children.values()]
+    visible = [value for each in functions for value in getattr(each, "__globals__", {}).values()]
+    found = {each for each in visible if issubclass(type(each), type) and issubclass(each, Failure)}
+    return sorted(found, key=lambda each: (each.__name__, each.__module__))
 
 
 def _data_names(kind: type) -> Any:

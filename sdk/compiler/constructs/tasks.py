@@ -3,7 +3,7 @@
 import ast
 import inspect
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 from types import NoneType
@@ -124,10 +124,11 @@ def _pass(
     step: ir.Step, field: VariableAssignment, code: Code, annotation: Annotation, at: ast.AST, to: Translator
 ) -> None:
     """An argument is masked if its parameter is, or if it is computed from masked data."""
-    to.argument(step, field, _marked(code, annotation), to.describe(annotation, at), maskable=True)
+    to.argument(step, field, marked(code, annotation), to.describe(annotation, at), maskable=True)
 
 
-def _marked(code: Code, annotation: Annotation) -> Code:
+def marked(code: Code, annotation: Annotation) -> Code:
+    """Marks the code as masked data if the annotation has a mask."""
     return ir.Sensitivity(code, True) if annotation and schema.is_masked(annotation) else code
 
 
@@ -139,11 +140,11 @@ def _unless_none(option: Code, value: Code, default: int) -> Code:
     return ["choose", ["compare", "is", option, None], default, value]
 
 
-def output(annotation: Annotation, node: ast.AST, to: Translator) -> Operand:
-    """The output of the step that was just emitted."""
+def output(annotation: Annotation, node: ast.AST, to: Translator, given: Sequence[Code] = ()) -> Operand:
+    """The output of the step that was just emitted. It is masked if one of the arguments in `given` is."""
     if annotation is NoneType:
         return NONE
-    return Computed(_marked(["output", to.describe(annotation, node)], annotation), annotation)
+    return Computed(marked(ir.Output(to.describe(annotation, node), list(given)), annotation), annotation)
 
 
 def call_task(called: object, node: ast.Call, to: Translator) -> Operand:
@@ -151,19 +152,21 @@ def call_task(called: object, node: ast.Call, to: Translator) -> Operand:
     task = call.configured.task
     step = to.step(task.name, Node(task=TaskNode()), node)
     fill(step, step.node.task, call, node, to)
-    return output(hints_of(task.function).get("return"), node, to)
+    given = map(marked, call.arguments, _annotations(task).values())
+    return output(hints_of(task.function).get("return"), node, to, list(given))
 
 
 # Child workflows
 
 
 def call_child(workflow: Callee, node: ast.Call, to: Translator) -> Operand:
-    start = _start(workflow, arguments_of(node, to), node, to)
+    start, undeclared = _start(workflow, arguments_of(node, to), node, to)
     wait = Node()
     wait.wait_for_child_wf.child_wf_run_id.node_output.node_name = start.name
     wait.wait_for_child_wf.child_wf_run_source_node = start.name
     to.step(workflow.name, wait, node)
-    return output(hints_of(workflow.function).get("return"), node, to)
+    # A child that declares an input as masked decides itself what it returns. Otherwise its whole run is masked.
+    return output(hints_of(workflow.function).get("return"), node, to, undeclared)
 
 
 def spawn(node: ast.Call, to: Translator) -> Operand:
@@ -171,11 +174,13 @@ def spawn(node: ast.Call, to: Translator) -> Operand:
     called = arguments.positional.pop(0) if arguments.positional else NONE
     if not isinstance(called, Known) or not isinstance(called.value, Callee):
         raise to.refuse(node, "spawn() takes a @workflow and its arguments: spawn(audit, order)")
-    _start(called.value, arguments, node, to).node.run_child_wf.detached = True
+    start, _ = _start(called.value, arguments, node, to)
+    start.node.run_child_wf.detached = True
     return Computed(["output", "str"], str)
 
 
-def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translator) -> ir.Step:
+def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translator) -> tuple[ir.Step, list[Code]]:
+    """Returns the step, and the arguments of the parameters that are not declared as masked."""
     if workflow.function is to.workflow:
         raise to.refuse(node, f"{workflow.name} calls itself, and recursion is not supported. Write a loop")
     if to.definitions.children.setdefault(workflow.name, workflow).function is not workflow.function:
@@ -188,4 +193,4 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
     for name, operand in bound.items():
         to.check_type(operand, hints.get(name), node, f"{name!r} of {workflow.name}")
         _pass(step, start.run_child_wf.inputs[name], to.code(operand, node), hints.get(name), node, to)
-    return step
+    return step, [to.code(each, node) for name, each in bound.items() if not schema.is_masked(hints.get(name, object))]

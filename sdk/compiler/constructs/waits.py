@@ -45,7 +45,7 @@ def _bound(function: Callable[..., Any], node: ast.Call, to: Translator) -> dict
 
 def _limit(step: ir.Step, time: Operand, node: ast.AST, to: Translator) -> None:
     if not is_none(time):
-        to.argument(step, step.node.timeout, due(time, node, to), "datetime")
+        to.argument(step, step.node.timeout, due(time, node, to), "datetime", maskable=True)
 
 
 # Time
@@ -85,7 +85,7 @@ def wait_until(node: ast.Call, to: Translator) -> Operand:
     if any(each.is_change and each.variable.thread for each in to.accesses[accesses:]):
         raise to.refuse(called, "the cluster evaluates this condition repeatedly, so it must not change anything")
     step = to.step("wait-until", Node(wait_for_condition=WaitForConditionNode()), node)
-    to.argument(step, step.node.wait_for_condition.condition, ir.call("bool", condition), "bool")
+    to.argument(step, step.node.wait_for_condition.condition, ir.call("bool", condition), "bool", maskable=True)
     _limit(step, time, node, to)
     return NONE
 
@@ -106,6 +106,7 @@ def define(event: Event[Any], node: ast.AST, to: Translator) -> None:
     """Adds the event to the workflow's definitions."""
     config = CorrelatedEventConfig(delete_after_first_correlation=True, queue_limit=event.queue)
     definition = PutExternalEventDefRequest(name=event.name, content_type=_content_type(event.content, node, to))
+    definition.hides_content = definition.content_type.return_type.masked
     if event.expires is not None:  # One setting is for events with a key, and the other for those sent to a run.
         config.ttl_seconds = definition.retention_policy.seconds_after_put = math.ceil(event.expires.total_seconds())
     definition.correlated_event_config.CopyFrom(config)

@@ -44,7 +44,7 @@ class Evaluator:
         except LimitExceeded as error:
             raise NodeFailed(failures.limit_exceeded(str(error))) from None
         except ProgramFailed as error:
-            raise _raised(error.failure, masked=masked) from None
+            raise _raised(self._run, error.failure, masked=masked) from None
         finally:
             self._take_logs(masked=masked)
         if edge >= len(node.edges):
@@ -61,7 +61,7 @@ class Evaluator:
                 self._programs.module.statements(json.dumps(preamble.statements, separators=(",", ":"))), self._thread
             )
         except ProgramFailed as error:
-            raise _raised(error.failure, masked=masked) from None
+            raise _raised(self._run, error.failure, masked=masked) from None
         finally:
             self._take_logs(masked=masked)
 
@@ -69,7 +69,7 @@ class Evaluator:
         try:
             value = self._session.evaluate(self._programs.expression(assignment.program), self._thread)
         except ProgramFailed as error:
-            raise _raised(error.failure, masked=self._run.masks(assignment)) from None
+            raise _raised(self._run, error.failure, masked=self._run.masks(assignment)) from None
         finally:
             self._take_logs(masked=self._run.masks(assignment))
         if value.ByteSize() > limits.VALUE_BYTES_MAX:
@@ -131,9 +131,9 @@ class Evaluator:
                     wakeups.wake_all(run, wakeups.watching(key), removes=True)
 
 
-def _raised(failure: Failure, *, masked: bool) -> NodeFailed:
+def _raised(run: Run, failure: Failure, *, masked: bool) -> NodeFailed:
     if masked:
-        failures.mask(failure)
+        failures.mask(run.context.txn, failure)
     return NodeFailed(failure)
 
 

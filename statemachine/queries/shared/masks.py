@@ -10,9 +10,10 @@ from typing import Any, Final, TypeVar
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
+from konik.api.pb.enums_pb2 import TASK_TIMEOUT
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
-from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.task_run_pb2 import LHTaskException, TaskAttempt, TaskRun
 from konik.api.pb.values_pb2 import StructField, VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -21,7 +22,7 @@ from konik.api.pb.workflow_migration_pb2 import MigrationVars
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.struct_defs import StructDefs
-from konik.statemachine.values.value import MASK
+from konik.statemachine.values.value import MASK, is_null
 
 M = TypeVar("M", bound=Message)
 
@@ -82,8 +83,27 @@ def _hide_in_task_run(task_run: TaskRun) -> None:
         if variable.masked:
             variable.value.CopyFrom(MASK)
     for attempt in task_run.attempts:
+        if task_run.masked and attempt.HasField("start_time"):  # Otherwise no worker has written to it.
+            _hide_report(attempt)
         if attempt.masked_value and attempt.HasField("output"):
             attempt.output.CopyFrom(MASK)
+
+
+def _hide_report(attempt: TaskAttempt) -> None:
+    """Leaves the status, the exception's classes, the name of a business error, and that a task has no result."""
+    attempt.masked_value |= not is_null(attempt.output)
+    if attempt.HasField("log_output"):
+        attempt.log_output.CopyFrom(MASK)
+    if attempt.HasField("exception"):
+        attempt.exception.masked = True
+    elif attempt.HasField("error") and (attempt.status != TASK_TIMEOUT or attempt.error.classes):
+        attempt.error.message, attempt.error.text = ": ".join((*attempt.error.classes[:1], MASK.str)), MASK.str
+
+
+def _hide_in_exception(exception: LHTaskException) -> None:
+    if exception.masked:
+        exception.message = MASK.str
+        exception.content.CopyFrom(MASK)
 
 
 def _hide_in_node_run(node_run: NodeRun) -> None:
@@ -96,6 +116,7 @@ def _hide_in_node_run(node_run: NodeRun) -> None:
 def _hide_in_failure(failure: Failure) -> None:
     if failure.masked:
         failure.text = MASK.str
+        failure.ClearField("unmasked_message")
         if failure.HasField("content"):
             failure.content.CopyFrom(MASK)
 
@@ -119,6 +140,7 @@ def _hide_in_migration(given: MigrationVars) -> None:
 _HIDE: Final[dict[type[Message], Callable[[Any], None]]] = {
     Variable: _hide_in_variable,
     TaskRun: _hide_in_task_run,
+    LHTaskException: _hide_in_exception,
     NodeRun: _hide_in_node_run,
     Failure: _hide_in_failure,
     ThreadRun: _hide_in_thread_run,

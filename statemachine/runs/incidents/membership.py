@@ -58,7 +58,7 @@ def _on_task_run_changed(context: Context, id: TaskRunId) -> None:
     source = task_run.source.task_node.node_run_id
     node_run = run.find_node_run(source.thread_run_number, source.position)
     assert node_run is not None, "an open TaskRun without its NodeRun"
-    error, error_class = steps.error_of(attempt, run.wf_run), next(iter(attempt.error.classes), "")
+    error, error_class = steps.error_of(attempt, task_run, run.wf_run), next(iter(attempt.error.classes), "")
     member = IncidentRun(wf_run_id=id.wf_run_id, error=patterns.excerpt(error))
     set_timestamp(member.time, context.now_ms)
     incident = _incident(run, Incident.RETRYING, steps.describe(context, node_run), error, error_class)

@@ -146,12 +146,12 @@ def retried_attempt(task_run: TaskRun | None) -> TaskAttempt | None:
     return None
 
 
-def error_of(attempt: TaskAttempt, wf_run: WfRun) -> str:
+def error_of(attempt: TaskAttempt, task_run: TaskRun, wf_run: WfRun) -> str:
     """Returns the error of a failed attempt as Python prints it."""
     if attempt.status == TASK_TIMEOUT:
         return "timed out"
     error = attempt.error
-    text = "*****" if wf_run.masked else error.text if error.classes else error.message
+    text = "*****" if wf_run.masked or task_run.masked else error.text if error.classes else error.message
     return ": ".join(filter(None, (*error.classes[:1], text))) or "failed"
 
 
@@ -164,7 +164,7 @@ def failure_of(reader: Reader, wf_run: WfRun, origin: NodeRun) -> tuple[str, str
     if wf_run.HasField("failure"):
         failure = wf_run.failure
     elif task_run is not None and task_run.status in RETRIED:
-        return next(iter(task_run.attempts[-1].error.classes), ""), error_of(task_run.attempts[-1], wf_run)
+        return next(iter(task_run.attempts[-1].error.classes), ""), error_of(task_run.attempts[-1], task_run, wf_run)
     elif origin.failures:
         failure = origin.failures[-1]
     else:

@@ -4,7 +4,7 @@ from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.tasks import attempts, revisions
 from konik.statemachine.runs.tasks.task_runs import Task
@@ -36,6 +36,8 @@ def schedule(run: Run, task_run: TaskRun) -> None:
     set_timestamp(task_run.scheduled_at, run.now_ms)
     if trace_parent := run.wf_run.trace_parent:
         task_run.source.trace_parent = trace_parent
+    if run.plan.semantics.follows_masks and any(each.masked for each in task_run.input_variables):
+        task_run.masked = version.MASKED_TASKS.is_active(run.context.txn)
     key = run.prefix + task_run_part(task_run.id.task_guid)
     run.context.create(TASK_RUNS, key, task_run, grows_by=limits.TASK_RUN_MARGIN_BYTES)
     attempts.schedule(Task(run.context, key, task_run))

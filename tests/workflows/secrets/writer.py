@@ -1,0 +1,142 @@
+"""Writes a workflow that gets a secret, passes it through a chain of computations, and ends in some way.
+
+In a template, `IN` is a string with the secret, `OUT` receives another one, and `_N` makes a name unique.
+"""
+
+import random
+import textwrap
+from typing import NamedTuple
+
+SOURCES = {
+    "input": "OUT = pin",
+    "field": "OUT = login.password",
+    "method": "OUT = login.reveal()",
+    "struct": "OUT = card.number",
+    "pydantic": "OUT = unwrap(settings)",
+    "result": "OUT = issue()",
+    "field of a result": "OUT = issue_login().password",
+    "event": "OUT = told.wait('key')",
+    "interrupt": "wait_until(lambda: heard != '')\nOUT = heard",
+    "child": "OUT = issues()",
+    "error of a child": "try: crashes_on_its_own()\nexcept ValueError as e: OUT = str(e)",
+    "error of a grandchild": "try: delegates()\nexcept ValueError as e: OUT = str(e)",
+}
+
+LINKS = {
+    "format": "OUT = f'<{IN}>'",
+    "match": "match [IN]:\n    case [OUT]: pass",
+    "alias": "a_N = []\nb_N = a_N\nb_N.append(IN)\nOUT = a_N[0]",
+    "stored list": "a_N = []\nb_N = []\nb_N.append(a_N)\nb_N[0].append(IN)\nOUT = a_N[0]",
+    "list stored by an alias": "a_N = []\nb_N = {}\nc_N = b_N\nc_N['k'] = a_N\nb_N['k'].append(IN)\nOUT = a_N[0]",
+    "loop over lists": "a_N = []\nb_N = []\nb_N.append(a_N)\nfor c_N in b_N: c_N.append(IN)\nOUT = a_N[0]",
+    "helper": "a_N = []\nkeep(a_N, IN)\nOUT = a_N[0]",
+    "helper with +=": "a_N = []\nextend(a_N, [IN])\nOUT = a_N[0]",
+    "nested helper": "a_N = []\nb_N = []\nb_N.append(a_N)\nkeep_inside(b_N, IN)\nOUT = a_N[0]",
+    "method that stores": "a_N = Box()\na_N.put(IN)\nOUT = a_N.items[0]",
+    "method that gives": "a_N = []\nBox(IN).copy_to(a_N)\nOUT = a_N[0]",
+    "method named add": "a_N = Box()\na_N.add(IN)\nOUT = a_N.text",
+    "method named get": "a_N = []\nBox(IN).get(a_N)\nOUT = a_N[0]",
+    "callback": "a_N = []\nlist(map(lambda x: a_N.append(x), [IN]))\nOUT = a_N[0]",
+    "closure": "a_N = []\ndef f_N(x):\n    pause()\n    a_N.append(x)\nf_N(IN)\nOUT = a_N[0]",
+    "missing key": "a_N = defaultdict(int)\na_N[IN]\nOUT = list(a_N)[0]",
+    "key": "a_N = {}\na_N.setdefault(IN, []).append(1)\nOUT = list(a_N)[0]",
+    "unmasked field": "a_N = Login(IN, '')\nOUT = a_N.user",
+    "caught": "try: int(IN)\nexcept ValueError as e: OUT = str(e)",
+    "caught key": "try: {}[IN]\nexcept KeyError as e: OUT = e.args[0]",
+    "caught in a helper": "OUT = complaint(IN)",
+    "caught after a step": "try:\n    pause()\n    int(IN)\nexcept ValueError as e: OUT = repr(e)",
+    "raised again": (
+        "try: int(IN)\nexcept ValueError:\n    pause()\n    try: raise\n    except ValueError as e: OUT = str(e)"
+    ),
+    "through finally": "try:\n    try: int(IN)\n    finally: pause()\nexcept ValueError as e: OUT = str(e)",
+    "cause": (
+        "try:\n    try: crash(IN)\n    except ValueError as e: raise KeyError('other') from e\n"
+        "except KeyError as e: OUT = str(e.__cause__)"
+    ),
+    "condition": "try: wait_until(lambda: int(IN) > 0)\nexcept ValueError as e: OUT = str(e)",
+    "message": "try:\n    pause()\n    raise Declined(IN)\nexcept Declined as e: OUT = e.message",
+    "task": "OUT = echo(IN)",
+    "field of a task's result": "OUT = boxed(IN).text",
+    "unmasked field of a task's result": "OUT = misfile(IN).user",
+    "checkpoint": "OUT = resume(IN)",
+    "error of a task": "try: crash(IN)\nexcept ValueError as e: OUT = str(e)",
+    "content": "try: decline(IN)\nexcept Declined as e: OUT = e.content",
+    "message of a task": "try: decline_by_name(IN)\nexcept TaskException as e: OUT = e.message",
+    "child": "OUT = echoes(IN)",
+    "guarded child": "OUT = guards(IN)",
+    "error of a child": "try: crashes(IN)\nexcept ValueError as e: OUT = str(e)",
+    "error of a guarded child": "try: crashes_guarded(IN)\nexcept ValueError as e: OUT = str(e)",
+    "group": "OUT = [echo(x) for x in parallel([IN])][0]",
+    "first": "OUT = first(lambda: echo(IN), lambda: never.wait('key'))",
+    "error of a branch": "try:\n    with parallel():\n        int(IN)\n        pause()\nexcept ValueError as e: OUT = str(e)",
+    "gather": "async def f_N():\n    int(IN)\nOUT = str((await asyncio.gather(f_N(), return_exceptions=True))[0])",
+    "error of a handler": "given = IN\ntry: never.wait('poke me')\nexcept ValueError as e: OUT = str(e)",
+}
+
+ENDINGS = {
+    "log": "logging.warning('got %s', IN)",
+    "raise": "raise ValueError(IN)",
+    "assert": "assert not IN, IN",
+    "business error": "raise Declined(IN)",
+    "failed task": "crash(IN)",
+    "declining task": "decline(IN)",
+    "retrying task": "keep_crashing(IN)",
+    "failed child": "crashes(IN)",
+    "spawn": "spawn(crashes, IN)",
+    "failed branch": "for x in parallel([IN]): crash(x)",
+    "compensation": "undo(echo, IN)\nundo(crash, IN)\nraise KeyError",
+    "key of a wait": "never.wait(IN)",
+    "condition": "wait_until(lambda: int(IN) > 0)",
+    "masked event": "hidden.throw(IN)",
+    "masked result": "return IN",
+    "reply": "given = IN\nnever.wait('ask me')",
+    "handler": "given = IN\nnever.wait('poke me')",
+}
+
+_WORKFLOW = """
+import asyncio, logging
+from collections import defaultdict
+from konik.sdk import first, interrupt, parallel, spawn, undo, wait_until
+from tests.workflows.secrets.library import *
+
+@task
+def arrived(text: str) -> None: ...
+
+@workflow
+async def flow(public: str, pin: Secret, login: Login, card: Card, settings: Settings) -> Secret:
+    heard = given = ""
+    shown = public.upper()
+{handlers}
+{body}
+"""
+
+_HANDLERS = {
+    "heard": "@interrupt(whispered)\ndef on_whispered(text):\n    nonlocal heard\n    heard = text",
+    "poke me": "@interrupt(poked)\ndef on_poked(text):\n    int(given)",
+    "ask me": "@interrupt(asked)\ndef on_asked(text):\n    return given if text else str(int(given))",
+}
+
+
+class Story(NamedTuple):
+    source: str
+    links: tuple[str, ...]
+    ending: str
+
+    @classmethod
+    def drawn(cls, seed: int) -> "Story":
+        draw = random.Random(seed)
+        links = draw.choices(list(LINKS), k=draw.randint(1, 4))
+        return cls(draw.choice(list(SOURCES)), tuple(links), draw.choice(list(ENDINGS)))
+
+    def text(self) -> str:
+        templates = [
+            SOURCES[self.source],
+            *(LINKS[each] for each in self.links),
+            "arrived(IN)\n" + ENDINGS[self.ending],
+        ]
+        body = "\n".join(
+            each.replace("IN", f"v{n - 1}").replace("OUT", f"v{n}").replace("_N", f"_{n}")
+            for n, each in enumerate(templates)
+        )
+        handlers = "\n".join(handler for needed, handler in _HANDLERS.items() if needed in body)
+        return _WORKFLOW.format(handlers=textwrap.indent(handlers, "    "), body=textwrap.indent(body, "    "))
