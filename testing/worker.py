@@ -123,10 +123,7 @@ class InProcessWorker:
             report = self._run_attempt(scheduled, cancellation)
         finally:
             del self._running[cancellation]
-        try:
-            self._engine.call("ReportTask", report)
-        except Refused as refusal:
-            self._engine.call("ReportTask", attempts.refused(report, refusal.message))
+        self._engine.call("ReportTask", report)
 
     def _pass_on_cancellations(self) -> None:
         for cancellation, scheduled in self._running.copy().items():

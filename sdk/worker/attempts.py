@@ -137,11 +137,6 @@ def unfinished(attempt: ScheduledTask | ReportTaskRun, why: str) -> ReportTaskRu
     return _with_attempt_id(_error_report(FUNCTION, why), attempt)
 
 
-def refused(report: ReportTaskRun, reason: str) -> ReportTaskRun:
-    """Returns the report that replaces one which the cluster has refused."""
-    return unfinished(report, f"the cluster refused the report: {reason}")
-
-
 def not_started(scheduled: ScheduledTask) -> ReportTaskRun:
     """Returns a report that hands an unstarted attempt back, so that another worker gets the task immediately."""
     return _with_attempt_id(ReportTaskRun(status=TaskStatus.TASK_PENDING), scheduled)

@@ -262,7 +262,8 @@ class Poller:
             except (InvalidArgument, ResourceExhausted, InternalError) as refusal:
                 if isinstance(refusal, Throttled):
                     raise
-                await self._call(attempts.refused(report, refusal.message), stream, expires_at)
+                why = f"the cluster refused the report: {refusal.message}"
+                await self._call(attempts.unfinished(report, why), stream, expires_at)
         except KonikError as error:
             name = task_run_id_text(report.task_run_id)
             log.error("%s (%s) could not be reported: %s", self.task.name, name, error)
