@@ -29,7 +29,7 @@ from konik.sdk.compiler.masking import holds_mask
 from konik.sdk.compiler.module import Module, unique
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.source import Source, body_of, parameter_at, source_of, source_texts
-from konik.sdk.compiler.translator import Activation, Context, Crash, Translator
+from konik.sdk.compiler.translator import IMPORT_IT, Activation, Context, Crash, Translator
 from konik.sdk.compiler.types import is_exception_class, unwrapped
 from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError
 from konik.sdk.language.class_paths import STANDARD
@@ -197,8 +197,8 @@ def _annotations(source: Source) -> dict[str, Any]:
             raise source.error(each, f"the parameter {each.arg!r} needs an annotation")
     try:
         return typing.get_type_hints(source.function, include_extras=True)
-    except NameError as error:
-        message = f"{error}. Import it at the top of the module, and not under `if TYPE_CHECKING`"
+    except Exception as error:  # An annotation can be any expression.
+        message = f"an annotation cannot be read: {error}. {IMPORT_IT}"
         raise source.error(arguments if arguments.args else source.tree, message) from None
 
 

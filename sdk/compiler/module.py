@@ -8,7 +8,7 @@ from collections.abc import Callable, Hashable, Iterator
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import MappingProxyType, ModuleType
-from typing import Any, TypeGuard, cast, get_type_hints
+from typing import Any, TypeGuard, cast
 from uuid import UUID
 
 from konik.sdk.compiler import catalog
@@ -23,7 +23,15 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.conversion import to_value
-from konik.sdk.values.records import STRUCTS, is_record, library_of, record_of, validation_of
+from konik.sdk.values.records import (
+    STRUCTS,
+    UnreadableAnnotation,
+    hints_of,
+    is_record,
+    library_of,
+    record_of,
+    validation_of,
+)
 
 
 class NotData(Exception):
@@ -57,7 +65,7 @@ class Module:
             try:
                 is_exception = issubclass(kind, BaseException)
                 self.classes[id] = self._exception(kind) if is_exception else schema.describe_class(kind, self.class_id)
-            except TaskSignatureError:
+            except (TaskSignatureError, UnreadableAnnotation):
                 del self.class_ids[kind]
                 raise
         return self.class_ids[kind]
@@ -108,6 +116,8 @@ class Module:
             raise NotData(f"the {kind.__name__} {getattr(value, '__name__', 'object')}")
         try:
             return self._instance(value)
+        except UnreadableAnnotation:
+            raise NotData(f"this {kind.__name__}") from None
         except (TaskSignatureError, NotData) as error:
             return self._encoded(value, str(error))
 
@@ -178,7 +188,7 @@ _CONSTRUCTORS: dict[type, Callable[[Any], tuple[Any, ...]]] = {
 
 def content_type(failure: type) -> Annotation:
     """The annotation of a Failure's `content`, if its class declares one."""
-    declared = get_type_hints(failure, include_extras=True).get("content")
+    declared = hints_of(failure).get("content")
     return None if declared in (Any, object) else declared
 
 

@@ -8,10 +8,11 @@ import ast
 import builtins
 import inspect
 import json
+import sys
 import textwrap
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date, time, timedelta
@@ -81,6 +82,16 @@ def _definitions(lines: tuple[str, ...]) -> dict[tuple[int, str], list[Definitio
         elif isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef):
             found[min(node.lineno for node in (each, *each.decorator_list)), each.name].append(each)
     return found
+
+
+def signature_of(function: Callable[..., Any]) -> inspect.Signature:
+    """From Python 3.14 on, `inspect.signature` evaluates annotations, which may name what only type checkers import."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        return inspect.signature(function, annotation_format=Format.STRING)
+    else:
+        return inspect.signature(function)
 
 
 def body_of(definition: Definition) -> list[ast.stmt]:

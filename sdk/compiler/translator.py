@@ -32,6 +32,7 @@ from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema
+from konik.sdk.values.records import UnreadableAnnotation
 
 
 @dataclass
@@ -55,6 +56,8 @@ STEPS_MAX = 2_000
 """The steps of one workflow. Each call of a helper function counts that function's steps again."""
 
 MODULE_STATE = "this changes an object of the module, and runs share no state. Copy it first, or change it in a @task"
+
+IMPORT_IT = "Import its names at the top of the module, and not under `if TYPE_CHECKING`"
 
 _WRAPPING_DEPTH = 8
 """The levels that the graph adds around a statement of the user's."""
@@ -159,6 +162,18 @@ class Translator:
         finally:
             self.context = outer
 
+    @contextmanager
+    def inspecting(self, node: ast.AST) -> Generator[None]:
+        """Refuses the node if the block raises. An operation on an object of the user's may raise anything."""
+        try:
+            yield
+        except Exception as error:
+            raise self.refuse(node, f"{type(error).__name__}: {error}") from error
+
+    def is_true(self, operand: Known, node: ast.AST) -> bool:
+        with self.inspecting(node):
+            return bool(operand.value)
+
     def refuse(self, node: ast.AST, message: str) -> WorkflowSyntaxError:
         """An error at the user's line, for the caller to raise."""
         return self.context.scope.source.error(node, message)
@@ -197,6 +212,11 @@ class Translator:
                     statement(node, self)
             except RecursionError:
                 raise self.refuse(node, _TOO_DEEP) from None
+            except UnreadableAnnotation as error:
+                message = f"an annotation of {error.kind.__name__} cannot be read: {error}. {IMPORT_IT}"
+                raise self.refuse(node, message) from None
+            except TaskSignatureError as error:
+                raise self.refuse(node, str(error)) from None
             except (WorkflowError, NeedsInlining, Crash):
                 raise
             except Exception as error:

@@ -10,6 +10,7 @@ import sys
 import types
 import typing
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import Annotated, Any, Literal
 from weakref import WeakKeyDictionary
 
@@ -84,6 +85,14 @@ RECORDS = WeakKeyDictionary[type, Record]()
 """The cache of `record_of`."""
 
 
+class UnreadableAnnotation(NameError):
+    """An annotation of the class `kind` cannot be evaluated, usually because of an import under TYPE_CHECKING."""
+
+    def __init__(self, kind: type, cause: Exception) -> None:
+        super().__init__(str(cause))
+        self.kind = kind
+
+
 def record_of(kind: type) -> Record:
     """The fields of a class, in their order. Raises NameError for an annotation that cannot be resolved."""
     if kind not in RECORDS:
@@ -110,11 +119,13 @@ def field_types(annotation: Any) -> dict[str, Any]:
 def hints_of(kind: type) -> dict[str, Any]:
     """The annotations of a class and its ancestors. A class defined inside a function may refer to itself."""
     try:
-        return typing.get_type_hints(kind, include_extras=True)
-    except NameError:
+        with suppress(NameError):
+            return typing.get_type_hints(kind, include_extras=True)
         parameters = [each for base in kind.__mro__ for each in getattr(base, "__type_params__", ())]
         names = {**vars(kind), **{each.__name__: each for each in (*parameters, kind)}}
         return typing.get_type_hints(kind, localns=names, include_extras=True)
+    except (NameError, AttributeError, TypeError, SyntaxError) as error:
+        raise UnreadableAnnotation(kind, error) from error
 
 
 def _in_camel_case(record: Record) -> Record:

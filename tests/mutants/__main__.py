@@ -32,6 +32,7 @@ from tests.mutants import (
     simulated,
     splits,
     tickets,
+    workflows,
 )
 from tests.mutants.mutant import Mutant
 
@@ -68,6 +69,7 @@ MUTANTS = (
     *messages.MUTANTS,
     *placements.MUTANTS,
     *events.MUTANTS,
+    *workflows.MUTANTS,
 )
 
 

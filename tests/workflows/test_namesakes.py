@@ -204,11 +204,11 @@ def buy() -> str:
 """
 
 
-def test_a_class_that_has_moved_is_still_caught(monkeypatch):
+def test_a_class_that_has_moved_is_still_caught():
     before, after = load(MOVING, "old_place"), load(MOVING, "new_place")
     cluster = Cluster(before.buy)
     assert fingerprints([before.buy.compiled]) == fingerprints([after.buy.compiled])
-    monkeypatch.setattr(before.Refused, "__name__", "Unloaded")  # The new worker does not have it.
+    before.Refused.__name__ = "Unloaded"  # The new worker does not have it.
     cluster.replace(before.pay, after.pay.function)
     assert cluster.start(before.buy).result == "refused"
     del sys.modules["old_place"], sys.modules["new_place"]

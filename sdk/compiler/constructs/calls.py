@@ -217,7 +217,7 @@ def _folded(called: Any, node: ast.Call, to: Translator) -> Known | None:
 
 
 def _getter(getter: Any, node: ast.Call, to: Translator) -> Operand:
-    (item,) = arguments_of(node, to)
+    (item,) = _exactly(1, node, to)
     found: list[ir.Code] = []
     for key in getter.__reduce__()[1]:
         part: Operand = item
@@ -233,7 +233,8 @@ def _isinstance(node: ast.Call, to: Translator) -> Operand:
     value, kinds = _exactly(2, node, to)
     wanted = classes.classes_in(kinds, node.args[1], to)
     if isinstance(value, Known):
-        return Known(isinstance(value.value, tuple(wanted)))
+        with to.inspecting(node):
+            return Known(isinstance(value.value, tuple(wanted)))
     return classes.is_instance(value.code, wanted, node, to)
 
 

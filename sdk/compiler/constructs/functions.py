@@ -15,7 +15,7 @@ from konik.sdk.compiler.constructs.names import declare, hints_of
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
-from konik.sdk.compiler.source import Definition, Source, bindings_of, body_of, parameters_of, source_of
+from konik.sdk.compiler.source import Definition, Source, bindings_of, body_of, parameters_of, signature_of, source_of
 from konik.sdk.compiler.translator import Activation, Context, NeedsInlining, Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.errors import WorkflowError
@@ -73,7 +73,7 @@ def _refuse_recursion(tree: Definition, node: ast.AST, to: Translator) -> None:
 
 def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     source, hints = source_at(function, node, to), hints_of(function)
-    bound = bind(inspect.signature(function), arguments, node, to)
+    bound = bind(signature_of(function), arguments, node, to)
     static = {
         name: each for name, each in bound.items() if isinstance(each, Known) and not to.module.is_data(each.value)
     }

@@ -16,7 +16,7 @@ from konik.sdk.compiler import catalog
 from konik.sdk.compiler.constructs.functions import function_id
 from konik.sdk.compiler.module import NotData, content_type, own_members, unique
 from konik.sdk.compiler.operands import Known
-from konik.sdk.compiler.source import parameters_of, source_of
+from konik.sdk.compiler.source import parameters_of, signature_of, source_of
 from konik.sdk.compiler.translator import MemberUse, NeedsInlining, Translator
 from konik.sdk.compiler.types import class_of, is_exception_class
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
@@ -171,7 +171,7 @@ def method_id(kind: type, member: Any, to: Translator) -> str:
             f"{function.__qualname__} has steps. Annotate the variable with its class, or use a function"
         )
     entry = to.module.functions[id]
-    parameters = inspect.signature(function).parameters.values()
+    parameters = signature_of(function).parameters.values()
     try:
         defaults = {
             each.name: to.module.constant(each.default) for each in parameters if each.default is not each.empty

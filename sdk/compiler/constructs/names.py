@@ -3,6 +3,7 @@
 import ast
 import enum
 import inspect
+from contextlib import suppress
 from typing import get_args, get_type_hints
 
 from konik.sdk.compiler import ir
@@ -42,10 +43,8 @@ def _(node: ast.Attribute, to: Translator) -> Operand:
 
 def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Operand:
     if isinstance(owner, Known):
-        try:
+        with to.inspecting(node):
             return Known(getattr(owner.value, name))
-        except AttributeError as error:
-            raise to.refuse(node, str(error)) from None
     to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
     code, annotation = ["attribute", owner.code, name], _attribute_type(class_of(owner.type), name)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
@@ -73,7 +72,7 @@ def hints_of(function: object) -> dict[str, Annotation]:
     """A function's annotations as hints. Those that cannot be evaluated give none."""
     try:
         return get_type_hints(function, include_extras=True)
-    except (NameError, TypeError):
+    except Exception:  # An annotation can be any expression.
         return {}
 
 
@@ -81,10 +80,8 @@ def hints_of(function: object) -> dict[str, Annotation]:
 def _(node: ast.Subscript, to: Translator) -> Operand:
     owner, index = subscript(node, to)
     if isinstance(owner, Known) and isinstance(index, Known):
-        try:
+        with to.inspecting(node), suppress(LookupError, TypeError):  # The run raises these, if it gets here.
             return Known(owner.value[index.value])  # type: ignore[index]
-        except (LookupError, TypeError):
-            pass  # the run raises it, if it gets here
     if isinstance(owner, Known) and isinstance(owner.value, enum.EnumType):
         return Computed(["item", ["class", to.class_id(owner.value, node)], to.code(index, node)], owner.value)
     is_slice = isinstance(node.slice, ast.Slice)

@@ -121,7 +121,8 @@ def _printable(operand: Operand, node: ast.FormattedValue, to: Translator) -> Co
     is_plain = node.conversion == -1 and node.format_spec is None
     if isinstance(operand, Known) and is_plain and not callable(operand.value) and not to.module.is_data(operand.value):
         if type(operand.value).__str__ is not object.__str__:
-            return format(operand.value)
+            with to.inspecting(node):
+                return format(operand.value)
     return to.code(operand, node.value)
 
 
@@ -175,7 +176,7 @@ def _(node: ast.UnaryOp, to: Translator) -> Operand:
 def truth(operand: Operand, node: ast.AST, to: Translator) -> Code:
     """An expression that is true if the operand is. Here it may also be an object that a run cannot hold."""
     is_static = isinstance(operand, Known) and not to.module.is_data(operand.value)
-    return bool(operand.value) if isinstance(operand, Known) and is_static else to.code(operand, node)
+    return to.is_true(operand, node) if isinstance(operand, Known) and is_static else to.code(operand, node)
 
 
 @expression.register
@@ -207,7 +208,8 @@ def _comparison(left: Operand, op: ast.cmpop, right: Operand, node: ast.Compare,
     symbol = _COMPARISONS[type(op)]
     if isinstance(left, Known) and isinstance(right, Known) and symbol in _FOLDED_COMPARISONS:
         if not to.module.is_data(left.value) or not to.module.is_data(right.value):
-            return Known(_FOLDED_COMPARISONS[symbol](left.value, right.value))
+            with to.inspecting(node):
+                return Known(_FOLDED_COMPARISONS[symbol](left.value, right.value))
     return Computed(["compare", symbol, class_code(left, node, to), class_code(right, node, to)], bool)
 
 
@@ -236,7 +238,7 @@ def short_circuit(word: str, operands: Sequence[Deferred], node: ast.AST, to: Tr
 def _(node: ast.IfExp, to: Translator) -> Operand:
     test = expression(node.test, to)
     if isinstance(test, Known):
-        return expression(node.body if test.value else node.orelse, to)
+        return expression(node.body if to.is_true(test, node.test) else node.orelse, to)
     branches = [_deferred(partial(expression, each, to), each, to) for each in (node.body, node.orelse)]
     hint = common(each.type for _, each in branches)
     if not any(steps for steps, _ in branches):

@@ -93,7 +93,10 @@ def _mapping(subject: Computed, pattern: ast.MatchMapping, to: Translator) -> Co
 
 
 def _instance(subject: Computed, pattern: ast.MatchClass, to: Translator) -> Code:
-    (kind,) = classes.classes_in(expression(pattern.cls, to), pattern.cls, to)
+    kinds = classes.classes_in(expression(pattern.cls, to), pattern.cls, to)
+    if len(kinds) != 1:
+        raise to.refuse(pattern.cls, "a class pattern names one class. Join several patterns with `|`")
+    kind = kinds[0]
     tests = [classes.is_instance(subject.code, [kind], pattern, to).code]
     narrowed = Computed(subject.code, kind)
     if kind in _MATCH_THEMSELVES and len(pattern.patterns) == 1:

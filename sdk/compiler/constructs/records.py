@@ -2,7 +2,6 @@
 
 import ast
 import enum
-import inspect
 from collections.abc import Callable
 from datetime import date, time, timedelta
 from decimal import Decimal
@@ -16,6 +15,7 @@ from konik.sdk.compiler.constructs.functions import call_function
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import own_members
 from konik.sdk.compiler.operands import Computed, Known, Operand, maker_of
+from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.errors import WorkflowError
 from konik.sdk.values import schema
@@ -127,7 +127,7 @@ def _init_var(kind: type) -> str | None:
     if library_of(kind) == "pydantic":
         return None
     arguments = {each.argument for each in record_of(kind).fields.values() if each.is_given}
-    return min(inspect.signature(kind).parameters.keys() - arguments, default=None)
+    return min(signature_of(kind).parameters.keys() - arguments, default=None)
 
 
 def _given(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> dict[str, Operand]:
@@ -135,7 +135,7 @@ def _given(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> d
     fields = [each for each in record_of(kind).fields.values() if each.is_given]
     if library_of(kind) == "pydantic":
         return _given_to_model(kind, fields, arguments, node, to)
-    signature = inspect.signature(kind)
+    signature = signature_of(kind)
     by_argument = {each.argument: each.name for each in fields}
     bound = bind(signature, arguments, node, to)
     passed = signature.bind(*arguments.positional, **arguments.keywords).arguments

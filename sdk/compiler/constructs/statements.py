@@ -8,7 +8,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import comprehensions, concurrency, names, operators
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
-from konik.sdk.compiler.translator import MODULE_STATE, Translator, expression, statement
+from konik.sdk.compiler.translator import IMPORT_IT, MODULE_STATE, Translator, expression, statement
 from konik.sdk.compiler.types import Annotation, class_of, is_immutable
 
 
@@ -78,8 +78,8 @@ def _evaluate(annotation: ast.expr, to: Translator) -> Annotation:
     holder = type("Holder", (), {"__annotations__": {"it": ast.unparse(annotation)}})
     try:
         found: Any = typing.get_type_hints(holder, outside, outside, include_extras=True)["it"]
-    except NameError as error:
-        raise to.refuse(annotation, f"{error}. Import it at the top of the module") from error
+    except Exception as error:  # An annotation can be any expression.
+        raise to.refuse(annotation, f"the annotation cannot be read: {error}. {IMPORT_IT}") from error
     if found is typing.Final:
         return None
     return typing.get_args(found)[0] if typing.get_origin(found) is typing.Final else found
@@ -144,7 +144,7 @@ def _(node: ast.Delete, to: Translator) -> None:
 def _(node: ast.If, to: Translator) -> None:
     test = expression(node.test, to)
     if isinstance(test, Known):  # the other branch may use what is missing, such as a task that is None
-        to.statements(node.body if test.value else node.orelse)
+        to.statements(node.body if to.is_true(test, node.test) else node.orelse)
         return
     to.emit(ir.If(test.code, to.nested(node.body), to.nested(node.orelse)))
 

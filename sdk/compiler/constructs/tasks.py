@@ -17,6 +17,7 @@ from konik.sdk.compiler.constructs.arguments import Arguments, arguments_of, bin
 from konik.sdk.compiler.constructs.names import hints_of
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand
+from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, named
 from konik.sdk.language.primitives import Callee
@@ -86,7 +87,7 @@ def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translato
     task = configured.task
     if to.definitions.tasks.setdefault(task.name, task).function is not task.function:
         raise to.refuse(node, f"two tasks are named {task.name}. Give one another name: @task(name='…')")
-    signature, annotations = inspect.signature(task.function), _annotations(task)
+    signature, annotations = signature_of(task.function), _annotations(task)
     bound = bind(
         signature.replace(parameters=[signature.parameters[name] for name in annotations]), arguments, node, to
     )
@@ -186,7 +187,7 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
     if to.definitions.children.setdefault(workflow.name, workflow).function is not workflow.function:
         raise to.refuse(node, f"two workflows are named {workflow.name}. Give one another name: @workflow(name='…')")
     hints: Mapping[str, Annotation] = hints_of(workflow.function)
-    bound = bind(inspect.signature(workflow.function), for_step(arguments, to), node, to)
+    bound = bind(signature_of(workflow.function), for_step(arguments, to), node, to)
     start = Node()
     start.run_child_wf.wf_spec_name, start.run_child_wf.major_version = workflow.name, LATEST
     step = to.step(f"run-{workflow.name}", start, node)

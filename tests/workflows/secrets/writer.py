@@ -68,7 +68,9 @@ LINKS = {
     "error of a guarded child": "try: crashes_guarded(IN)\nexcept ValueError as e: OUT = str(e)",
     "group": "OUT = [echo(x) for x in parallel([IN])][0]",
     "first": "OUT = first(lambda: echo(IN), lambda: never.wait('key'))",
-    "error of a branch": "try:\n    with parallel():\n        int(IN)\n        pause()\nexcept ValueError as e: OUT = str(e)",
+    "error of a branch": (
+        "try:\n    with parallel():\n        int(IN)\n        pause()\nexcept ValueError as e: OUT = str(e)"
+    ),
     "gather": "async def f_N():\n    int(IN)\nOUT = str((await asyncio.gather(f_N(), return_exceptions=True))[0])",
     "error of a handler": "given = IN\ntry: never.wait('poke me')\nexcept ValueError as e: OUT = str(e)",
 }

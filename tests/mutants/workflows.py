@@ -1,0 +1,36 @@
+"""Mutants of the compiler, of masks and of the test kit."""
+
+from tests.mutants.mutant import Mutant
+
+SECRETS = "workflows/test_secrets.py::test_a_secret_stays_masked_through_a_computation"
+
+MUTANTS = (
+    Mutant(
+        "masked stays masked: in a task that is given masked data",
+        "konik.statemachine.runs.tasks.creation",
+        "task_run.masked = version.MASKED_TASKS.is_active(run.context.txn)",
+        "pass",
+        SECRETS + "[task]",
+    ),
+    Mutant(
+        "masked stays masked: in a caught exception",
+        "konik.sdk.compiler.masking",
+        "[_Flow(target, sources) for target in targets]",
+        "[]",
+        SECRETS + "[caught]",
+    ),
+    Mutant(
+        "the test kit and a cluster agree: an argument that does not fit fails the run",
+        "konik.testing.worker",
+        "        task = self.tasks[scheduled.task_def_id.name]\n",
+        "        task = self.tasks[scheduled.task_def_id.name]\n        task.arguments(scheduled, task_context())\n",
+        "unit/testing/test_troubles.py::test_a_task_goes_wrong_as_on_a_cluster[none]",
+    ),
+    Mutant(
+        "the compiler compiles the code that Python has loaded",
+        "konik.sdk.language.source_files",
+        "if _defines(text.lines, code):",
+        "if text.lines:",
+        "workflows/test_loaded_source.py::test_each_workflow_keeps_its_code_across_a_reload",
+    ),
+)
