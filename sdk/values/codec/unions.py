@@ -185,10 +185,14 @@ class _Comparison:
             return max(Overlap.HARMLESS, _all_of([keys, self.overlap(one.item, other.item)]))
         first, second = _keys(one), _keys(other)
         parts: list[Overlap] = []
-        for key in {**first.known, **second.known}:
+        known = {**first.known, **second.known}
+        # A tag usually decides. Comparing the other fields first takes minutes for a large recursive union.
+        for key in sorted(known, key=lambda key: unwrapped(known[key]).form != "choice"):
             shapes = first.known.get(key, first.others), second.known.get(key, second.others)
             found = self.overlap(shapes[0], shapes[1]) if shapes[0] and shapes[1] else Overlap.NONE
             parts.append(found if key in first.required | second.required else max(found, Overlap.HARMLESS))
+            if parts[-1] is Overlap.NONE:
+                break
         return _all_of(parts)
 
 
