@@ -205,6 +205,10 @@ def _field(slot: Slot, describer: "_Describer") -> dict[str, Any]:
     return entry
 
 
+_DESCRIBED_SHAPES_MAX = 100_000
+"""More than a module can hold. A description grows factorially with the TypedDicts that contain each other."""
+
+
 class _Describer:
     """Describes one annotation. A shape that contains itself gets a number, by which its inside refers to it."""
 
@@ -212,11 +216,15 @@ class _Describer:
         self._class_id = class_id
         self._open: list[Shape] = []
         self._referenced = set[Shape]()
+        self._count = 0
 
     def class_id(self, kind: type) -> str:
         return self._class_id(kind)
 
     def __call__(self, shape: Shape) -> TypeJson:
+        self._count += 1
+        if self._count > _DESCRIBED_SHAPES_MAX:
+            raise TaskSignatureError("the type is too large for a workflow; use a plain dict, or dataclasses")
         if shape in self._open:
             self._referenced.add(shape)
             return ["back", self._open.index(shape)]
