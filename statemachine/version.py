@@ -113,6 +113,17 @@ RARE_TYPE_ERRORS: Final = Change(3)
 """As in CPython, `int` with only a base, and `*=` between a member of an int enum and a sequence, raise TypeError."""
 CLASS_ORIGINS: Final = Change(3)
 """Exception classes with one name are told apart by their paths. See `programs/class_names.py`."""
+SHARED_CONSTANTS: Final = Change(3)
+"""The expression `shared` gives one object for the whole run."""
+DECIMAL_CONTEXTS: Final = Change(3)
+"""A module can state the precision, rounding and traps of its Decimal operations."""
+RESET_FIELDS: Final = Change(3)
+"""`replace` and `evolve` give a field that the constructor does not take its default again."""
+NESTED_MODELS: Final = Change(3)
+"""A model in the arguments of another is validated again if its class asks for that. A dict is no model whose fields
+have validation aliases."""
+DUMPED_TUPLES: Final = Change(3)
+"""`model_dump` gives a plain tuple for a named tuple."""
 
 
 class UnknownVersion(Exception):

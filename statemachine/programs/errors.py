@@ -32,6 +32,12 @@ _PARENTS: Final = {
     "InvalidOperation": ("DecimalException",),
     "Overflow": ("DecimalException",),
     "DivisionByZero": ("DecimalException", "ZeroDivisionError"),
+    "Clamped": ("DecimalException",),
+    "FloatOperation": ("DecimalException", "TypeError"),
+    "Inexact": ("DecimalException",),
+    "Rounded": ("DecimalException",),
+    "Subnormal": ("DecimalException",),
+    "Underflow": ("Inexact", "Rounded", "Subnormal"),
 }
 
 

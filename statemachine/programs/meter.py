@@ -3,6 +3,7 @@
 Every number in this file is replicated behaviour: changing one needs a new language version (`language.py`).
 """
 
+import decimal
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
@@ -52,11 +53,13 @@ class LimitExceeded(Exception):
 class Meter:
     """Counts the fuel and the stack of a session. Work is charged before it is done."""
 
-    __slots__ = ("fuel", "granted", "has_hashed_records", "language", "stack")
+    __slots__ = ("decimal_context", "fuel", "granted", "has_hashed_records", "language", "stack")
 
     def __init__(self, fuel: int = FUEL_MAX, language: int = version.KNOWN) -> None:
         self.language = language
         """The language version of the running program."""
+        self.decimal_context: decimal.Context | None = None
+        """That of the running program's module, unless it is the default."""
         self.fuel = fuel
         """What is left. Negative once the fuel has run out."""
         self.granted = fuel

@@ -20,6 +20,7 @@ from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.runtime import Code, Definitions, Function, Runtime
 from konik.statemachine.programs.values.classes import ExceptionClass, RecordClass, link_classes
+from konik.statemachine.programs.values.decimals import link_context
 
 
 @dataclass(slots=True, frozen=True)
@@ -53,8 +54,10 @@ class Module:
         variables = expect(dict, document.get("variables", {}), "the variables")
         self.class_names = ClassNames(document.get("exceptions", {})) if version.CLASS_ORIGINS.is_in(stated) else None
         """None in a language version that compares exception classes by name alone."""
+        has_context = "decimal" in document and version.DECIMAL_CONTEXTS.is_in(stated)
         self.definitions = Definitions(
             language=stated,
+            decimal_context=link_context(document["decimal"]) if has_context else None,
             classes=classes,
             codec=codec,
             functions={expect_name(name): _declare(name, entry) for name, entry in entries.items()},
@@ -71,6 +74,8 @@ class Module:
         for cls in classes.values():
             fields = cls.fields.values() if isinstance(cls, RecordClass) else ()
             factories = [field.entry["factory"] for field in fields if "factory" in field.entry]
+            if version.RESET_FIELDS.is_in(stated):
+                factories += [expect_name(field.entry["reset"]) for field in fields if "reset" in field.entry]
             for function_id in (*cls.methods.values(), *cls.properties.values(), *factories):
                 if function_id not in entries:
                     raise InvalidProgram(f"class {cls.id} names the function {function_id}, which the module lacks")

@@ -1,5 +1,6 @@
 """The state that running code works on: the session's runtime, one activation's frame, and callable code."""
 
+import decimal
 from collections.abc import Callable
 from collections.abc import Sequence as HostSequence
 from dataclasses import dataclass, field
@@ -39,6 +40,7 @@ class Definitions:
     """The linked parts of a module."""
 
     language: int
+    decimal_context: decimal.Context | None
     classes: Classes
     codec: Codec
     functions: dict[str, Function]
@@ -79,6 +81,7 @@ class Runtime(Meter):
 
     def __init__(self, definitions: Definitions, host: Host) -> None:
         super().__init__(language=definitions.language)
+        self.decimal_context = definitions.decimal_context
         self.definitions = definitions
         self.host = host
         self.logs: list[LogLine] = []

@@ -11,6 +11,7 @@ from decimal import Decimal
 from types import NoneType
 from typing import Final, NamedTuple
 
+from konik.statemachine import version
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
 from konik.statemachine.programs.codec.messages import Document
@@ -297,9 +298,13 @@ def _dict(of: DictType, value: Value, meter: Meter, strict: bool) -> Value:
 
 def _record(of: RecordType, value: Value, meter: Meter, strict: bool) -> Value:
     format, is_tuple = of.format, of.cls.library == "namedtuple"
+    options = of.cls.entry if version.NESTED_MODELS.is_in(meter.language) else {}
     if type(value) is Record and (value.cls is of.cls or of.cls.id in value.cls.bases):
+        if options.get("revalidate") in ("always", "subclass-instances" if value.cls is not of.cls else "always"):
+            return _revalidated(of, value, meter)
         return build(of, value.all(), meter) if is_tuple and value.cls is of.cls else value
-    if format.has_validator or format.is_root or is_tuple:
+    has_other_keys = isinstance(value, Dict) and options.get("validation_alias")
+    if format.has_validator or format.is_root or is_tuple or has_other_keys:
         raise _unknown(of, value)
     if not isinstance(value, Dict):
         raise _wrong(of) if _is_plain(value) or type(value) is Record else _unknown(of, value)
@@ -309,6 +314,14 @@ def _record(of: RecordType, value: Value, meter: Meter, strict: bool) -> Value:
     if of.cls.library != "pydantic" or strict or has_aliases or len(given) < len(value):
         raise _unknown(of, value)
     return build(of, given, meter)
+
+
+def _revalidated(of: RecordType, value: Record, meter: Meter) -> Record:
+    """Returns a new model of the declared class. pydantic reads the old one as a dict of its fields."""
+    has_extra = bool(value.extra) or len(value.fields) > len(of.cls.fields)
+    if of.format.has_validator or of.cls.entry.get("validation_alias") or (has_extra and of.format.keeps_extra):
+        raise _unknown(of, value)
+    return build(of, value.all(), meter)
 
 
 def _member(of: EnumType, value: Value, strict: bool) -> Value:

@@ -19,6 +19,7 @@ from konik.statemachine.programs.operations.formatting import whole_number
 from konik.statemachine.programs.operations.text import charged, to_repr
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings import unicode
+from konik.statemachine.programs.values.decimals import ROUNDINGS, in_context, precision_factor
 from konik.statemachine.programs.values.iteration import each
 from konik.statemachine.programs.values.kinds import (
     Sequence,
@@ -35,7 +36,6 @@ _DOMAIN: Final = "math domain error"
 _NUMERAL_MAX: Final = 600
 """Below the smallest limit that a host can set for converting strings to integers."""
 _LIKE_A_NUMERAL: Final = re.compile(r"\s*+[-+]?\w++\s*+")
-_ROUNDINGS: Final = tuple(f"ROUND_{mode}" for mode in "CEILING FLOOR UP DOWN HALF_UP HALF_DOWN HALF_EVEN 05UP".split())
 
 
 def _numeral(runtime: Runtime, text: str | bytes) -> str:
@@ -92,7 +92,7 @@ def _abs(runtime: Runtime, value: Value, /) -> Value:
     number = plain(runtime, value)
     if not isinstance(number, int | float | Decimal | timedelta):
         raise mismatch(f"bad operand type for abs(): '{type_name(value)}'", value)
-    return abs(number)
+    return in_context(runtime, abs, number) if type(number) is Decimal else abs(number)
 
 
 @function("round", invalid="rounded value too large to represent")
@@ -104,6 +104,8 @@ def _round(runtime: Runtime, /, number: Value, ndigits: int | None = None) -> Va
         whole_number(runtime, value)
         return round(value)
     runtime.spend(15 if type(value) is not float or 1e-30 < abs(value) < 1e30 or not value else 300)
+    if type(value) is Decimal:
+        return in_context(runtime, round, value, ndigits)
     return round(value, max(ndigits, -INT_BITS_MAX) if isinstance(value, int) else ndigits)
 
 
@@ -165,7 +167,7 @@ def _decimal(runtime: Runtime, /, value: Value = 0) -> Decimal:
     source = plain(runtime, value)
     if isinstance(source, str):
         try:
-            return Decimal(_numeral(runtime, source))
+            return in_context(runtime, Decimal, _numeral(runtime, source))
         except decimal.InvalidOperation:
             raise raised("InvalidOperation", "[<class 'decimal.ConversionSyntax'>]") from None
     if isinstance(source, Sequence):
@@ -173,32 +175,32 @@ def _decimal(runtime: Runtime, /, value: Value = 0) -> Decimal:
     if not isinstance(source, int | float | Decimal):
         raise mismatch(f"conversion from {type_name(value)} to Decimal is not supported", value)
     runtime.spend(60 if type(source) is float else 4)
-    return Decimal(source)
+    return in_context(runtime, Decimal, source)
 
 
 def _rounding(mode: str | None) -> str | None:
-    if mode is not None and mode not in _ROUNDINGS:
-        raise type_error(f"valid values for rounding are: {', '.join(_ROUNDINGS)}")
+    if mode is not None and mode not in ROUNDINGS:
+        raise type_error(f"valid values for rounding are: {', '.join(ROUNDINGS)}")
     return mode
 
 
 @method("quantize", Decimal)
 def _quantize(runtime: Runtime, self: Decimal, /, exp: Decimal | int, rounding: str | None = None) -> Decimal:
     runtime.spend(8)
-    return self.quantize(exp, _rounding(rounding))
+    return in_context(runtime, self.quantize, exp, _rounding(rounding))
 
 
 @method("to_integral_value", Decimal)
 def _to_integral_value(runtime: Runtime, self: Decimal, /, rounding: str | None = None) -> Decimal:
     runtime.spend(8)
-    return self.to_integral_value(_rounding(rounding))
+    return in_context(runtime, self.to_integral_value, _rounding(rounding))
 
 
 def _register_decimal_method(name: str, cost: int) -> None:
     @method(name, Decimal)
     def apply(runtime: Runtime, self: Decimal, /) -> Value:
-        runtime.spend(cost)
-        return getattr(self, name)()
+        runtime.spend(cost * precision_factor(runtime))
+        return in_context(runtime, getattr(self, name))
 
 
 for _name, _cost in {"normalize": 8, "is_zero": 0, "is_nan": 0, "is_finite": 0, "sqrt": 200}.items():

@@ -34,6 +34,9 @@ def _replaced(runtime: Runtime, record: Record, changes: dict[str, Value]) -> Re
         if name not in record.fields:
             raise type_error(f"{record.cls.name}.__init__() got an unexpected keyword argument '{name}'")
     replaced = Record(runtime, record.cls, record.fields | changes, record.extra)
+    for name, field in record.cls.fields.items() if version.RESET_FIELDS.is_in(runtime.language) else ():
+        if "reset" in field.entry:  # The constructor does not take the field.
+            replaced.fields[name] = runtime.call(field.entry["reset"], [], {})
     if hook is not None:
         if record.cls.library == "msgspec":
             raise unsupported("replacing fields of a Struct with __post_init__")  # Its versions differ here.
@@ -115,21 +118,21 @@ def _copy_deeply(runtime: Runtime, value: Value, copies: dict[HeapObject, Value]
     return copy
 
 
-def _converted(runtime: Runtime, value: Value, convert: Callable[[Record], Value]) -> Value:
+def _converted(runtime: Runtime, value: Value, convert: Callable[[Record], Value], keeps_names: bool = True) -> Value:
     """Copies nested collections, with `convert(record)` in the place of each record that is not a named tuple."""
     runtime.spend(4)
     if not isinstance(value, HeapObject):
         return value
     runtime.enter(8)
     if isinstance(value, Record) and value.cls.library == "namedtuple":
-        fields = {name: _converted(runtime, item, convert) for name, item in value.all().items()}
-        result: Value = Record(runtime, value.cls, fields)
+        fields = {name: _converted(runtime, item, convert, keeps_names) for name, item in value.all().items()}
+        result: Value = Record(runtime, value.cls, fields) if keeps_names else Tuple(runtime, list(fields.values()))
     elif isinstance(value, Record):
         result = convert(value)
     elif isinstance(value, Sequence):
-        result = type(value)(runtime, [_converted(runtime, item, convert) for item in value.all()])
+        result = type(value)(runtime, [_converted(runtime, item, convert, keeps_names) for item in value.all()])
     elif isinstance(value, Dict):
-        pairs = [(key, _converted(runtime, item, convert)) for key, item in value.pairs(runtime)]
+        pairs = [(key, _converted(runtime, item, convert, keeps_names)) for key, item in value.pairs(runtime)]
         result = operations.like(runtime, value, pairs)
     else:
         result = _deepcopy(runtime, value)
@@ -182,6 +185,8 @@ def _model_dump(
     if mode != "python" and (mode != "json" or truth(exclude_none)):
         raise unsupported("model_dump with this mode and these options")
 
+    keeps_names = not version.DUMPED_TUPLES.is_in(runtime.language)
+
     def is_root(record: Record) -> bool:
         return bool(record.cls.entry.get("root")) and version.ROOT_MODEL_DUMP.is_in(runtime.language)
 
@@ -194,9 +199,9 @@ def _model_dump(
         if record.cls.library not in ("pydantic", "dataclass"):
             raise unsupported(f"model_dump of a model that contains a {record.cls.name}")
         if is_root(record):
-            return _converted(runtime, record.get(next(iter(record.fields))), convert)
+            return _converted(runtime, record.get(next(iter(record.fields))), convert, keeps_names)
         kept = [(name, item) for name, item in record.all().items() if item is not None or not truth(exclude_none)]
-        return Dict(runtime, [(name, _converted(runtime, item, convert)) for name, item in kept])
+        return Dict(runtime, [(name, _converted(runtime, item, convert, keeps_names)) for name, item in kept])
 
     dump = convert(self) if mode == "python" else runtime.definitions.codec.dump_json(self, runtime)
     for name in () if is_root(self) else dump.keys(runtime):

@@ -18,8 +18,8 @@ from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, type_error, unsupported
 from konik.statemachine.programs.language import LANGUAGES
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.operations.arithmetic import decimal_error
 from konik.statemachine.programs.runtime import Runtime
+from konik.statemachine.programs.values.decimals import decimal_error
 from konik.statemachine.programs.values.kinds import checked_decimal, checked_int, mismatch, plain, type_name
 from konik.statemachine.version import Change
 

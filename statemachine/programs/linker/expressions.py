@@ -300,6 +300,21 @@ def _constant(linking: Linking, digits: Node, described: Node) -> Code:
     return lambda frame: declared.decode(value, frame.runtime)
 
 
+@form("shared", since=version.SHARED_CONSTANTS)
+def _shared(linking: Linking, key: Node, source: Node) -> Code:
+    """An object of the user's module. A run builds it when it is first named, and keeps it under a hidden name."""
+    name, build = expect_name(f"%shared-{expect_name(key, 'the key of a constant')}"), linking.expression(source)
+
+    def read(frame: Frame) -> Value:
+        runtime = frame.runtime
+        slot = runtime.slots.get((0, name)) or runtime.slot(0, name)
+        if runtime.read(slot) is UNBOUND:
+            slot.value, slot.changed = build(frame), True
+        return slot.value
+
+    return read
+
+
 @form("caught")
 def _caught(linking: Linking) -> Code:
     linking.cost += 30

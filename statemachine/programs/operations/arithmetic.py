@@ -16,6 +16,7 @@ from konik.statemachine.programs.operations.comparison import NUMBERS, is_set_li
 from konik.statemachine.programs.operations.formatting import percent
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember
+from konik.statemachine.programs.values.decimals import decimal_error, in_context, precision_factor
 from konik.statemachine.programs.values.kinds import (
     List,
     Sequence,
@@ -119,16 +120,12 @@ def _integers(runtime: Runtime, symbol: str, a: int, b: int) -> Value:
 
 
 def _decimals(runtime: Runtime, symbol: str, a: Value, b: Value) -> Decimal:
-    runtime.spend(8 if symbol != "**" else 200 if type(b) is int and abs(b) < 10_000 else 10_000)
+    is_cheap = type(b) is int and abs(b) < 10_000
+    runtime.spend(8 if symbol != "**" else (200 if is_cheap else 10_000) * precision_factor(runtime))
     try:
-        return checked_decimal(OPERATORS[symbol](a, b))
+        return checked_decimal(in_context(runtime, OPERATORS[symbol], a, b))
     except decimal.DecimalException as error:
         raise decimal_error(error) from None
-
-
-def decimal_error(error: decimal.DecimalException) -> Raised:
-    name = type(error).__name__
-    return raised(name, f"[<class 'decimal.{name}'>]")
 
 
 def _in_place(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
@@ -274,11 +271,12 @@ def unary(runtime: Runtime, symbol: str, operand: Value) -> Value:
         return checked_int(UNARY_OPERATORS[symbol](int(value)))
     if symbol != "~" and isinstance(value, float | Decimal | timedelta):
         runtime.spend(4)
+        if type(value) is Decimal:
+            return checked_decimal(in_context(runtime, UNARY_OPERATORS[symbol], value))
         try:
-            result = UNARY_OPERATORS[symbol](value)
+            return UNARY_OPERATORS[symbol](value)
         except OverflowError:
             raise raised("OverflowError", "date value out of range") from None
-        return checked_decimal(result) if type(result) is Decimal else result
     if symbol != "~" and type(value) is Counter:
         return _update_counter(runtime, symbol, Counter(runtime), value)
     raise mismatch(f"bad operand type for unary {symbol}: '{type_name(operand)}'", operand)

@@ -11,6 +11,7 @@ from konik.statemachine.programs.errors import raised, type_error, unsupported, 
 from konik.statemachine.programs.meter import SCAN_PER_UNIT, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, UserClass
+from konik.statemachine.programs.values.decimals import in_context
 from konik.statemachine.programs.values.iteration import each, is_iterable, items_of, length
 from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
@@ -211,10 +212,12 @@ def ordered(meter: Meter, symbol: str, a: Value, b: Value) -> bool:
     a, b = deciding_pair(meter, a, b)
     kind = type(a)
     if kind in NUMBERS and type(b) in NUMBERS:
-        if Decimal in (kind, type(b)) and (_is_nan(a) or _is_nan(b)):
+        if Decimal not in (kind, type(b)):
+            return bool(compare(a, b))
+        if meter.decimal_context is None and (_is_nan(a) or _is_nan(b)):
             raise raised("InvalidOperation", "[<class 'decimal.InvalidOperation'>]")
         _charge_conversion(meter, a, b)
-        return bool(compare(a, b))
+        return bool(in_context(meter, compare, a, b))
     if kind is type(b) and kind in (str, bytes):
         meter.spend(min(len(a), len(b)) // SCAN_PER_UNIT)
         return bool(compare(a, b))

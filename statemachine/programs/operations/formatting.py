@@ -13,6 +13,7 @@ from konik.statemachine.programs.operations.text import charged, class_of, to_as
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings.time_text import strftime
 from konik.statemachine.programs.values.classes import EnumMember
+from konik.statemachine.programs.values.decimals import in_context
 from konik.statemachine.programs.values.kinds import List, Tuple, Uuid, mismatch, plain, type_name
 from konik.statemachine.programs.values.mappings import Dict
 
@@ -44,7 +45,9 @@ def format_value(runtime: Runtime, value: Value, specification: str) -> str:
     runtime.spend(25 + (0 if isinstance(value, str) else 2 * precision + _magnitude(value)))
     runtime.spend_text(width)
     try:
-        return charged(runtime, format(value, specification))
+        is_decimal = type(value) is Decimal
+        text = in_context(runtime, format, value, specification) if is_decimal else format(value, specification)
+        return charged(runtime, text)
     except OverflowError:
         raise raised("OverflowError", "%c arg not in range(0x110000)") from None
     except ValueError:

@@ -40,7 +40,7 @@ DECIMAL_CONTEXT: Final = decimal.Context(
     flags=[],
     traps=[decimal.InvalidOperation, decimal.DivisionByZero, decimal.Overflow],
 )
-"""Python's default context. A session installs it, so that the host's context has no effect."""
+"""Python's default context. A session installs it, so that the host's context has no effect. See also `decimals.py`."""
 
 
 @dataclass(slots=True, frozen=True, order=True)

@@ -76,6 +76,17 @@ def test_an_expression_is_unknown_before_its_language_version(kind, last):
         old.statements(program)
 
 
+def test_a_shared_constant_is_one_object_across_steps_from_language_version_3_on():
+    names = ["shared", "key", ["list", "a"]]
+    old, new = (link_module(with_language("{}", language)) for language in (2, 3))
+    run = PythonRun(new)
+    run.session(new.statements(json.dumps([["do", ["method", names, "append", ["b"], {}]]])))
+    run.session(new.statements(json.dumps([["assign", ["var", "a"], names]])))
+    assert run["a"] == ["a", "b"]
+    with pytest.raises(InvalidProgram, match="'shared' is not a kind of expression"):
+        old.statements(json.dumps([["do", names]]))
+
+
 @pytest.mark.parametrize(
     ("text", "position"), [("x", 0), ("ax", 1), ("ab x", 3), ("a b", 1), ("abc", 3), ("x\u00e9", 1), ("ab\x1c", 2)]
 )
