@@ -76,6 +76,14 @@ TYPES = frozenset(
 _RESTORED = "an object of a class with validators"
 NAMESAKES = "an exception class that shares its name with another one"
 _VALIDATED = "building a pydantic dataclass"
+_SHARED = "the identity of an object of the module"
+_KEYS = {
+    ("classes", "decimal"): "a decimal context other than the default",
+    ("compare", "reset"): "replacing the fields of a class that has one with init=False",
+    ("library", "revalidate"): "revalidate_instances",
+    ("library", "validation_alias"): "a nested model with a validation alias",
+}
+"""Keys of the module, a field or a class, each after a key that every such object has."""
 
 SINCE = {
     "bytes.fromhex()": 3,
@@ -83,6 +91,8 @@ SINCE = {
     _RESTORED: 3,
     _VALIDATED: 3,
     NAMESAKES: 3,
+    _SHARED: 3,
+    **dict.fromkeys(_KEYS.values(), 3),
 }
 """The features that need more than the first language version, as `features_of` spells them."""
 
@@ -101,7 +111,10 @@ def features_of(code: Any) -> Iterator[str]:
             yield _RESTORED
         case ["validate", str(), fields, types] if is_dict(fields) and is_dict(types):
             yield _VALIDATED
+        case ["shared", str(), [str(), *_]]:
+            yield _SHARED
         case _:
             pass
+    yield from (feature for keys, feature in _KEYS.items() if is_dict(code) and code.keys() >= set(keys))
     for part in parts:
         yield from features_of(part)

@@ -1,11 +1,12 @@
 """Runs the compiler's passes, and assembles their result into the request that registers a workflow."""
 
+import decimal
 import inspect
 import json
 import traceback
 import typing
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -18,11 +19,12 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
 from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, with_language
-from konik.sdk.compiler import catalog, graph, ir
+from konik.sdk.compiler import catalog, decimals, graph, ir
 from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
+from konik.sdk.compiler.identity import Identities
 from konik.sdk.compiler.input_index import input_index
 from konik.sdk.compiler.ir import Place, Thread, Variable
 from konik.sdk.compiler.masking import holds_mask
@@ -31,7 +33,7 @@ from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.source import Source, body_of, parameter_at, source_of, source_texts
 from konik.sdk.compiler.translator import IMPORT_IT, Activation, Context, Crash, Translator
 from konik.sdk.compiler.types import is_exception_class, unwrapped
-from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError
+from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
@@ -102,9 +104,9 @@ def compile_source(
     name: str, source: Source, deadline: timedelta | None = None, searchable: Sequence[str] | None = None
 ) -> Compiled:
     """Like `compiled`, but it lets an unexpected exception through."""
-    to, inputs = _translate(source, deadline, Module())
+    to, inputs = _with_identities(source, deadline, Module)
     if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
-        to, inputs = _translate(source, deadline, Module(ambiguous))
+        to, inputs = _with_identities(source, deadline, lambda: Module(ambiguous))
     has_masked_content = any(
         map(holds_mask, [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)])
     )
@@ -136,9 +138,25 @@ def compile_source(
     )
 
 
+Translation = tuple[Translator, dict[Variable, inspect.Parameter]]
+
+
+def _with_identities(source: Source, deadline: timedelta | None, new_module: Callable[[], Module]) -> Translation:
+    to, inputs = _translate(source, deadline, new_module())
+    if changed := (identities := Identities(to, inputs)).changed():
+        # The first translation has read these objects as constants. It is kept if the workflow needs one of them at
+        # compile time, and no name leads a change to it.
+        with suppress(*([] if identities.changed(by_name=True) else [WorkflowSyntaxError])):
+            to, inputs = _translate(source, deadline, new_module(), changed)
+            identities = Identities(to, inputs)
+    if identities.is_noticed() or changed:
+        identities.share()
+    return to, inputs
+
+
 def _translate(
-    source: Source, deadline: timedelta | None, module: Module
-) -> tuple[Translator, dict[ir.Variable, inspect.Parameter]]:
+    source: Source, deadline: timedelta | None, module: Module, changing: Container[int] = ()
+) -> Translation:
     tree, hints = source.tree, _annotations(source)
     thread, body = ir.Thread(ENTRYPOINT), ir.Inlined()
     returns = hints.get("return")
@@ -147,12 +165,14 @@ def _translate(
     context = Context(scope, thread, thread.body, (Activation(tree, body, result, returns),))
     to = Translator(source.function, context, module)
     to.threads.append(thread)
+    to.changing = changing
     inputs = {scope.variable(name): each for name, each in inspect.signature(source.function).parameters.items()}
     for variable in inputs:
         to.check_round_trip(hints[variable.name], parameter_at(tree, variable.name))
         to.describe(hints[variable.name], parameter_at(tree, variable.name))  # adds its classes to the module
         names.declare(variable, hints[variable.name], to)
         to.definitions.annotations.append(variable.type)
+        to.arrivals.append(variable.type)
     with to.within(place=ir.Place(source.file, tree.lineno, "")):
         to.announce()
         with deadlines.time_limit(Known(deadline), tree, to):
@@ -214,6 +234,7 @@ class Assembler:
         """Whether a program or the argument of a step is masked."""
         self._to, self._inputs = to, inputs
         self._tree = to.context.calls[0].tree
+        self._has_decimals = False
         self._used = defaultdict[Thread, set[str]](set)
 
     def request(self, name: str) -> PutWfSpecRequest:
@@ -234,7 +255,18 @@ class Assembler:
         module = self._to.module
         parts = {"classes": module.classes, "functions": module.functions, "variables": types, "inputs": list(types)}
         request.module = self._json(parts, [])
+        if context := self._decimal_context():
+            request.module = self._json(parts | context, [])
         return request
+
+    def _decimal_context(self) -> dict[str, Any]:
+        context = decimal.getcontext()
+        if self._has_decimals and not context.capitals:
+            raise self._to.refuse(
+                self._tree, "a workflow writes exponents as `E`. Leave the decimal context's capitals at 1"
+            )
+        described = decimals.described(context) if self._has_decimals else None
+        return {} if described is None else {"decimal": described}
 
     def _name_variables(self) -> None:
         """A WfSpec declares each name once, so a name that two threads use gets a number in the later one."""
@@ -304,6 +336,7 @@ class Assembler:
                 f"this workflow's code and constants exceed {catalog.LENGTH_MAX:,} characters. Load the data in a @task"
             )
             raise self._to.refuse(self._tree, message)
+        self._has_decimals |= decimals.has_decimals(text)
         used = catalog.features_of(json.loads(text))
         self.needs |= {each: catalog.SINCE[each] for each in used if each in catalog.SINCE}
         return text

@@ -4,7 +4,7 @@ Statements are the classes below. An expression is already in the form that the 
 such as `["binary", "+", a, b]`, with `Variable` objects in place of names. Expressions never contain steps.
 """
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
 from typing import Any, cast
 
@@ -210,7 +210,20 @@ def is_lambda(code: Code) -> bool:
 
 
 class Constant(list[Any]):
-    """An expression that builds a copy of a mutable object of the user's module."""
+    """An expression that gives a collection or record of the user's module. `identity.py` decides if as a copy."""
+
+    def __init__(self, code: Code, value: object) -> None:
+        super().__init__(code)
+        self.value = value
+
+
+def fresh(code: Code, kept: Container[int] = ()) -> Code:
+    """A constant's code for an object that is made again each time. `kept` has the `id` of parts that are not."""
+    if isinstance(code, dict):
+        return {name: fresh(part, kept) for name, part in cast("dict[str, Code]", code).items()}
+    if not isinstance(code, list) or (isinstance(code, Constant) and id(code.value) in kept):
+        return cast(Code, code)
+    return [fresh(part, kept) for part in parts_of(code)]
 
 
 class Output(list[Any]):

@@ -12,8 +12,8 @@ from typing import Any, TypeGuard, cast
 from uuid import UUID
 
 from konik.sdk.compiler import catalog
-from konik.sdk.compiler.ir import Code, call
-from konik.sdk.compiler.types import Annotation
+from konik.sdk.compiler.ir import Code, Constant, call
+from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language.class_paths import RAISED_BY_CLUSTER, STANDARD, class_path
 from konik.sdk.language.primitives import Failure
@@ -23,6 +23,7 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.conversion import to_value
+from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import (
     STRUCTS,
     UnreadableAnnotation,
@@ -94,7 +95,11 @@ class Module:
         }
 
     def constant(self, value: Any) -> Code:
-        """An expression that builds an equal value each time it is evaluated. Raises NotData."""
+        """An expression that gives an equal value. Raises NotData."""
+        code = self._built(value)
+        return code if isinstance(value, IMMUTABLE) else Constant(code, value)
+
+    def _built(self, value: Any) -> Code:
         kind = type(cast(object, value))
         if kind is int and value.bit_length() >= catalog.INT_BITS_MAX:
             raise NotData(f"an integer of more than {catalog.INT_BITS_MAX - 1} bits")
@@ -156,7 +161,7 @@ class Module:
             raise NotData(f"this {kind.__name__}, which only pydantic can write")
         has_place_for_mark = shape.form == "object" and kind not in STRUCTS
         is_final = record.validator is not None and has_place_for_mark and shape.would_change(value)
-        if is_final or (is_model and record.validator is not None):
+        if is_final or (is_model and (record.validator is not None or not _is_valid(value))):
             return ["restore", id, fields, is_final]
         return ["new", id, fields]
 
@@ -167,6 +172,32 @@ class Module:
         except NotData:
             return False
         return True
+
+
+def _is_valid(model: Any) -> bool:
+    """Whether validation leaves the fields as they are. pydantic does not apply it to defaults and assignments."""
+    kind = class_of(model)
+    try:
+        again = kind(**{field.argument: getattr(model, name) for name, field in record_of(kind).fields.items()})
+    except ValueError:
+        return False
+    return is_same(again, model)
+
+
+def is_same(one: Any, other: Any) -> bool:
+    """Whether two values are equal, and have the same classes at any depth."""
+    kind = class_of(one)
+    if kind is not class_of(other):
+        return False
+    if is_record(kind):
+        return all(is_same(getattr(one, name, None), getattr(other, name, None)) for name in record_of(kind).fields)
+    if kind in (set, frozenset):
+        one, other = sorted(one, key=repr), sorted(other, key=repr)
+    elif kind is dict:
+        one, other = list(one.items()), list(other.items())
+    elif kind not in (list, tuple):
+        return one is other or bool(one == other)
+    return len(one) == len(other) and all(map(is_same, one, other))
 
 
 def _clock_fields(value: time | datetime) -> tuple[Any, ...]:
@@ -206,12 +237,13 @@ def own_members(kind: type) -> Iterator[tuple[str, Any]]:
     seen = set[str]()
     for base in kind.__mro__:
         for name, member in vars(base).items():
-            if name not in seen and _is_users(base) and not _is_generated(member):
+            if name not in seen and is_by_user(base) and not _is_generated(member):
                 yield name, member
             seen.add(name)
 
 
-def _is_users(owner: Any) -> bool:
+def is_by_user(owner: Any) -> bool:
+    """Whether a class or function comes from outside the libraries that define records and enums."""
     return str(owner.__module__).partition(".")[0] not in _LIBRARIES | {"collections", "reprlib"}
 
 
@@ -231,4 +263,5 @@ def _is_generated(member: object) -> bool:
     if function is None:
         return inspect.ismethoddescriptor(member) and hasattr(member, "__objclass__") or inspect.isbuiltin(member)
     file = function.__code__.co_filename
-    return not _is_users(function) or file == "<string>" or file.startswith("<attrs generated")
+    is_of_attrs = function.__globals__.get("__name__") == "attr._make"  # It gives its methods the class's module.
+    return not is_by_user(function) or is_of_attrs or file == "<string>" or file.startswith("<attrs generated")

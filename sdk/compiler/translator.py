@@ -9,7 +9,7 @@ first result in a temporary, and gives an expression over the results.
 
 import ast
 from collections import Counter
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Container, Generator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import singledispatch
@@ -20,13 +20,14 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import InterruptDef, Node
-from konik.sdk.compiler import catalog, ir
+from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.ir import Block, Code, Thread, Variable
 from konik.sdk.compiler.masking import Masking
 from konik.sdk.compiler.module import Module, NotData
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import Definition, Source, heading_of
-from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, conflicts, is_immutable, named
+from konik.sdk.compiler.types import Annotation, class_of, conflicts, is_immutable, named
+from konik.sdk.compiler.uses import Operation, Use
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Callee
@@ -147,6 +148,11 @@ class Translator:
     interrupts: list[InterruptDef] = field(default_factory=list)
     accesses: list[Access] = field(default_factory=list)
     members: list[MemberUse] = field(default_factory=list)
+    uses: list[Use] = field(default_factory=list)
+    arrivals: list[Annotation] = field(default_factory=list)
+    """The types of the inputs, and of the outputs of steps."""
+    changing: Container[int] = ()
+    """The `id` of each object of the module that the workflow may change. It cannot be read at compile time."""
     unvalidated: list[type] = field(default_factory=list)
     """The class of each argument that a worker validates."""
     tested: dict[str, type] = field(default_factory=dict)
@@ -243,11 +249,35 @@ class Translator:
         if isinstance(operand, Computed):
             return operand.code
         try:
-            code = self.module.constant(operand.value)
-            return code if isinstance(operand.value, IMMUTABLE) else ir.Constant(code)
+            return self.module.constant(operand.value)
         except NotData as error:
             message = f"a run cannot hold {error}. Use it directly, choose between such objects with `if`, or move "
             raise self.refuse(node, message + "this code into a @task") from None
+
+    def known(self, value: object) -> Operand:
+        """The operand for an object that the compiler has read from the module."""
+        return Computed(self.module.constant(value), type(value)) if id(value) in self.changing else Known(value)
+
+    def use(
+        self,
+        operation: Operation,
+        node: ast.AST,
+        *types: Annotation,
+        operands: Sequence[Code] = (),
+        keywords: Sequence[str] = (),
+    ) -> None:
+        """Records an operation whose result depends on the classes of its values."""
+        self.uses.append(Use(operation, types, node, self.context.scope.source, tuple(operands), tuple(keywords)))
+
+    def may_mutate(self, block: Block) -> bool:
+        """Whether an object can change while these statements run. An interrupt handler can run at any step."""
+        has_handler = bool(self.interrupts) and any(isinstance(each, ir.Step) for each in effects.nodes_of(block))
+        return has_handler or effects.may_mutate(block, self.module.functions)
+
+    def has_effects(self, *operands: Operand) -> bool:
+        """Whether it matters when, or how often, these operands are evaluated."""
+        codes = [each.code for each in operands if isinstance(each, Computed)]
+        return effects.has_effects(codes, self.module.functions)
 
     def value(self, node: ast.expr) -> Code:
         return self.code(expression(node, self), node)
@@ -264,13 +294,18 @@ class Translator:
         found = expression(node, self) if isinstance(inner, ast.Constant | ast.Name) else None
         return found if isinstance(found, Known) else None
 
-    def call(self, function: object, at: ast.AST) -> Code:
-        """Translates a call without arguments that the source does not spell out, such as that of a default factory."""
+    def call(self, function: object, at: ast.AST, *arguments: Variable) -> Computed:
+        """Translates a call that the source does not spell out, such as that of a default factory."""
         name = str(getattr(function, "__name__", "factory"))
-        scope = Scope(self.context.scope.source, Counter([name]), names={name: Known(function)})
-        node = ast.copy_location(ast.Call(ast.copy_location(ast.Name(name, ast.Load()), at), [], []), at)
-        with self.within(scope=scope):
-            return self.pure(at, lambda: self.value(node), f"the default factory {name} has steps. Pass the field")
+        names: dict[str, Variable | Known] = {name: Known(function)}
+        names |= {f"%{index}": each for index, each in enumerate(arguments)}
+        called, *given = (ast.copy_location(ast.Name(each, ast.Load()), at) for each in names)
+        node = ast.copy_location(ast.Call(called, list(given), []), at)
+        with self.collecting(scope=Scope(self.context.scope.source, Counter(list(names)), names=names)) as steps:
+            found = expression(node, self)
+        if steps:
+            raise self.refuse(at, f"the default factory {name} has steps. Pass the field")
+        return Computed(self.code(found, at), type_of(found))
 
     def discard(self, operand: Operand) -> None:
         """Evaluates an expression for its effects. The unused output of a step is not even decoded."""
@@ -287,8 +322,13 @@ class Translator:
         nodes: Sequence[ast.expr],
         translate: Callable[[ast.expr], Operand] | None = None,
         before: Sequence[Operand] = (),
+        consume: Callable[[list[Operand], bool], list[Operand] | None] | None = None,
     ) -> list[Operand]:
-        """Translates expressions in order, after those `before`. A value that precedes a step is saved before it."""
+        """Translates expressions in order, after those `before`. A value that precedes a step is saved before it.
+
+        Python unpacks or formats some operands before it evaluates the next. `consume` can replace those that precede
+        a step by the result. Its second argument says whether objects can change meanwhile.
+        """
         found, saved, has_lazy = list(before), 0, False
         for node in nodes:
             steps_before = self.steps
@@ -298,6 +338,9 @@ class Translator:
                 has_lazy = has_lazy or any(isinstance(x, Computed) and ir.is_lazy(x.code) for x in found[saved:])
                 if has_lazy and self.steps > steps_before:
                     raise self.refuse(node, _LAZY_BEFORE_STEP)
+                meanwhile = [*(each.code for each in found[saved:] if isinstance(each, Computed)), *steps]
+                if consume is not None and (consumed := consume(found, self.may_mutate(meanwhile))) is not None:
+                    found, saved = consumed, 0
                 found[saved:], saved = map(self.save, found[saved:]), len(found)
                 self.emit(*steps)
             found.append(operand)

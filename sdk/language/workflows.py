@@ -1,8 +1,10 @@
 """`@workflow`: defines a workflow from an ordinary typed function."""
 
+import decimal
 import functools
 import inspect
 import math
+import threading
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
@@ -78,6 +80,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         self.deadline = deadline
         self.searchable = searchable
         self._retention = retention_policy(retention, keep_steps)
+        self._defining_thread, self._decimal_context = threading.get_ident(), decimal.getcontext()
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
         return cast(R, rehearsal.perform(self.function, args, kwargs, timeout(self.deadline)))
@@ -88,7 +91,10 @@ class WorkflowFunction(Callee, Generic[P, R]):
         # Imported late, because most programs only start runs and never compile.
         from konik.sdk.compiler.compiled import compiled
 
-        result = compiled(self.name, self.function, self.deadline, searchable=self.searchable)
+        # Each thread has its own decimal context, and a module can set only that of the thread that imports it.
+        is_own = threading.get_ident() == self._defining_thread
+        with decimal.localcontext(decimal.getcontext() if is_own else self._decimal_context):
+            result = compiled(self.name, self.function, self.deadline, searchable=self.searchable)
         if self._retention is not None:
             result.request.retention_policy.CopyFrom(self._retention)
         return result

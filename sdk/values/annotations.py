@@ -150,6 +150,13 @@ def constraints_of(metadata: Iterable[Any]) -> dict[str, Any]:
             found |= constraints_of(note.metadata)
         elif hasattr(note, "__get_pydantic_core_schema__"):
             found[name] = note
+        elif name == "Timezone" and library == "annotated_types":  # Its None demands a naive value.
+            found[name] = note
+        elif hasattr(note, "__is_annotated_types_grouped_metadata__") and library not in (
+            "annotated_types",
+            "pydantic",
+        ):
+            found |= constraints_of(note)
         elif library in ("annotated_types", "pydantic"):
             given = dataclasses.asdict(note) if dataclasses.is_dataclass(class_of(note)) else note.__dict__
             found |= {key: value for key, value in given.items() if value is not None}

@@ -260,6 +260,8 @@ class Validation:
     """For each field that has one, a validator, constraint or setting that programs cannot run."""
     validator: str | None
     """One of those, or one of the whole class."""
+    runs_afterwards: bool
+    """Whether all of them are methods that get what pydantic has already converted and checked."""
 
 
 def validation_of(kind: Any) -> Validation | None:
@@ -275,6 +277,9 @@ def validation_of(kind: Any) -> Validation | None:
         for name, each in (decorators.validators | decorators.field_validators).items():
             if {field.name, "*"} & set(each.info.fields):
                 yield f"the validator {name}"
+        yield from settings(field)
+
+    def settings(field: Field) -> Iterator[str]:
         yield from (f"the constraint {name} of {field.name}" for name in unportable_constraints(field.type))
         yield from _validating_settings(options)
         declared = kind.__pydantic_fields__[field.name]
@@ -286,7 +291,11 @@ def validation_of(kind: Any) -> Validation | None:
     by_field = {name: found for name, field in fields.items() if (found := next(validators(field), None))}
     of_class = [f"the validator {name}" for name in decorators.root_validators | decorators.model_validators]
     validator = next(iter([*by_field.values(), *of_class]), _hook(kind, "__post_init__"))
-    return Validation(fields, bool(options.get("strict")), by_field, validator)
+    methods = [*decorators.field_validators.values(), *decorators.model_validators.values()]
+    others = [decorators.validators, decorators.root_validators, _hook(kind, "__post_init__"), kind in STRUCTS]
+    others += [each for field in fields.values() for each in settings(field)]
+    runs_afterwards = all(each.info.mode == "after" for each in methods) and not any(others)
+    return Validation(fields, bool(options.get("strict")), by_field, validator, runs_afterwards)
 
 
 def _hook(kind: type, *names: str) -> str | None:

@@ -3,8 +3,13 @@
 import asyncio
 import copy
 import inspect
+import itertools
+import textwrap
 
 from konik.testing import Cluster, rehearse
+from tests.workflows.generated.comparison import load
+
+_NUMBERS = itertools.count()
 
 
 def outcome_of(run):
@@ -32,3 +37,34 @@ def same_as_python(flow, *arguments, in_order=True):
     order = list if in_order else lambda calls: sorted(calls, key=repr)
     assert order(cluster.calls) == order(local.calls)
     return outcome
+
+
+def module_of(source):
+    """A module with this source, under a name of its own."""
+    return load(textwrap.dedent(source), f"written_{next(_NUMBERS)}")
+
+
+def both_outcomes(source, arguments="()"):
+    """The outcomes of the module's `flow` on the state machine and in Python. Raises WorkflowSyntaxError."""
+    return next(outcomes_for_each(source, [arguments]))
+
+
+def outcomes_for_each(source, argument_lists):
+    """Each side has its own copy of the module. An outcome is a result or an exception's class, and the calls."""
+    compiled, plain = module_of(source), module_of(source)
+    cluster = Cluster(compiled.flow)
+    for arguments in argument_lists:
+        cluster.calls.clear()
+        run = cluster.start(compiled.flow, *eval(arguments, vars(compiled)))
+        found = run.result if run.status == "COMPLETED" else run.read().failure.classes[0]
+        with rehearse() as local:
+            try:
+                expected = plain.flow(*eval(arguments, vars(plain)))
+            except Exception as error:
+                expected = type(error).__name__
+        yield (found, _calls(cluster.calls)), (expected, _calls(local.calls))
+
+
+def _calls(calls):
+    """A local call lists keyword arguments in the order in which they were written."""
+    return [(name, sorted(map(repr, arguments))) for name, *arguments in calls]

@@ -546,6 +546,11 @@ def passes_a_field(cents: int) -> str:
     return store({"cents": Fee(cents).cents})
 
 
+@pytest.mark.parametrize("function", [reads_it, passes_a_field])
+def test_the_run_calls_the_validators_of_a_pydantic_dataclass_that_it_reads(function):
+    assert "4" in str(same_as_python(workflow(function), 3))
+
+
 def passes_it_as_json(cents: int) -> str:
     return store(Fee(cents))
 
@@ -568,8 +573,6 @@ def lacks_a_field(currency: str) -> str:
 @pytest.mark.parametrize(
     ("function", "reason"),
     [
-        (reads_it, "runs the validator raised.* as the argument of a @task"),
-        (passes_a_field, "runs the validator raised"),
         (passes_it_as_json, "'row' of store must be declared as Fee"),
         (leaves_out_a_validated_field, "Pass a value for 'cents'"),
         (catches_the_error, "would miss the ValidationError of Fee"),

@@ -37,9 +37,13 @@ def keywords_of(node: ast.Call, to: Translator) -> dict[str, ast.expr]:
     found: dict[str, ast.expr] = {}
     for each in node.keywords:
         match each:
+            case ast.keyword(arg=str(name)) if name in found:
+                raise to.refuse(each, f"the argument {name!r} is given twice. Remove one")
             case ast.keyword(arg=str(name)):
                 found[name] = each.value
             case ast.keyword(value=ast.Dict(keys=keys, values=values)) if all(map(_is_string, keys)):
+                for name in found.keys() & {ast.literal_eval(key) for key in keys if key}:
+                    raise to.refuse(each, f"the argument {name!r} is given twice. Remove one")
                 found |= {ast.literal_eval(key): value for key, value in zip(keys, values, strict=True) if key}
             case _:
                 raise to.refuse(each, '`**` is not supported in this call. Name each argument: `name=data["name"]`')
@@ -52,6 +56,8 @@ def _is_string(node: ast.expr | None) -> bool:
 
 def bind(signature: inspect.Signature, arguments: Arguments, node: ast.AST, to: Translator) -> dict[str, Operand]:
     """The operand of each parameter, in the order of evaluation. Defaults come last."""
+    if _is_reordered(signature, arguments) and to.has_effects(*arguments.keywords.values()):
+        arguments = saved(arguments, to)
     try:
         bound = signature.bind(*arguments.positional, **arguments.keywords).arguments
     except TypeError as error:
@@ -70,6 +76,22 @@ def bind(signature: inspect.Signature, arguments: Arguments, node: ast.AST, to: 
             default = parameter.default
             found[name] = bound.get(name, default if isinstance(default, Known | Computed) else Known(default))
     return found
+
+
+def _is_reordered(signature: inspect.Signature, arguments: Arguments) -> bool:
+    """Whether a keyword for `**` follows a named one. The dict of `**` is built first."""
+    kinds = {name: each.kind for name, each in signature.parameters.items()}
+    named = [kinds.get(name) in _NAMED for name, each in arguments.keywords.items() if isinstance(each, Computed)]
+    return inspect.Parameter.VAR_KEYWORD in kinds.values() and named != sorted(named)
+
+
+_NAMED = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.KEYWORD_ONLY)
+
+
+def saved(arguments: Arguments, to: Translator) -> Arguments:
+    """Evaluates the arguments now."""
+    positional = list(map(to.save, arguments.positional))
+    return Arguments(positional, {name: to.save(each) for name, each in arguments.keywords.items()})
 
 
 def bind_syntax(signature: inspect.Signature, node: ast.Call, to: Translator) -> dict[str, ast.expr]:

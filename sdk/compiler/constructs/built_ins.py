@@ -12,20 +12,18 @@ from uuid import UUID
 
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs import comprehensions
-from konik.sdk.compiler.constructs.arguments import arguments_of, keywords_of
+from konik.sdk.compiler.constructs.arguments import arguments_of, keywords_of, saved
 from konik.sdk.compiler.constructs.names import iterable_code
+from konik.sdk.compiler.constructs.operators import unpacking
+from konik.sdk.compiler.effects import MUTATORS
 from konik.sdk.compiler.ir import Code
+from konik.sdk.compiler.module import own_members
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, maker_of, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import MemberUse, Translator, expression
 from konik.sdk.compiler.types import Annotation, class_of, element_of, generic, item_of
+from konik.sdk.compiler.uses import Operation
 
-MUTATORS = frozenset(
-    """
-    append clear extend insert pop remove reverse sort popitem setdefault update add discard subtract
-    difference_update intersection_update symmetric_difference_update
-    """.split()
-)
 _CONVERSIONS = frozenset({"decimal.Decimal", "float", "int", "len", "str"})
 _STAYS_LAZY = frozenset({"enumerate", "filter", "iter", "map", "zip"})
 _STOPS_AT: dict[str, Callable[[Code], Code] | None] = {
@@ -64,14 +62,16 @@ def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> O
     _, operands, positional, named = _arguments(name, node, [], to)
     if name == "random.shuffle" and positional:
         to.mutate(positional[0], None, node)
+    _use_function(name, operands, positional, named, node, to)
     is_plain = name in _CONVERSIONS and not named and not any(isinstance(each, ast.Starred) for each in node.args)
     make = maker_of(operands, lambda given: function(*given)) if is_plain else None
     return Computed(["call", name, positional, named], _result_type(name, function, operands), make)
 
 
 def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand:
+    accesses = len(to.accesses)
     with to.collecting() as steps:
-        (receiver,), _, positional, named = _arguments(name, node, [owner], to)
+        (receiver,), operands, positional, named = _arguments(name, node, [owner], to)
     if steps:
         # Python looks the method up before it evaluates the arguments. A saved receiver is the first statement.
         is_saved = isinstance(owner, Computed) and receiver is not owner.code
@@ -80,11 +80,99 @@ def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Op
     if name == "astimezone" and not (positional or named):
         raise to.refuse(node, "astimezone() depends on the machine's time zone. Write astimezone(UTC)")
     to.members.append(MemberUse(name, type_of(owner), tuple(named), node, to.context.scope.source))
+    _use_method(name, Computed(receiver, type_of(owner)), operands, positional, named, node, to)
     if name in MUTATORS:
+        is_read = any(each.variable is ir.root_of(to.code(owner, node)) for each in to.accesses[accesses:])
         to.mutate(receiver, [positional, named], node)
+        is_built_in = name in _TAKES_ITEMS and not any(hasattr(kind, name) for kind in to.module.class_ids)
+        if steps and is_built_in and [*map(type, node.args)] == [ast.GeneratorExp] and not named:
+            if (is_read or _may_catch(to)) and comprehensions.feed(steps, positional[0], receiver, name):
+                return NONE
     elif name not in catalog.METHODS:  # a method of the user's may keep its arguments
         to.masking.on_mutation(receiver, [positional, named])
     return Computed(["method", receiver, name, positional, named], _method_type(type_of(owner), name))
+
+
+_TAKES_ITEMS = frozenset({"extend", "update", "subtract", "difference_update"})
+"""These change their object after each item of a generator."""
+
+
+def _may_catch(to: Translator) -> bool:
+    """Whether code can run after an exception, and see what a method had done until then."""
+    nodes = (node for each in to.context.calls for node in ast.walk(each.tree))
+    has_undo = any(thread.undo_stack for thread in to.threads)
+    return (
+        has_undo or bool(to.interrupts) or any(isinstance(node, ast.Try | ast.With | ast.AsyncWith) for node in nodes)
+    )
+
+
+_APPLIES = {
+    **dict.fromkeys(("str", "repr", "ascii", "format"), Operation.TEXT),
+    **dict.fromkeys(("dataclasses.replace", "attrs.evolve", "msgspec.structs.replace"), Operation.REPLACEMENT),
+    "copy.copy": Operation.COPY,
+    "copy.deepcopy": Operation.DEEP_COPY,
+}
+"""The operation that a function applies to its first argument."""
+
+_HASHES_ITEMS = frozenset({"set", "frozenset", "collections.Counter", "dict.fromkeys"})
+_TAKES_KEY = frozenset({"get", "pop", "setdefault", "add", "discard", "remove", "index", "count"})
+_TAKES_KEYS = frozenset(
+    """
+    update subtract union intersection difference symmetric_difference issubset issuperset isdisjoint
+    intersection_update difference_update symmetric_difference_update
+    """.split()
+)
+
+
+def _use_function(
+    name: str, operands: list[Operand], positional: list[Code], named: dict[str, Code], node: ast.Call, to: Translator
+) -> None:
+    types = [
+        None if isinstance(at, ast.Starred) else type_of(each) for at, each in zip(node.args, operands, strict=False)
+    ]
+    if name in _APPLIES:
+        to.use(_APPLIES[name], node, *types[:1], keywords=list(named))
+    elif name in _HASHES_ITEMS or name == "dict":
+        items = [element_of(each) for each in types[:1]]
+        to.use(Operation.HASH, node, *(item_of(each, 0) if name == "dict" else each for each in items))
+    elif name in ("sorted", "min", "max"):
+        _use_order(types if len(positional) > 1 else list(map(element_of, types)), named, node, to)
+
+
+def _use_method(
+    name: str,
+    owner: Computed,
+    operands: list[Operand],
+    positional: list[Code],
+    named: dict[str, Code],
+    node: ast.Call,
+    to: Translator,
+) -> None:
+    types, kind = list(map(type_of, operands)), class_of(owner.type)
+    if kind not in (str, list, dict, set) and any(name in dict(own_members(each)) for each in to.module.class_ids):
+        types = [None] * len(types)  # It may be the user's method of that name, which records its own uses.
+    if name == "format":
+        to.use(Operation.TEXT, node, *types)
+    elif name == "sort":
+        _use_order([element_of(owner.type)], named, node, to)
+    elif name in _TAKES_KEY and positional:
+        is_searched = name in ("index", "count") or name == "remove" and kind is not set
+        to.use(
+            Operation.EQUALITY if is_searched else Operation.HASH, node, types[0], operands=[owner.code, positional[0]]
+        )
+    elif name in _TAKES_KEYS:
+        items = [element_of(each) for each in types[: len(positional)]]
+        may_be_pairs = name == "update" and kind is not set
+        to.use(Operation.HASH, node, *(item_of(each, 0) if may_be_pairs else each for each in items))
+    elif name.startswith("model_dump"):
+        is_json = name == "model_dump_json" or named.get("mode", "python") != "python"
+        to.use(Operation.JSON_DUMP if is_json else Operation.DUMP, node, owner.type)
+    elif name == "model_copy" and named.get("deep", False) is not False:
+        to.use(Operation.DEEP_COPY, node, owner.type)
+
+
+def _use_order(items: list[Annotation], named: dict[str, Code], node: ast.Call, to: Translator) -> None:
+    to.use(Operation.ORDER, node, *(items if named.get("key") is None else [None]))
 
 
 def _arguments(
@@ -107,7 +195,11 @@ def _arguments(
             return comprehensions.searched(argument, _STOPS_AT[name], to)
         return comprehensions.exhausted(argument, to)
 
-    found = to.operands([*nodes, *keywords.values()], translate, before)
+    stars = [list if isinstance(each, ast.Starred) else None for each in (*before, *node.args)]
+    if nodes and isinstance(nodes[0], ast.GeneratorExp) and not any(stars) and len(nodes) + len(keywords) > 1:
+        found = comprehensions.before_arguments([*nodes, *keywords.values()], translate, before, to)
+    else:
+        found = to.operands([*nodes, *keywords.values()], translate, before, unpacking(stars))
     at = [*[node] * len(before), *nodes, *keywords.values()]
     codes = [iterable_code(each, place, to) for each, place in zip(found, at, strict=True)]
     given = codes[len(before) :]
@@ -131,6 +223,11 @@ def _callback(function: ast.expr, arity: int, to: Translator) -> Operand:
     message = "a function that has steps or several statements cannot be passed here. Write a comprehension"
     with to.within(scope=scope):
         body = to.pure(function, lambda: to.value(called), message)
+    match body:
+        case ["method", receiver, *_] if isinstance(function, ast.Attribute) and to.has_effects(Computed(receiver)):
+            raise to.refuse(function, "a run would evaluate this for each item. Assign the object to a name first")
+        case _:
+            pass
     return Computed(["lambda", [scope.variable(each).name for each in names], body])
 
 
@@ -181,6 +278,9 @@ def log(level: int, node: ast.Call, to: Translator) -> Operand:
     arguments = arguments_of(node, to)
     for keyword in arguments.keywords.keys() - _KEYWORDS:
         raise to.refuse(node, f"logging takes no argument {keyword!r}")
+    if to.has_effects(*arguments.keywords.values()):  # A run has no use for their values.
+        arguments = saved(arguments, to)
+    to.use(Operation.TEXT, node, *map(type_of, arguments.positional))
     if level == _FROM_ARGUMENT and arguments.positional:
         given = arguments.positional.pop(0)
         if not isinstance(given, Known) or not isinstance(given.value, int):

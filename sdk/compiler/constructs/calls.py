@@ -219,14 +219,18 @@ def _folded(called: Any, node: ast.Call, to: Translator) -> Known | None:
 def _getter(getter: Any, node: ast.Call, to: Translator) -> Operand:
     (item,) = _exactly(1, node, to)
     found: list[ir.Code] = []
-    for key in getter.__reduce__()[1]:
+    keys, first = getter.__reduce__()[1], list[ir.Code]()
+    if len(keys) > 1 and isinstance(item, Computed) and not isinstance(item.code, ir.Variable):
+        first.append(to.let(once := to.local(item.type), item.code))
+        item = Computed(once, item.type)
+    for key in keys:
         part: Operand = item
         if isinstance(getter, operator.itemgetter):
             part = Computed(["item", to.code(item, node), to.code(Known(key), node)])
         for name in key.split(".") if isinstance(getter, operator.attrgetter) else ():
             part = names.attribute(part, name, node, to)
         found.append(to.code(part, node))
-    return Computed(found[0] if len(found) == 1 else ["tuple", *found])
+    return Computed(ir.last_of(*first, found[0] if len(found) == 1 else ["tuple", *found]))
 
 
 def _isinstance(node: ast.Call, to: Translator) -> Operand:

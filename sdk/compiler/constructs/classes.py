@@ -8,6 +8,7 @@ import typing
 from functools import cache
 
 from konik.sdk.compiler import catalog
+from konik.sdk.compiler.constructs.names import refuse_metaclass
 from konik.sdk.compiler.ir import Code, call
 from konik.sdk.compiler.operands import Computed, Known, Operand
 from konik.sdk.compiler.translator import Translator
@@ -71,6 +72,7 @@ def _class_name(kind: type[object], node: ast.AST, to: Translator) -> str:
     if issubclass(kind, BaseException):
         return f"exception:{to.exception_name(kind, node)}"
     if is_users_class(kind):
+        refuse_metaclass(kind, "__instancecheck__", node, to)
         return to.class_id(kind, node)
     if kind not in _built_in_classes():
         raise to.refuse(node, f"a workflow cannot test for {kind.__name__}. Name the concrete classes")

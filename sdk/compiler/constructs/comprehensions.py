@@ -5,14 +5,15 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from konik.sdk.compiler import ir
+from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs import concurrency
 from konik.sdk.compiler.constructs.names import iterable_code, loop_target
 from konik.sdk.compiler.ir import Block, Code
-from konik.sdk.compiler.operands import Computed, Operand, Scope, type_of
+from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import generic
+from konik.sdk.compiler.uses import Operation
 
 Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
 _CLASSES: dict[type, Any] = {ast.ListComp: list, ast.SetComp: set, ast.DictComp: dict, ast.GeneratorExp: list}
@@ -79,6 +80,8 @@ def _translate(node: Comprehension, to: Translator) -> _Parts:
         with to.collecting() as steps:
             element = to.operands([node.key, node.value] if isinstance(node, ast.DictComp) else [node.elt])
     codes = [to.code(each, node) for each in element]
+    if isinstance(node, ast.SetComp | ast.DictComp):
+        to.use(Operation.HASH, node, type_of(element[0]))
     parts = _Parts(scope, clauses, steps, codes, generic(_CLASSES[type(node)], *map(type_of, element)))
     for each, clause in zip(node.generators, clauses, strict=True):
         if parts.has_steps and ir.is_lazy(clause.iterable):
@@ -122,6 +125,58 @@ def _collect(node: Comprehension, kind: str, to: Translator, is_exhausted: bool 
 def exhausted(node: ast.GeneratorExp, to: Translator) -> Operand:
     """A generator for a function that takes all its items. With steps it is collected in a list first."""
     return _collect(node, "generator", to, is_exhausted=True)
+
+
+def before_arguments(
+    nodes: list[ast.expr], translate: Callable[[ast.expr], Operand], before: list[Operand], to: Translator
+) -> list[Operand]:
+    """Translates arguments of which the first is a generator. Python runs it after it has evaluated the others."""
+    with to.collecting() as block:
+        found = to.operands(nodes[:1], translate, before)
+    loop = block[-1].body[0] if block and isinstance(block[-1], ir.Inlined) and block[-1].body else block and block[-1]
+    if (
+        not isinstance(loop, ir.For)
+        or not isinstance(generator := found[-1], Computed)
+        or not _is_collected(generator.code)
+    ):
+        to.emit(*block)
+        return to.operands(nodes[1:], translate, found)
+    with to.collecting() as steps:
+        others = to.operands(nodes[1:], translate)
+    to.emit(*block[:-1])
+    is_changed = to.may_mutate(block) and not all(map(_is_inert, others))
+    if steps or to.has_effects(*others) or is_changed or any(map(_may_raise, others)):
+        loop.iterable = to.code(to.save(Computed(ir.call("iter", loop.iterable))), nodes[0])
+        to.emit(*steps)
+        others = list(map(to.save, others))
+    to.emit(block[-1])
+    return [*found, *others]
+
+
+def _is_collected(code: Code) -> bool:
+    """Whether this is the list that a generator's loop fills, and not a generator over the result of a step."""
+    return isinstance(code, ir.Variable) or code[:2] == ["call", "iter"]
+
+
+def _is_inert(operand: Operand) -> bool:
+    return isinstance(operand, Known) or operand.make is not None or ir.is_lambda(operand.code)
+
+
+def _may_raise(operand: Operand) -> bool:
+    is_name = isinstance(operand, Computed) and isinstance(operand.code, ir.Variable | ir.Sensitivity)
+    return not is_name and not _is_inert(operand)
+
+
+def feed(block: Block, collected: Code, receiver: Code, method: str) -> bool:
+    """Makes the loop that collects a generator call the method with each item instead. False if it has no loop."""
+    for node in effects.nodes_of(block):
+        match node:
+            case ["do", ["method", target, "append", [item], _]] if target is collected:
+                node[1] = ir.method(receiver, method, ["list", item])
+                return True
+            case _:
+                pass
+    return False
 
 
 def searched(node: ast.GeneratorExp, stops_at: Callable[[Code], Code] | None, to: Translator) -> Operand:

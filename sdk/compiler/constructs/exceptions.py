@@ -12,8 +12,9 @@ from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
 from konik.sdk.compiler.constructs.operators import truth
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import content_type
-from konik.sdk.compiler.operands import Computed, Known, Operand
+from konik.sdk.compiler.operands import Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import Translator, expression, statement
+from konik.sdk.compiler.uses import Operation
 from konik.sdk.errors import KonikError
 from konik.sdk.language.primitives import Failure
 
@@ -37,6 +38,8 @@ def construct(kind: type[BaseException], arguments: Arguments, node: ast.AST, to
             to.check_type(each, content_type(kind), node, f"the content of {kind.__name__}")
     elif arguments.keywords:
         raise to.refuse(node, f"{kind.__name__} takes no keyword arguments in a workflow. Pass a message")
+    else:
+        to.use(Operation.TEXT, node, *map(type_of, given))
     return Computed(["exception", to.class_id(kind, node), [to.code(each, node) for each in given]], kind)
 
 

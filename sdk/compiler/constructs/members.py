@@ -7,13 +7,16 @@ workflow names, so a class may have other methods that only tasks can run.
 import ast
 import enum
 import inspect
+from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property
 from types import FunctionType
 from typing import Any
 
 from konik.sdk.compiler import catalog
+from konik.sdk.compiler.class_options import FURTHER_OPERATORS, OPERATORS
 from konik.sdk.compiler.constructs.functions import function_id
+from konik.sdk.compiler.constructs.options import Options, is_assigned_by
 from konik.sdk.compiler.module import NotData, content_type, own_members, unique
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.source import parameters_of, signature_of, source_of
@@ -24,22 +27,24 @@ from konik.sdk.language.primitives import Failure
 from konik.sdk.language.source_files import SourceLost
 from konik.sdk.values.records import is_record, record_of
 
-_OPERATORS = frozenset(
-    f"__{name}__"
-    for name in """
-    eq ne lt le gt ge hash bool len iter reversed contains getitem setitem delitem getattr getattribute setattr format
-    add sub mul truediv floordiv mod pow neg pos abs invert and or xor radd rsub rmul rtruediv iadd isub imul
-    int float index round copy deepcopy
-    """.split()
-)
-"""Programs do not call these. An operation that needs one fails the run with a message that names it."""
-
 
 def resolve(to: Translator) -> None:
-    """Completes the class table. A member's code can name further members and classes, hence the loop."""
+    """Completes the class table."""
     if any(use.name == "content" and class_of(use.owner) in (None, Failure, Exception) for use in to.members):
         _add_failures(to)
-    done = set[tuple[type, str | None]]()
+    options, done = Options(to, list(to.uses)), set[tuple[type, str | None]]()
+    _add_members(done, _add_used, to)
+    for use in to.members:
+        _check(use, to)
+    while options.implement():
+        _add_members(done, _add_if_possible, to)
+    options.check()
+
+
+def _add_members(
+    done: set[tuple[type, str | None]], add: Callable[[type, str, Translator], None], to: Translator
+) -> None:
+    """A member's code can name further members and classes, hence the loop."""
     while pending := [
         (kind, name)
         for kind in to.module.class_ids
@@ -52,9 +57,7 @@ def resolve(to: Translator) -> None:
                 _add_special_methods(kind, to)
                 _add_factories(kind, to)
             elif name not in _data_names(kind) and name in dict(own_members(kind)):
-                _add_used(kind, name, to)
-    for use in to.members:
-        _check(use, to)
+                add(kind, name, to)
 
 
 def _add_failures(to: Translator) -> None:
@@ -81,7 +84,10 @@ def _data_names(kind: type) -> Any:
 def _add_special_methods(kind: type, to: Translator) -> None:
     entry = to.module.classes[to.module.class_ids[kind]]
     members = {name: member for name, member in own_members(kind) if inspect.isfunction(member)}
-    unsupported = sorted(members.keys() & _OPERATORS | _generated_differently(kind))
+    defined = {name for name, member in own_members(kind) if member is not None}
+    operators = defined & OPERATORS | _generated_differently(kind)
+    has_operator = bool(operators - {"__repr__", "__format__", "__setattr__"})
+    unsupported = sorted(operators if has_operator else operators | (defined & FURTHER_OPERATORS))
     for name in sorted(members.keys() & {"__str__", "__repr__", "__post_init__", "__attrs_post_init__"}):
         uses = len(to.members)
         try:
@@ -112,7 +118,7 @@ def _add_factories(kind: type, to: Translator) -> None:
             continue
         try:
             with to.within(thread=None):
-                body = [["return", to.call(factory, to.context.calls[0].tree)]]
+                body = [["return", to.call(factory, to.context.calls[0].tree).code]]
         except (WorkflowError, NeedsInlining):  # then the field must be given
             del to.members[uses:]
         else:
@@ -133,6 +139,12 @@ def _add_used(kind: type, name: str, to: Translator) -> None:
                 ) from None
 
 
+def _add_if_possible(kind: type, name: str, to: Translator) -> None:
+    """For code that the workflow may never need. A run that gets to a missing member raises Unsupported."""
+    with suppress(WorkflowError):
+        _add(kind, name, to)
+
+
 def _may_be(use: MemberUse, kind: type) -> bool:
     owner = class_of(use.owner)
     return owner is None or owner in kind.__mro__
@@ -147,6 +159,8 @@ def _add(kind: type, name: str, to: Translator) -> None:
         entry.setdefault("properties", {})[name] = method_id(kind, member.fget, to)
     elif isinstance(member, staticmethod | classmethod | FunctionType):
         entry.setdefault("methods", {})[name] = method_id(kind, member, to)
+    elif is_record(kind) and record_of(kind).validator is not None and is_assigned_by(kind, name):
+        raise WorkflowError(f"{kind.__name__}.{name} is no field, so a run lacks the instance's value. Annotate it")
     else:
         try:
             body = [["return", to.module.constant(member)]]

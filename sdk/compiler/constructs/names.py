@@ -7,11 +7,13 @@ from contextlib import suppress
 from typing import get_args, get_type_hints
 
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.class_options import metaclass_method
 from konik.sdk.compiler.ir import Code, Variable
 from konik.sdk.compiler.module import content_type
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import MODULE_STATE, MemberUse, Translator, expression
-from konik.sdk.compiler.types import Annotation, class_of, common, element_of, item_of
+from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, common, element_of, item_of
+from konik.sdk.compiler.uses import Operation
 from konik.sdk.language.primitives import Failure
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, library_of, record_of
@@ -25,7 +27,7 @@ def _(node: ast.Name, to: Translator) -> Operand:
         outside = to.context.scope.source.outside
         if node.id not in outside:
             raise to.refuse(node, f"name {node.id!r} is not defined")
-        return Known(outside[node.id])
+        return to.known(outside[node.id])
     if node.id in scope.expired:
         raise to.refuse(node, scope.expired[node.id])
     found = scope.names.get(node.id)
@@ -42,15 +44,32 @@ def _(node: ast.Attribute, to: Translator) -> Operand:
 
 
 def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Operand:
+    if isinstance(owner, Known) and _varies(owner.value, name) and to.module.is_data(owner.value):
+        owner = Computed(to.code(owner, node), type_of(owner))
     if isinstance(owner, Known):
         with to.inspecting(node):
-            return Known(getattr(owner.value, name))
+            return to.known(getattr(owner.value, name))
     to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
     code, annotation = ["attribute", owner.code, name], _attribute_type(class_of(owner.type), name)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
     if is_field and isinstance(owner.code, Variable | ir.Sensitivity) and not _is_masked_whole(owner.type):
         return Computed(ir.Sensitivity(code, schema.is_masked(annotation)), annotation)
     return Computed(code, annotation)
+
+
+_CLOCKS = frozenset({"now", "utcnow", "today"})
+
+
+def _varies(owner: object, name: str) -> bool:
+    """Whether this is a property that reads a clock or a random number, so that a run must call it."""
+    member = inspect.getattr_static(type(owner), name, None)
+    if not isinstance(member, property) or not inspect.isfunction(member.fget) or not is_record(type(owner)):
+        return False
+    with suppress(Exception):  # Reading it once more reports that.
+        first, second = getattr(owner, name), getattr(owner, name)
+        is_changing = isinstance(first, IMMUTABLE) and first != second
+        return is_changing or not _CLOCKS.isdisjoint(member.fget.__code__.co_names)
+    return False
 
 
 def _is_masked_whole(annotation: Annotation) -> bool:
@@ -81,12 +100,22 @@ def _(node: ast.Subscript, to: Translator) -> Operand:
     owner, index = subscript(node, to)
     if isinstance(owner, Known) and isinstance(index, Known):
         with to.inspecting(node), suppress(LookupError, TypeError):  # The run raises these, if it gets here.
-            return Known(owner.value[index.value])  # type: ignore[index]
+            return to.known(owner.value[index.value])  # type: ignore[index]
     if isinstance(owner, Known) and isinstance(owner.value, enum.EnumType):
+        refuse_metaclass(owner.value, "__getitem__", node, to)
         return Computed(["item", ["class", to.class_id(owner.value, node)], to.code(index, node)], owner.value)
     is_slice = isinstance(node.slice, ast.Slice)
     kind = type_of(owner) if is_slice else item_of(type_of(owner), index.value if isinstance(index, Known) else None)
-    return Computed(["item", to.code(owner, node.value), to.code(index, node.slice)], kind)
+    container, key = to.code(owner, node.value), to.code(index, node.slice)
+    if not is_slice:
+        to.use(Operation.HASH, node, type_of(index), operands=[container, key])
+    return Computed(["item", container, key], kind)
+
+
+def refuse_metaclass(kind: type, method: str, node: ast.AST, to: Translator) -> None:
+    if metaclass_method(kind, method) is not None:
+        message = f"{type(kind).__name__} has its own {method}, which a workflow cannot run. Move this into a @task"
+        raise to.refuse(node, message)
 
 
 def subscript(node: ast.Subscript, to: Translator) -> tuple[Operand, Operand]:
@@ -127,6 +156,8 @@ def part_target(node: ast.expr, owner: Operand, index: Operand | None, given: Co
     if index is not None:
         key = to.code(index, node)
         to.mutate(owner.code, [key, given], node)
+        if not isinstance(getattr(node, "slice", None), ast.Slice):
+            to.use(Operation.HASH, node, type_of(index))
         return ["item", owner.code, key]
     assert isinstance(node, ast.Attribute)
     kind = class_of(owner.type)
@@ -139,6 +170,7 @@ def part_target(node: ast.expr, owner: Operand, index: Operand | None, given: Co
         raise to.refuse(node, "property setters are not supported. Call a method, or assign to the field")
     to.members.append(MemberUse(node.attr, owner.type, None, node, to.context.scope.source))
     to.mutate(owner.code, given, node)
+    to.use(Operation.ASSIGNMENT, node, owner.type)
     return ["attribute", owner.code, node.attr]
 
 
@@ -181,5 +213,6 @@ def loop_target(node: ast.expr, iterable: Operand, code: Code, to: Translator) -
 def iterable_code(operand: Operand, node: ast.AST, to: Translator) -> Code:
     """Like `Translator.code`, where an enum class stands for its members."""
     if isinstance(operand, Known) and isinstance(operand.value, enum.EnumType):
+        refuse_metaclass(operand.value, "__iter__", node, to)
         return ["class", to.class_id(operand.value, node)]
     return to.code(operand, node)

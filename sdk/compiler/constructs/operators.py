@@ -1,21 +1,28 @@
 """Literals, displays, operators and f-strings."""
 
 import ast
+import inspect
 import operator
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence, Set
 from contextlib import suppress
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from functools import partial
+from itertools import accumulate, pairwise
 from typing import Any
 
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.class_options import metaclass_method
+from konik.sdk.compiler.constructs.arguments import Arguments
 from konik.sdk.compiler.constructs.classes import class_code
+from konik.sdk.compiler.constructs.functions import call_function, is_users
 from konik.sdk.compiler.constructs.names import iterable_code, target
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Closure, Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.translator import Translator, expression
-from konik.sdk.compiler.types import Annotation, class_of, common, element_of, generic
+from konik.sdk.compiler.types import Annotation, class_of, common, element_of, generic, is_immutable
+from konik.sdk.compiler.uses import Operation
+from konik.sdk.values.annotations import may_be_none
 
 Deferred = Callable[[], Operand]
 """Translates an operand that a run evaluates only under some condition."""
@@ -59,23 +66,44 @@ def _(node: ast.NamedExpr, to: Translator) -> Operand:
 @expression.register
 def _(node: ast.List | ast.Tuple | ast.Set, to: Translator) -> Operand:
     kind: Any = {ast.List: list, ast.Tuple: tuple, ast.Set: set}[type(node)]
-    items = to.operands([each.value if isinstance(each, ast.Starred) else each for each in node.elts])
     stars = [isinstance(each, ast.Starred) for each in node.elts]
+    nodes = [each.value if isinstance(each, ast.Starred) else each for each in node.elts]
+    items = to.operands(nodes, consume=unpacking([list if each else None for each in stars]))
     known = [each.value for each in items if isinstance(each, Known)]
     if len(known) == len(items) and not any(stars) and not all(map(to.module.is_data, known)):
         return Known(kind(known))  # of classes for `except` and isinstance(), or of reminders
     pairs = list(zip(items, stars, strict=True))
     codes = [["star", iterable_code(item, node, to)] if is_star else to.code(item, node) for item, is_star in pairs]
     hints = [element_of(type_of(item)) if is_star else type_of(item) for item, is_star in pairs]
+    if kind is set:
+        to.use(Operation.HASH, node, *hints)
     is_fixed = kind is tuple and hints and not any(stars)
     annotation = generic(kind, *hints) if is_fixed else generic(kind, common(hints))
     return Computed([kind.__name__, *codes], annotation, None if any(stars) else maker_of(items, kind))
 
 
+def unpacking(kinds: Sequence[type | None]) -> Callable[[list[Operand], bool], list[Operand] | None]:
+    """A `consume` for `Translator.operands`. `kinds` has `list` for an operand after `*`, and `dict` after `**`."""
+    pending = {index: kind for index, kind in enumerate(kinds) if kind is not None}
+
+    def consume(operands: list[Operand], may_change: bool) -> list[Operand] | None:
+        found, count = list(operands), len(pending)
+        for index, each in enumerate(operands):
+            if index in pending and isinstance(each, Computed):
+                if may_change or class_of(each.type) is None or may_be_none(each.type):  # The latter two can raise.
+                    kind, star = pending.pop(index), ["star", each.code]
+                    hint = each.type if kind is dict else generic(list, element_of(each.type))
+                    found[index] = Computed(["dict", [star, None]] if kind is dict else ["list", star], hint)
+        return found if len(pending) < count else None
+
+    return consume
+
+
 @expression.register
 def _(node: ast.Dict, to: Translator) -> Operand:
     parts = [part for key, value in zip(node.keys, node.values, strict=True) for part in (key, value) if part]
-    operands = to.operands(parts)
+    kinds = [kind for key in node.keys for kind in ((None, None) if key else (dict,))]
+    operands = to.operands(parts, consume=unpacking(kinds))
     make = maker_of(operands, lambda each: dict(zip(each[::2], each[1::2], strict=True))) if all(node.keys) else None
     found = iter(operands)
     entries: list[Code] = []
@@ -86,23 +114,56 @@ def _(node: ast.Dict, to: Translator) -> Operand:
         entries.append([to.code(first, node) if key else ["star", to.code(first, node)], to.code(second, node)])
         key_types.append(type_of(first) if key else None)
         value_types.append(type_of(second) if key else None)
+    to.use(Operation.HASH, node, *(each for key, each in zip(node.keys, key_types, strict=True) if key))
     return Computed(["dict", *entries], generic(dict, common(key_types), common(value_types)), make)
 
 
 @expression.register
 def _(node: ast.JoinedStr, to: Translator) -> Operand:
     fields = [each for each in node.values if isinstance(each, ast.FormattedValue)]
-    operands = to.operands([part for each in fields for part in (each.value, each.format_spec) if part])
-    found = iter(operands)
-    parts: list[Code] = []
-    for each in node.values:
-        if isinstance(each, ast.FormattedValue):
-            conversion = None if each.conversion == -1 else chr(each.conversion)
-            value, spec = next(found), next(found) if each.format_spec else NONE
-            parts.append(["field", _printable(value, each, to), conversion, to.code(spec, each)])
-        else:
-            parts.append(to.value(each))
+    starts = [0, *accumulate(2 if each.format_spec else 1 for each in fields)]
+    formatted = set[ast.FormattedValue]()
+
+    def field(of: ast.FormattedValue, value: Operand, spec: Operand = NONE) -> Code:
+        if of in formatted:
+            return ["field", to.code(value, of), None, None]
+        to.use(Operation.TEXT, of.value, type_of(value))
+        return [
+            "field",
+            _printable(value, of, to),
+            None if of.conversion == -1 else chr(of.conversion),
+            to.code(spec, of),
+        ]
+
+    def consume(operands: list[Operand], may_change: bool) -> list[Operand] | None:
+        found, count = list(operands), len(formatted)
+        for each, (start, stop) in zip(fields, pairwise(starts), strict=True):
+            if each not in formatted and stop <= len(found):
+                if may_change and not is_immutable(type_of(found[start])) or not _fits(found[start], each):
+                    text = Computed(["fstring", field(each, *found[start:stop])], str)
+                    found[start:stop] = [text, NONE][: stop - start]
+                    formatted.add(each)
+        return found if len(formatted) > count else None
+
+    nodes = [part for each in fields for part in (each.value, each.format_spec) if part]
+    operands = to.operands(nodes, consume=consume)
+    codes = {each: field(each, *operands[slice(*span)]) for each, span in zip(fields, pairwise(starts), strict=True)}
+    parts = [codes[each] if isinstance(each, ast.FormattedValue) else to.value(each) for each in node.values]
     return Computed(["fstring", *parts], str, maker_of(operands, partial(_formatted, node)))
+
+
+def _fits(value: Operand, field: ast.FormattedValue) -> bool:
+    """Whether the value certainly accepts the field's format specification."""
+    kind = str if field.conversion != -1 else None if may_be_none(type_of(value)) else class_of(type_of(value))
+    match field.format_spec:
+        case None:
+            return True
+        case ast.JoinedStr(values=[ast.Constant(value=str(spec))]) if kind in (int, float, str, Decimal):
+            with suppress(ValueError):
+                return format(kind(), spec) is not None
+            return False
+        case _:
+            return kind is not None and issubclass(kind, date)
 
 
 def _formatted(node: ast.JoinedStr, operands: list[Any]) -> str:
@@ -139,8 +200,18 @@ def _(node: ast.BinOp, to: Translator) -> Operand:
                 return Known(first | right.value)  # a union of classes
     symbol = binary_symbol(node.op, node, to)
     code = ["binary", symbol, to.code(left, node.left), to.code(right, node.right)]
+    use_operator(symbol, left, right, node, to)
     make = maker_of([left, right], lambda operands: getattr(operator, f"__{_METHODS[symbol]}__")(*operands))
     return Computed(code, result_type(symbol, type_of(left), type_of(right)), make)
+
+
+def use_operator(symbol: str, left: Operand, right: Operand, node: ast.AST, to: Translator) -> None:
+    """`%` prints its right operand, and the operators of sets and dicts look up keys."""
+    kind = class_of(type_of(left))
+    if symbol == "%" and kind in (str, None):
+        to.use(Operation.TEXT, node, type_of(right))
+    elif symbol in ("|", "&", "-", "^") and not any(is_immutable(type_of(each)) for each in (left, right)):
+        to.use(Operation.HASH, node, element_of(type_of(left)), element_of(type_of(right)))
 
 
 def binary_symbol(op: ast.operator, node: ast.AST, to: Translator) -> str:
@@ -210,7 +281,29 @@ def _comparison(left: Operand, op: ast.cmpop, right: Operand, node: ast.Compare,
         if not to.module.is_data(left.value) or not to.module.is_data(right.value):
             with to.inspecting(node):
                 return Known(_FOLDED_COMPARISONS[symbol](left.value, right.value))
-    return Computed(["compare", symbol, class_code(left, node, to), class_code(right, node, to)], bool)
+    if isinstance(right, Known) and isinstance(right.value, type) and symbol.endswith("in"):
+        if inspect.isfunction(method := metaclass_method(right.value, "__contains__")) and is_users(method, to):
+            found = to.code(call_function(method, Arguments([right, left], {}), node, to), node)
+            return Computed(ir.call("bool", found) if symbol == "in" else ["unary", "not", found], bool)
+    codes = [class_code(left, node, to), class_code(right, node, to)]
+    use_comparison(symbol, (type_of(left), type_of(right)), codes, node, to)
+    return Computed(["compare", symbol, *codes], bool)
+
+
+def use_comparison(
+    symbol: str, types: tuple[Annotation, Annotation], codes: list[Code], node: ast.AST, to: Translator
+) -> None:
+    if symbol.endswith("in"):
+        container = class_of(types[1])
+        is_hashed = container is not None and issubclass(container, Set | Mapping)
+        to.use(Operation.HASH if is_hashed else Operation.EQUALITY, node, types[0], operands=codes)
+        if container is None and not is_immutable(types[0]):
+            to.use(Operation.HASH, node, None)
+    elif not any(is_immutable(each) or each is type for each in types):
+        operation = (
+            Operation.IDENTITY if "is" in symbol else Operation.EQUALITY if symbol in ("==", "!=") else Operation.ORDER
+        )
+        to.use(operation, node, *types, operands=codes)
 
 
 @expression.register

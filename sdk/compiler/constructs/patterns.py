@@ -4,10 +4,11 @@ import ast
 from collections.abc import Sequence
 from functools import partial
 
-from konik.sdk.compiler import ir
+from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs import classes, names, operators
 from konik.sdk.compiler.ir import Block, Code
 from konik.sdk.compiler.operands import Computed, Operand, type_of
+from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import Translator, expression, statement
 from konik.sdk.compiler.types import element_of, item_of
 
@@ -32,13 +33,45 @@ def _(node: ast.Match, to: Translator) -> None:
 
 
 def _as_operand(subject: Computed, pattern: ast.pattern, to: Translator) -> Operand:
-    return Computed(_matches(subject, pattern, to), bool)
+    """Python binds the names only once the whole pattern has matched. That matters if other code reads them."""
+    test = _matches(subject, pattern, to)
+    is_one_name = isinstance(pattern, ast.MatchAs) and pattern.pattern is None
+    late: dict[ir.Variable, ir.Variable] = {}
+    for node in effects.nodes_of([] if is_one_name else [test]):
+        match node:
+            case ["let", ir.Variable() as variable, value] if _is_read_elsewhere(variable, to):
+                node[1] = to.bind(late.setdefault(variable, to.local()), value)
+            case _:
+                pass
+    bindings = ["tuple", *(to.let(*each) for each in late.items())]
+    return Computed(["and", test, bindings] if late else test, bool)
+
+
+def _is_read_elsewhere(variable: ir.Variable, to: Translator) -> bool:
+    """Whether the function reads the name outside the cases that capture it."""
+    name = variable.name.rpartition(".")[2]
+    scope = to.context.scope.owner_of(name)
+    pending: list[ast.AST] = [
+        each.tree for each in to.context.calls if scope and each.tree in ast.walk(scope.source.tree)
+    ]
+    while pending:
+        node = pending.pop()
+        if isinstance(node, ast.Name) and node.id == name and isinstance(node.ctx, ast.Load):
+            return True
+        if isinstance(node, ast.AugAssign) and isinstance(node.target, ast.Name) and node.target.id == name:
+            return True
+        if not isinstance(node, ast.match_case) or name not in bindings_of([node.pattern]):
+            pending += ast.iter_child_nodes(node)
+    return False
 
 
 def _matches(subject: Computed, pattern: ast.pattern, to: Translator) -> Code:
     match pattern:
         case ast.MatchValue():
-            return ["compare", "==", subject.code, to.value(pattern.value)]
+            value = expression(pattern.value, to)
+            codes = [subject.code, to.code(value, pattern)]
+            operators.use_comparison("==", (subject.type, type_of(value)), codes, pattern, to)
+            return ["compare", "==", *codes]
         case ast.MatchSingleton():
             return ["compare", "is", subject.code, pattern.value]
         case ast.MatchOr():

@@ -2,6 +2,7 @@
 
 import ast
 import enum
+import sys
 from collections.abc import Callable
 from datetime import date, time, timedelta
 from decimal import Decimal
@@ -9,26 +10,32 @@ from functools import partial
 from typing import Any
 from uuid import UUID
 
-from konik.sdk.compiler import ir
+from konik.sdk.compiler import effects, ir
+from konik.sdk.compiler.class_options import POST_INIT, config_of, differences
 from konik.sdk.compiler.constructs.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.functions import call_function
+from konik.sdk.compiler.constructs.names import refuse_metaclass
+from konik.sdk.compiler.constructs.options import add_default, default_of
 from konik.sdk.compiler.ir import Code
-from konik.sdk.compiler.module import own_members
-from konik.sdk.compiler.operands import Computed, Known, Operand, maker_of
+from konik.sdk.compiler.module import own_members, unique
+from konik.sdk.compiler.operands import Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.source import signature_of
-from konik.sdk.compiler.translator import Translator
+from konik.sdk.compiler.translator import NeedsInlining, Translator
+from konik.sdk.compiler.types import class_of as annotated_class
+from konik.sdk.compiler.uses import Operation, classes_in
 from konik.sdk.errors import WorkflowError
 from konik.sdk.values import schema
+from konik.sdk.values.annotations import constraints_of
 from konik.sdk.values.narrowing import class_of, is_dict
 from konik.sdk.values.records import MISSING, Field, Validation, is_record, library_of, record_of, validation_of
 
-_POST_INIT = ("__post_init__", "__attrs_post_init__")
 _CUSTOM_CONSTRUCTION = frozenset({"__init__", "__new__", "__attrs_pre_init__", "model_post_init"})
 
 
 def lookup(kind: enum.EnumType, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     if len(arguments.positional) != 1 or arguments.keywords:
         raise to.refuse(node, f"{kind.__name__}() takes one value")
+    refuse_metaclass(kind, "__call__", node, to)
     if "_missing_" in dict(own_members(kind)) and not isinstance(arguments.positional[0], Known):
         raise to.refuse(
             node, f"{kind.__name__} has a _missing_ method, which a workflow cannot run. Call it in a @task"
@@ -41,9 +48,14 @@ def lookup(kind: enum.EnumType, arguments: Arguments, node: ast.AST, to: Transla
 def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     record, members = record_of(kind), dict(own_members(kind))
     make = _maker(kind, arguments)
+    to.use(Operation.CONSTRUCTION, node, kind)
+    for each in differences(kind):
+        if Operation.CONSTRUCTION in each.operations and not members.keys() & _CUSTOM_CONSTRUCTION:
+            problem = f"a workflow cannot build a {kind.__name__}, because it does not follow {each.cause}"
+            return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     if make is None and not members.keys() & _CUSTOM_CONSTRUCTION and (validation := validation_of(kind)) is not None:
         return _pydantic_dataclass(kind, validation, arguments, node, to)
-    if record.validator not in (None, *_POST_INIT) or members.keys() & _CUSTOM_CONSTRUCTION:
+    if record.validator not in (None, *POST_INIT) or members.keys() & _CUSTOM_CONSTRUCTION:
         problem = f"{kind.__name__}() runs {record.validator or 'its own constructor'}, which a workflow cannot run"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     if (argument := _init_var(kind)) is not None:
@@ -55,14 +67,20 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     for name, operand in given.items():
         if library_of(kind) != "pydantic":  # pydantic converts
             to.check_type(operand, record.fields[name].type, node, f"{kind.__name__}.{name}")
+        elif (problem := _conversion_problem(operand, record.fields[name])) is not None:
+            return _built_now(make, kind, to.refuse(node, f"{problem}. Build it first, or in a @task"), node, to)
     first, codes = _in_field_order(kind, given, node, to)
     id = to.class_id(kind, node)
     for field, described in zip(record.fields.values(), to.module.classes[id]["fields"], strict=True):
-        is_filled_by_codec = library_of(kind) == "pydantic" and "default" in described  # which does not validate it
-        if field.name not in codes and not is_filled_by_codec:
-            codes[field.name] = _default(field, node, to)
+        if field.name in codes:
+            continue
+        if library_of(kind) == "pydantic":
+            codes |= _model_default(kind, field, described, node, to)
+        else:  # Without a default, __post_init__ sets the field.
+            is_unset = field.default is MISSING and field.factory is None
+            codes[field.name] = None if is_unset else default_of(kind, field, node, to)
     made: Code = ["new", id, {name: codes[name] for name in record.fields if name in codes}]
-    for name in members.keys() & _POST_INIT:
+    for name in members.keys() & POST_INIT:
         instance = to.local(kind)
         hook = partial(_run, members[name], Computed(instance, kind), node, to)
         uses, steps = len(to.members), to.steps
@@ -73,6 +91,40 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
             return _built_now(make if to.steps == steps else None, kind, refusal, node, to)
         made = instance
     return Computed(ir.last_of(*first, made), kind, make)
+
+
+def _model_default(
+    kind: Any, field: Field, described: dict[str, Any], node: ast.AST, to: Translator
+) -> dict[str, Code]:
+    """The argument for a field that the call leaves out, if any. A run validates arguments, and no defaults."""
+    if kind.model_fields[field.name].validate_default:
+        return {field.name: default_of(kind, field, node, to)}
+    if "default" in described:
+        return {}
+    if field.factory is None:
+        default, is_plain = default_of(kind, field, node, to), class_of(field.default) is annotated_class(field.type)
+    else:
+        made = to.call(field.factory, node)
+        default, is_plain = made.code, annotated_class(made.type) in (None, annotated_class(field.type))
+    if annotated_class(field.type) is None or is_plain and not constraints_of(getattr(field.type, "__metadata__", ())):
+        return {field.name: default}
+    add_default(kind, field, described, "factory", to)
+    return {}
+
+
+def _conversion_problem(operand: Operand, field: Field) -> str | None:
+    """Names a model that pydantic would make from the argument in a way that runs do not know."""
+    wanted, given = (list(classes_in(each, Operation.CONSTRUCTION)) for each in (field.type, type_of(operand)))
+    fitting = [each for each in given if is_record(each) and any(base in wanted for base in each.__mro__[:-1])]
+    kept = {inner for each in fitting for inner in classes_in(each, Operation.CONSTRUCTION)}
+    foreign = [each for each in given if is_record(each) and each not in kept]
+    for model in filter(is_record, wanted):
+        if foreign and config_of(model).get("from_attributes"):
+            return f"a workflow cannot make a {model.__name__} from the attributes of a {foreign[0].__name__}"
+        causes = [each.cause for each in differences(model) if Operation.CONSTRUCTION in each.operations]
+        if causes and dict in given and model not in given:
+            return f"a workflow cannot make a {model.__name__} from a dict, because it does not follow {causes[0]}"
+    return None
 
 
 def _in_field_order(
@@ -93,8 +145,10 @@ def _pydantic_dataclass(
 ) -> Computed:
     """A run converts and checks its fields. It cannot run validators, but the worker that receives the object does."""
     problem = f"{kind.__name__}() runs {validation.validator}, which a workflow cannot run"
-    if validation.validator is not None and node not in to.context.task_arguments:
-        raise to.refuse(node, f"{problem}. Build it directly as the argument of a @task, or inside one")
+    refusal = to.refuse(node, f"{problem}. Build it directly as the argument of a @task, or inside one")
+    is_deferred = validation.validator is not None and node in to.context.task_arguments
+    if validation.validator is not None and not is_deferred and not validation.runs_afterwards:
+        raise refusal
     given = _given(kind, arguments, node, to)
     first, codes = _in_field_order(kind, given, node, to)
     for name, field in validation.fields.items():
@@ -102,11 +156,11 @@ def _pydantic_dataclass(
             continue
         if field.is_required:
             raise to.refuse(node, f"{kind.__name__} needs a value for {name!r}")
-        if name in validation.field_validators:  # pydantic skips a default, but the worker cannot tell that it is one
+        if is_deferred and name in validation.field_validators:  # The worker cannot tell that it is a default.
             raise to.refuse(node, f"{problem}. Pass a value for {name!r}, or build it in a @task")
-        codes[name] = _default(field, node, to)
+        codes[name] = default_of(kind, field, node, to)
     id, fields = to.class_id(kind, node), {name: codes[name] for name in validation.fields}
-    if validation.validator is not None:
+    if is_deferred:
         to.unvalidated.append(kind)
         return Computed(ir.last_of(*first, ["new", id, fields]), kind, is_unvalidated=True)
     types = {
@@ -115,7 +169,35 @@ def _pydantic_dataclass(
         else "any"
         for name, field in validation.fields.items()
     }
-    return Computed(ir.last_of(*first, ["validate", id, fields, types]), kind)
+    made: Code = ["validate", id, fields, types]
+    if validation.validator is not None:
+        try:
+            made = ["function", _add_validators(kind, list(given), node, to), [], {"given": made}]
+        except (WorkflowError, NeedsInlining):
+            raise refusal from None
+    return Computed(ir.last_of(*first, made), kind)
+
+
+def _add_validators(kind: Any, given: list[str], node: ast.AST, to: Translator) -> str:
+    """Adds the function that applies a class's validators to an instance whose fields are converted and checked."""
+    decorators, unchecked, made = kind.__pydantic_decorators__, ir.Variable("given", None, kind), to.local(kind)
+    fields: dict[str, Code] = {}
+    with to.within(thread=None):
+        for name, field in record_of(kind).fields.items():
+            value = to.local(field.type)
+            steps = [["let", value, ["attribute", unchecked, name]]]
+            for each in decorators.field_validators.values() if name in given else ():
+                if {name, "*"} & set(each.info.fields):
+                    steps.append(["let", value, to.call(each.func, node, value).code])
+            fields[name] = ir.last_of(*steps)
+        checks = [["do", to.call(each.func, node, made).code] for each in decorators.model_validators.values()]
+    error_class = to.class_id(sys.modules["pydantic"].ValidationError, node)
+    invalid = ir.Raise(["exception", error_class, [f"1 validation error for {kind.__name__}"]])
+    body = [["assign", made, ["restore", to.class_id(kind, node), fields, True]], *checks, ["return", made]]
+    id = unique(f"{kind.__name__}.validators", to.module.functions)
+    handler = ir.Handler(["ValueError", "AssertionError"], None, [invalid])
+    to.module.functions[id] = {"parameters": ["given"], "body": [ir.Try(body, [handler])]}
+    return id
 
 
 def _run(hook: Any, instance: Operand, node: ast.AST, to: Translator) -> Code:
@@ -145,9 +227,7 @@ def _given(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> d
 def _given_to_model(
     kind: Any, fields: list[Field], arguments: Arguments, node: ast.AST, to: Translator
 ) -> dict[str, Operand]:
-    by_keyword = {each.argument: each.name for each in fields}
-    if kind.model_config.get("populate_by_name") or kind.model_config.get("validate_by_name"):
-        by_keyword |= {each.name: each.name for each in fields}
+    by_keyword = {keyword: each.name for each in fields for keyword in _keywords_of(kind, each.name)}
     if arguments.positional and by_keyword.keys() == {"root"}:
         arguments = Arguments(arguments.positional[1:], {"root": arguments.positional[0], **arguments.keywords})
     if arguments.positional:
@@ -155,15 +235,21 @@ def _given_to_model(
     for keyword in arguments.keywords.keys() - by_keyword.keys():
         raise to.refuse(node, f"{kind.__name__} has no argument {keyword!r}. It takes {', '.join(by_keyword)}")
     given = {by_keyword[keyword]: each for keyword, each in arguments.keywords.items()}
+    if len(given) < len(arguments.keywords):
+        raise to.refuse(node, f"a field of {kind.__name__} is given under two of its names. Remove one")
     if missing := [each.name for each in fields if each.is_required and each.name not in given]:
         raise to.refuse(node, f"{kind.__name__} needs a value for {missing[0]!r}")
     return given
 
 
-def _default(field: Field, node: ast.AST, to: Translator) -> Code:
-    if field.factory is not None:
-        return to.call(field.factory, node)
-    return None if field.default is MISSING else to.code(Known(field.default), node)  # __post_init__ sets the former
+def _keywords_of(model: Any, name: str) -> list[str]:
+    """The keywords under which a model's constructor takes a field as it is."""
+    config, alias = model.model_config, model.model_fields[name].validation_alias
+    if alias is None or not config.get("validate_by_alias", True):
+        return [name]
+    paths = [getattr(each, "path", [each]) for each in getattr(alias, "choices", [alias])]
+    by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
+    return [path[0] for path in paths if len(path) == 1] + by_name
 
 
 # Building a record at compile time
@@ -186,9 +272,10 @@ def _built_now(
     if make is None:
         raise refusal
     code, again = (to.code(fold(make, Arguments([], {}), node, to), node) for _ in range(2))
+    of_module = {id(each.value) for each in effects.nodes_of([again]) if isinstance(each, ir.Constant)}
     if code != again:  # It reads a clock, for example.
         raise refusal
-    return Computed(list(code), kind, make)  # a new object, not the module's
+    return Computed(ir.fresh(code, of_module), kind, make)  # What both calls gave is the module's. The rest is new.
 
 
 def _needs_pydantic(make: Callable[[], object], given: dict[str, Operand]) -> bool:

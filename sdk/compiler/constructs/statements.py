@@ -9,7 +9,7 @@ from konik.sdk.compiler.constructs import comprehensions, concurrency, names, op
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import IMPORT_IT, MODULE_STATE, Translator, expression, statement
-from konik.sdk.compiler.types import Annotation, class_of, is_immutable
+from konik.sdk.compiler.types import Annotation, class_of, is_immutable, item_of
 
 
 @statement.register
@@ -42,11 +42,39 @@ def store(node: ast.expr, operand: Operand, value: ast.AST, to: Translator) -> N
     code = to.code(operand, value)
     if ir.is_lazy(code) and isinstance(node, ast.Name):
         raise to.refuse(value, "the result of map() or filter() cannot be stored. Wrap it in list()")
-    with to.collecting() as steps:
-        target = names.target(node, code, type_of(operand), to)
-    if steps:  # Python evaluates the value before the target
+    before, target, after = _target(node, code, type_of(operand), to)
+    if before:  # Python evaluates the value before the target
         code = to.code(to.save(Computed(code)), value)
-    to.emit(*steps, ["assign", target, code])
+    to.emit(*before, ["assign", target, code], *after)
+
+
+def _target(node: ast.expr, given: Code, annotation: Annotation, to: Translator) -> tuple[ir.Block, Code, ir.Block]:
+    """A target, between the statements before and after its assignment.
+
+    Python unpacks a value first, and then assigns its parts from left to right. If one of their targets has a step,
+    the parts wait in temporaries.
+    """
+    if not isinstance(node, ast.Tuple | ast.List):
+        with to.collecting() as steps:
+            target = names.target(node, given, annotation, to)
+        return steps, target, []
+    parts = [
+        _target(each.value, given, list, to)
+        if isinstance(each, ast.Starred)
+        else _target(each, given, item_of(annotation, index), to)
+        for index, each in enumerate(node.elts)
+    ]
+    targets, later = [target for _, target, _ in parts], list[Any]()
+    if any(before or after for before, _, after in parts):
+        targets = [to.bind(to.temporary(), given) for _ in parts]
+        for (before, target, after), part in zip(parts, targets, strict=True):
+            later += [*before, ["assign", target, part], *after]
+    pairs = zip(node.elts, targets, strict=True)
+    return (
+        [],
+        ["unpack", *(["star", target] if isinstance(each, ast.Starred) else target for each, target in pairs)],
+        later,
+    )
 
 
 def bind_known(name: str, known: Known, node: ast.AST, to: Translator) -> None:
@@ -97,6 +125,7 @@ def _(node: ast.AugAssign, to: Translator) -> None:
         before = expression(node.target, to)
     else:
         target, before = _part(node.target, value, to)
+    operators.use_operator(symbol, before, added, node, to)
     hint = operators.result_type(symbol, type_of(before), type_of(added))
     old = to.code(to.save(before) if steps else before, node.target)
     to.emit(*steps)

@@ -145,6 +145,7 @@ def output(annotation: Annotation, node: ast.AST, to: Translator, given: Sequenc
     """The output of the step that was just emitted. It is masked if one of the arguments in `given` is."""
     if annotation is NoneType:
         return NONE
+    to.arrivals.append(annotation)
     return Computed(marked(ir.Output(to.describe(annotation, node), list(given)), annotation), annotation)
 
 
