@@ -123,6 +123,7 @@ class Delegated(Shape):
     def __init__(self, name: str, declared: Shape, problem: str | None, *, is_sendable: bool = True) -> None:
         super().__init__(declared.kind, declared.dialect, declared.compile)
         self._name, self._problem, self.is_sendable = name, problem, is_sendable
+        self.declared = declared
         self.is_masked = any(shape.is_masked for shape in walk(declared, _parts_outside_models))
 
     def dump(self, value: Any) -> Document:
