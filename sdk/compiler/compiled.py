@@ -28,14 +28,14 @@ from konik.sdk.compiler.identity import Identities
 from konik.sdk.compiler.input_index import input_index
 from konik.sdk.compiler.ir import Place, Thread, Variable
 from konik.sdk.compiler.masking import holds_mask
-from konik.sdk.compiler.module import Module, unique
+from konik.sdk.compiler.module import Module, content_type, unique
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.source import Source, body_of, parameter_at, source_of, source_texts
 from konik.sdk.compiler.translator import IMPORT_IT, Activation, Context, Crash, Translator
 from konik.sdk.compiler.types import is_exception_class, unwrapped
 from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
-from konik.sdk.language.primitives import Callee
+from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import round_trip_problem
@@ -58,6 +58,8 @@ class Compiled:
     thrown: list[PutWorkflowEventDefRequest]
     forms: list[PutUserTaskDefRequest]
     children: list[Callee]
+    exchanged: Mapping[tuple[str, str], Any]
+    """The annotation of each value that it exchanges with clients and workers, by its kind and its name."""
     places: Mapping[str, str]
     """The source line of each step as a traceback writes it, by the name of its node."""
     variables: Mapping[str, Any]
@@ -131,11 +133,22 @@ def compile_source(
         thrown=list(found.thrown.values()),
         forms=list(found.forms.values()),
         children=list(found.children.values()),
+        exchanged=_exchanged(_annotations(source), to),
         places=assembler.places,
         traits=Traits(frozenset(to.module.exception_names), has_masked_content or assembler.has_masks),
         needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if ambiguous else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
     )
+
+
+def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str], Any]:
+    failures = (kind for kind in to.module.class_ids if issubclass(kind, Failure))
+    return {
+        **{("input", name): hint for name, hint in hints.items() if name != "return"},
+        ("result", ""): hints.get("return", Any),
+        **{("failure", kind.__name__): content_type(kind) or Any for kind in failures},
+        **to.definitions.exchanged,
+    }
 
 
 Translation = tuple[Translator, dict[Variable, inspect.Parameter]]

@@ -49,6 +49,8 @@ class Definitions:
     children: dict[str, Callee] = field(default_factory=dict)
     annotations: list[Any] = field(default_factory=list)
     """The annotations of inputs and event contents, which may need StructDefs."""
+    exchanged: dict[tuple[str, str], Any] = field(default_factory=dict)
+    """The annotations of events, replies and forms, as in `Compiled.exchanged`."""
     sources: list[Source] = field(default_factory=list)
     """The helper functions and methods that were compiled."""
 

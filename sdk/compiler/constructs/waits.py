@@ -114,6 +114,9 @@ def define(event: Event[Any], node: ast.AST, to: Translator) -> None:
         raise to.refuse(node, f"two events are named {event.name}, and differ in queue or expires. Declare it once")
     to.definitions.events[event.name] = definition
     to.definitions.declarations.add(_declaration(event))
+    to.definitions.exchanged["event", event.name] = event.content
+    if (reply := getattr(event, "reply", None)) is not None:
+        to.definitions.exchanged["reply", event.name] = reply
 
 
 def _declaration(event: Event[Any]) -> str:
@@ -148,6 +151,7 @@ def throw(event: WorkflowEvent[Any], node: ast.Call, to: Translator) -> Operand:
     to.check_type(content, event.content, node, f"the content of {event.name}")
     content_type = _content_type(event.content, node, to)
     to.definitions.thrown[event.name] = PutWorkflowEventDefRequest(name=event.name, content_type=content_type)
+    to.definitions.exchanged["workflow event", event.name] = event.content
     throwing = Node()
     throwing.throw_event.event_def_id.name = event.name
     step = to.step(f"throw-{event.name}", throwing, node)
@@ -173,6 +177,7 @@ def ask(node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(node, str(error)) from None
     if to.definitions.forms.setdefault(definition.name, definition) != definition:
         raise to.refuse(node, f"two forms are named {definition.name}. Rename one of the classes")
+    to.definitions.exchanged["form", definition.name] = form
     asking = Node()
     task = asking.user_task
     task.user_task_def_name = definition.name
