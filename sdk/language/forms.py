@@ -1,15 +1,24 @@
 """Forms for people. A record class defines the UserTaskDef, and an instance is a completed form."""
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from google.protobuf.empty_pb2 import Empty
 
+from konik.api.pb.enums_pb2 import DOUBLE
 from konik.api.pb.ids_pb2 import UserTaskRunId, WfRunId
 from konik.api.pb.queries_pb2 import ListUserTaskRunRequest, UserTaskRunList
-from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, CompleteUserTaskRunRequest, UserTaskField, UserTaskRun
+from konik.api.pb.user_task_pb2 import (
+    ASSIGNED,
+    UNASSIGNED,
+    CompleteUserTaskRunRequest,
+    UserTaskDef,
+    UserTaskField,
+    UserTaskRun,
+)
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk.errors import InvalidArgument, TaskSignatureError
+from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied, TaskSignatureError
 from konik.sdk.names import dashed
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, walk
@@ -48,14 +57,29 @@ def form_definition(form: type) -> PutUserTaskDefRequest:
     return request
 
 
-def form_results(answer: object) -> dict[str, VariableValue]:
-    """The results of a completed form. None is sent only where leaving the field out would give another value."""
+def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, VariableValue]:
+    """The results of a completed form.
+
+    The form that was `asked` may come from another version of the class, with other fields and defaults. It gets each
+    field that it has. Without it, None is sent only where leaving the field out would give another value.
+    """
+    types = None if asked is None else {each.name: each.type for each in asked.fields}
     results: dict[str, VariableValue] = {}
     for name, field in record_of(type(answer)).fields.items():
-        value = getattr(answer, name)
-        if value is not None or field.default is not None:
-            results[field.written] = to_value(value, field.type)
+        value, key = getattr(answer, name), field.written
+        if key in types if types is not None else value is not None or field.default is not None:
+            results[key] = to_value(value, field.type)
+            if types is not None and types[key] == DOUBLE and results[key].HasField("int"):
+                results[key].double = results[key].int
     return results
+
+
+async def _asked(client: "ApiClient", form: UserTaskRunId) -> UserTaskDef | None:
+    """A caller may be allowed to complete a form but not to read it. The command reports what does not exist."""
+    with suppress(NotFound, PermissionDenied):
+        task = await client.call("GetUserTaskRun", form, UserTaskRun)
+        return await client.call("GetUserTaskDef", task.user_task_def_id, UserTaskDef)
+    return None
 
 
 async def complete_form(client: "ApiClient", form: UserTaskRunId, answer: object, user: str) -> None:
@@ -65,7 +89,7 @@ async def complete_form(client: "ApiClient", form: UserTaskRunId, answer: object
         request = CompleteUserTaskRunRequest(user_task_run_id=form, results=results, user_id=user)
         await client.call("CompleteUserTaskRun", request, Empty)
 
-    results = form_results(answer)
+    results = form_results(answer, await _asked(client, form))
     not_null = {key: value for key, value in results.items() if value.WhichOneof("value") is not None}
     try:
         await send(results)
