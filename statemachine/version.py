@@ -94,6 +94,8 @@ STUCK_RUNS: Final = Change(3)
 """A run that waits only for itself is in an incident."""
 MASKED_TASKS: Final = Change(3)
 """A TaskRun to which a `@workflow` gives masked data is masked, and so is its failure, which keeps its message."""
+EQUAL_SCHEDULE_INPUTS: Final = Change(3)
+"""A schedule's masked inputs count as unchanged if the workflow reads the same values from other bytes."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

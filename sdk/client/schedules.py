@@ -2,6 +2,7 @@
 
 import inspect
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, cast, get_args
@@ -17,11 +18,11 @@ from konik.api.pb.run_requests_pb2 import DeleteScheduledWfRunRequest, RunWfRequ
 from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest, RefreshTimeZoneRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleOptions, ScheduleState, TimeZone
-from konik.sdk.client import time_zones
+from konik.sdk.client import schedule_ids, time_zones
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.client.searches import every_page
-from konik.sdk.errors import WorkflowError
+from konik.sdk.errors import PermissionDenied, WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.values.codec.containers import INSTEAD
 from konik.sdk.values.codec.times import require_aware
@@ -213,7 +214,17 @@ class Repeated(Generic[P, R]):
         """Creates or updates the schedule with these arguments, like `client.start`."""
         request = await _in_thread(self.request, *args, **kwargs)
         await require_version(client, f"the schedule of {request.wf_spec_name}")
-        return Schedule(client, await client.call("ScheduleWf", request, ScheduledWfRun), self.workflow)
+        return Schedule(client, await put_schedule(client, request, self.workflow), self.workflow)
+
+
+async def put_schedule(
+    client: "ApiClient", request: ScheduleWfRequest, workflow: TypedWorkflow | None
+) -> ScheduledWfRun:
+    """Creates or updates a schedule. One with a derived id is also found after a class of its inputs has changed."""
+    if workflow is not None and schedule_ids.may_change(request):
+        with suppress(PermissionDenied):
+            schedule_ids.keep(request, await list_schedules(client, request.wf_spec_name), workflow.function)
+    return await client.call("ScheduleWf", request, ScheduledWfRun)
 
 
 async def _in_thread(function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:

@@ -11,7 +11,7 @@ from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import Overlap, ScheduleState, TimeZone
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
 from konik.statemachine import version
-from konik.statemachine.commands.schedules import firings, runs
+from konik.statemachine.commands.schedules import firings, inputs, runs
 from konik.statemachine.commands.schedules.schedule import Schedule, require
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import latest_key
@@ -46,7 +46,8 @@ def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
         context.require((ACL_WORKFLOW, RUN), before.wf_spec_id.name)
         if request.HasField("options") and (owner := before.wf_spec_id.name) != definition.wf_spec_id.name:
             raise already_exists(f"schedule {before.id.id} starts the workflow {owner}; choose another id or delete it")
-        if request.HasField("options") and not request.HasField("id") and before.variables != definition.variables:
+        has_derived_id = request.HasField("options") and not request.HasField("id")
+        if has_derived_id and not inputs.are_equal(context, before, definition):
             raise already_exists(f"schedule {before.id.id} differs from this one in its masked inputs; choose an id")
     _inherit(context, definition, before)
 

@@ -1,0 +1,86 @@
+"""Finds the schedule that the same call has made before a class of its inputs was changed.
+
+The cluster derives a missing id from the bytes of the inputs, and those change when a class gains, loses or reorders
+its fields. It cannot look for an equal schedule itself, because schedules are spread over the partitions by their ids.
+"""
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, get_type_hints
+
+from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
+from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk.errors import ValueConversionError
+from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.typedefs import LATEST
+
+
+def may_change(request: ScheduleWfRequest) -> bool:
+    """Whether the request's id is derived from inputs that can have fields."""
+    kinds = {each.WhichOneof("value") for each in request.variables.values()}
+    return not request.HasField("id") and not kinds.isdisjoint(("json_obj", "json_arr", "struct"))
+
+
+def keep(request: ScheduleWfRequest, stored: Iterable[ScheduledWfRun], function: Callable[..., Any]) -> None:
+    """Gives the request the bytes of the stored schedule that has equal inputs, if there is one, and thereby its id."""
+    hints = get_type_hints(function, include_extras=True)
+    equal = [each for each in stored if _is_like(each, request) and _has_equal_inputs(each, request, hints)]
+    if (found := min(equal, key=lambda each: _differing_inputs(each, request), default=None)) is None:
+        return
+    for name, value in found.variables.items():
+        is_same_struct = value.HasField("struct") and from_value(value) == from_value(request.variables[name])
+        if not is_hidden(value) and not is_same_struct:
+            request.variables[name].CopyFrom(value)
+            _remove_types(request.variables[name])
+
+
+def _remove_types(value: VariableValue) -> None:
+    """The cluster shows a struct with the types that it has checked it against. A client sends none."""
+    match value.WhichOneof("value"):
+        case "struct":
+            value.struct.struct_def_id.version = LATEST
+            parts = [each.value for each in value.struct.struct.fields.values()]
+        case "array":
+            value.array.ClearField("element_type")
+            parts = list(value.array.items)
+        case "map":
+            value.map.ClearField("map_type")
+            parts = [each.value for each in value.map.entries]
+        case _:
+            return
+    for part in parts:
+        _remove_types(part)
+
+
+def _is_like(stored: ScheduledWfRun, request: ScheduleWfRequest) -> bool:
+    """Whether the schedule has a derived id, and the request's times and names of inputs."""
+    return (
+        re.fullmatch(f"{re.escape(request.wf_spec_name)}-[0-9a-f]{{16}}", stored.id.id) is not None
+        and stored.cron_expression.upper().split() == request.cron_expression.upper().split()
+        and stored.options.time_zone.name == request.options.time_zone.name
+        and set(stored.variables) == set(request.variables)
+    )
+
+
+def _has_equal_inputs(stored: ScheduledWfRun, request: ScheduleWfRequest, hints: Mapping[str, Any]) -> bool:
+    """Compares the inputs as this program reads them. Masked ones are left to the cluster."""
+
+    def normal(name: str, value: VariableValue) -> VariableValue:
+        return to_value(from_value(value, hints[name]), hints[name])
+
+    visible = [(name, value) for name, value in stored.variables.items() if not is_hidden(value)]
+    try:
+        return all(normal(name, value) == normal(name, request.variables[name]) for name, value in visible)
+    except ValueConversionError:
+        return False
+
+
+def _differing_inputs(stored: ScheduledWfRun, request: ScheduleWfRequest) -> int:
+    """The number of inputs that differ even as plain data, as they do in a field that this program lacks."""
+    return sum(from_value(value) != from_value(request.variables[name]) for name, value in stored.variables.items())
+
+
+def is_hidden(value: VariableValue) -> bool:
+    """Whether the cluster has replaced a schedule's input, or a field of it, with asterisks."""
+    return VariableValue(str="*****").SerializeToString() in value.SerializeToString()
