@@ -14,7 +14,6 @@ from konik.api.pb.queries_pb2 import (
     SearchUserTaskRunRequest,
     UserTaskRunIdList,
 )
-from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, UserTaskRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.sdk import (
@@ -29,11 +28,12 @@ from konik.sdk import (
     Workflow,
     WorkflowFunction,
 )
-from konik.sdk.client.deployment.registration import nodes_of, register_served, register_workflows, task_calls
+from konik.sdk.client.deployment.registration import register_served, register_workflows
+from konik.sdk.client.deployment.specs import nodes_of, task_calls
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.long_polls import put_request, reply_of
 from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
-from konik.sdk.client.schedules import Repeated, ScheduleStatus
+from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule
 from konik.sdk.client.searches import RunFilters
 from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import complete_form, form_name
@@ -176,7 +176,7 @@ class Cluster:
     ) -> "Run[Any] | Schedule[Any]":
         """Starts a run, and advances it until it finishes or waits. With `buy.every(…)`, it creates a schedule."""
         if isinstance(workflow, Repeated):
-            created = self._do(self._client.call("ScheduleWf", workflow.request(*args, **kwargs), ScheduledWfRun))
+            created = self._do(put_schedule(self._client, workflow.request(*args, **kwargs), workflow.workflow))
             return self._schedule(workflow.workflow, created.wf_spec_id.name, created.id.id)
         run = self._do(workflow.start(self._client, *args, **kwargs))
         return self._handle(workflow.workflow if isinstance(workflow, WithOptions) else workflow, id_of(run))

@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.sdk.cli.outline import policy_text
-from konik.sdk.client.deployment.registration import nodes_of, task_calls
-from konik.sdk.client.deployment.signatures import type_text
+from konik.sdk.client.deployment.descriptions import type_text
+from konik.sdk.client.deployment.specs import nodes_of, task_calls
 
 Version = PutWfSpecRequest | WfSpec
 

@@ -124,7 +124,7 @@ class Client(Connection):
         """Makes these workflows and their children the current versions. Returns the version of each that was given.
 
         Live runs keep their versions. Unlike `register`, it also makes older code current again. Raises DeployError,
-        and changes nothing, if a task has changed incompatibly or a schedule could no longer start, unless `force`.
+        and changes nothing, if a type has changed incompatibly or a schedule could no longer start, unless `force`.
         """
         specs = await plans.deploy(self, await plans.plan_deploy(self, workflows), force=force)
         by_name = {spec.id.name: spec for spec in specs}
@@ -136,7 +136,7 @@ class Client(Connection):
         """Registers an earlier version again as the current one, and returns it. Live runs keep their versions.
 
         `to` is a version such as `"0.3"`, by default the one before the current. Raises DeployError if there is none,
-        or, unless `force`, if a schedule could no longer start.
+        or, unless `force`, if it would misread stored values or a schedule could no longer start.
         """
         _, change = await plans.plan_rollback(self, workflow if isinstance(workflow, str) else workflow.name, to)
         return await plans.roll_back(self, change, force=force)
@@ -146,8 +146,8 @@ class Client(Connection):
     ) -> None:
         """Deletes one version of a workflow, such as `"0.3"`, or all versions from the oldest on.
 
-        Unless `force`, it stops with FailedPrecondition at a version that live runs need, or that the current version
-        of another workflow calls. Raises DeployError if there is no such version.
+        Unless `force`, it stops with FailedPrecondition at a version that live runs or a schedule need, or that the
+        current version of another workflow calls. Raises DeployError if there is no such version.
         """
         await plans.undeploy(self, workflow if isinstance(workflow, str) else workflow.name, version, force=force)
 

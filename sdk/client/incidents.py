@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from konik.api.pb import incidents_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
 from konik.api.pb.ids_pb2 import WfSpecId
-from konik.sdk.client.deployment.registration import latest_version, version_text, versions
+from konik.sdk.client.deployment.specs import latest_version, version_text, versions
 from konik.sdk.client.searches import every_page, pages
 from konik.sdk.errors import Unimplemented, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text

@@ -114,7 +114,8 @@ class WorkflowFunction(Callee, Generic[P, R]):
 
         New code becomes the current version. Code that the cluster already has changes nothing, so a process can call
         this at every start without reverting a deploy or a rollback. Raises AlreadyExists for an incompatible change
-        of a task, and WorkflowError for workflows that call each other or that the cluster is too old for.
+        of a task, DeployError for a changed type that would misread values, and WorkflowError for workflows that call
+        each other or that the cluster is too old for.
         """
         # Imported late, because it imports gRPC.
         from konik.sdk.client.deployment.registration import register_workflows

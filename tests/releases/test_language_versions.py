@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from konik.sdk import InvalidArgument, SyncClient, WorkflowError, workflow
-from konik.sdk.client.deployment.registration import latest_version
+from konik.sdk.client.deployment.specs import latest_version
 from konik.sdk.client.machine_version import language_of
 from konik.statemachine.version import KNOWN
 from tests.processes.callers import assert_states_agree

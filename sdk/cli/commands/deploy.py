@@ -19,9 +19,9 @@ from konik.sdk.cli.loader import workflows_in
 from konik.sdk.cli.outline import outline
 from konik.sdk.cli.output import printable
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment import effects, plans
+from konik.sdk.client.deployment import plans, specs
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
-from konik.sdk.client.deployment.registration import nodes_of, task_calls, version_text
+from konik.sdk.client.deployment.specs import nodes_of, task_calls, version_text
 from konik.sdk.client.deployment.tasks import TaskChange
 from konik.sdk.client.machine_version import language_of, require_version
 from konik.sdk.drawing import drawing
@@ -55,7 +55,7 @@ def deploy(
     yes: Yes = False,
     dry_run: DryRun = False,
     force: Annotated[
-        bool, typer.Option("--force", help="Deploy even if a task, an event or a schedule is incompatible.")
+        bool, typer.Option("--force", help="Deploy even if a changed type or a schedule is incompatible.")
     ] = False,
     server: Server = None,
     certificates: Certificates = None,
@@ -79,8 +79,8 @@ def deploy(
     changed = [each.name for each in plan.changes if each.is_changed]
     if dry_run or (changed and not yes and not confirmed(f"register {', '.join(changed)}?")):
         return
-    specs = ask_cluster(server, certificates, partial(plans.deploy, plan=plan, force=force))
-    for change, spec in zip(plan.changes, specs, strict=True):
+    registered = ask_cluster(server, certificates, partial(plans.deploy, plan=plan, force=force))
+    for change, spec in zip(plan.changes, registered, strict=True):
         if change.current is None or change.current.id != spec.id:
             typer.echo(f"{change.name} {version_text(spec.id)} is registered")
 
@@ -93,7 +93,7 @@ def rollback(
     yes: Yes = False,
     dry_run: DryRun = False,
     force: Annotated[
-        bool, typer.Option("--force", help="Roll back even if an event or a schedule is incompatible.")
+        bool, typer.Option("--force", help="Roll back even if a changed type or a schedule is incompatible.")
     ] = False,
     server: Server = None,
     certificates: Certificates = None,
@@ -124,12 +124,12 @@ def undeploy(
     task: Annotated[bool, typer.Option("--task", help="Delete a task instead of a workflow.")] = False,
     yes: Yes = False,
     force: Annotated[
-        bool, typer.Option("--force", help="Delete it even if runs need it, which may then fail.")
+        bool, typer.Option("--force", help="Delete it even if runs or schedules need it, which may then fail.")
     ] = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Delete a workflow or a task, unless live runs or the current versions of other workflows need it."""
+    """Delete a workflow or a task, unless live runs, schedules or the current versions of other workflows need it."""
     if task and version is not None:
         raise UsageError("a task is deleted with all its revisions; leave out the version")
     what = f"the task {name}" if task else f"{name} {version}" if version else f"all versions of {name}"
@@ -177,7 +177,7 @@ async def _show_workflow(client: Client, change: WorkflowChange, plan: DeployPla
     if not lines and not notes:
         notes.append("Its source is the same. A form, a helper's value or the version of Konik differs.")
     with suppress(PermissionDenied):
-        if count := await effects.live_runs(client, change.name):
+        if count := len(await specs.live_runs(client, change.name)):
             notes.append(f"{_runs(count)} will continue unchanged, with the same child workflows.")
     notes += [f"The schedule {id} will start the new version." for id in change.following]
     notes += [f"The schedule {id} keeps the version that it asked for." for id in change.pinned]
@@ -188,7 +188,7 @@ async def _show_workflow(client: Client, change: WorkflowChange, plan: DeployPla
 def _restored_children(change: WorkflowChange) -> list[str]:
     assert change.current is not None
     restored, current = (
-        {f"{id.name} {version_text(id)}" for id in effects.pinned_children(spec)}
+        {f"{id.name} {version_text(id)}" for id in specs.pinned_children(spec)}
         for spec in (change.request, change.current)
     )
     return [f"It calls the workflow {each} again." for each in sorted(restored - current)]
@@ -216,7 +216,7 @@ async def _show_needed_workers(client: Client, change: WorkflowChange) -> None:
         for spec in (change.request, change.current)
     )
     later = sorted(name for name in current if name not in restored or current[name] > max(1, restored[name]))
-    if later and (count := await effects.live_runs(client, change.name, change.current.id)):
+    if later and (count := len(await specs.live_runs(client, change.name, change.current.id))):
         version = version_text(change.current.id)
         _show_notes(
             [f"Keep a worker with the code of {version} for {_runs(count)}, which may call {', '.join(later)}."]
@@ -226,14 +226,14 @@ async def _show_needed_workers(client: Client, change: WorkflowChange) -> None:
 async def _show_callers(client: Client, changes: Sequence[WorkflowChange], verb: str) -> None:
     replaced = {each.name for each in changes if each.is_changed and each.current is not None}
     with suppress(PermissionDenied):
-        found = await effects.callers(client, [each.name for each in changes]) if replaced else {}
+        found = await specs.callers(client, [each.name for each in changes]) if replaced else {}
         for name, ids in found.items():
             for id in (id for id in ids if id.name in replaced):
                 typer.echo(f"{name} keeps calling {id.name} {version_text(id)} until you {verb} {name} too")
 
 
 def _runs(count: int) -> str:
-    more = " or more" if count == effects.COUNTED_RUNS_MAX else ""
+    more = " or more" if count == specs.COUNTED_RUNS_MAX else ""
     return "1 live run" if count == 1 else f"{count:,}{more} live runs"
 
 

@@ -6,25 +6,27 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+import grpc
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client.deployment import effects, shared_types
+from konik.sdk.client.deployment import meanings, schedule_inputs, shared_types
+from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.client.deployment.registration import (
+    candidate,
     fingerprints,
     language_for,
-    latest_version,
     register_workflows,
-    version_text,
-    versions,
+    stored_module,
 )
+from konik.sdk.client.deployment.specs import latest_version, started_by, version_text, versions
 from konik.sdk.client.deployment.tasks import TaskChange, task_change
-from konik.sdk.client.machine_version import language_of, require_version, with_language
+from konik.sdk.client.machine_version import language_of, require_version
 from konik.sdk.client.schedules import list_schedules
-from konik.sdk.errors import DeployError, abridged
+from konik.sdk.errors import DeployError, FailedPrecondition, abridged
 from konik.sdk.language.workflows import WorkflowFunction, with_children
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
@@ -44,8 +46,8 @@ class WorkflowChange:
     """The ids of the schedules that have asked for a version, and keep it."""
     stranded: dict[str, str]
     """The schedules that could no longer start the workflow, each with the reason."""
-    unrestored_events: list[str] = field(default_factory=list[str])
-    """In a rollback, a refusal for each event that the earlier version declared differently."""
+    unrestored: list[str] = field(default_factory=list[str])
+    """In a rollback, a refusal for each event, form or other value that the earlier version would misread."""
 
     @property
     def name(self) -> str:
@@ -53,7 +55,7 @@ class WorkflowChange:
 
     @property
     def refusals(self) -> list[str]:
-        return self.unrestored_events + [
+        return self.unrestored + [
             f"the schedule {id} could no longer start {self.name}: {reason}. Keep the old inputs until the schedule "
             "is updated, delete the schedule, or force the change and update the schedule afterwards"
             for id, reason in self.stranded.items()
@@ -69,13 +71,13 @@ class DeployPlan:
     changes: list[WorkflowChange]
     """One for each of `workflows`."""
     tasks: list[TaskChange]
-    retyped_events: list[str]
-    """A refusal for each event that live runs could no longer receive."""
+    changed_values: list[str]
+    """A refusal for each event, form or other value that would lose its meaning."""
 
     @property
     def refusals(self) -> list[str]:
         incompatible = [each.refusal for each in self.tasks if each.problems]
-        return [*incompatible, *self.retyped_events, *(refusal for each in self.changes for refusal in each.refusals)]
+        return [*incompatible, *self.changed_values, *(refusal for each in self.changes for refusal in each.refusals)]
 
 
 async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..., Any]]) -> DeployPlan:
@@ -96,12 +98,20 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
     for each in every:
         current = await latest_version(client, each.name)
         request = copy.deepcopy(each.compile())
-        request.module, request.fingerprint = with_language(request.module, language), marks[each.name]
+        request.module, request.fingerprint = stored_module(each.compiled, language), marks[each.name]
         is_changed = current is None or not _has_same_code(current, request)
         changes.append(await _change(client, request, current, is_changed, each.function))
     tasks = {task.function: task for each in every for task in each.compiled.tasks}.values()
     changed_tasks = [change for task in tasks if (change := await task_change(client, task))]
-    return DeployPlan(every, changes, changed_tasks, await shared_types.retyped_events(client, compiled))
+    refused = {each.name for each in changed_tasks if each.problems}
+    candidates = [
+        candidate(each, change.current, compiled, refused)
+        for each, change in zip(compiled, changes, strict=True)
+        if change.is_changed
+    ]
+    values = await shared_types.retyped_events(client, compiled)
+    values = values or [each.text for each in await meanings.problems(client, candidates, names)]
+    return DeployPlan(every, changes, changed_tasks, values)
 
 
 async def deploy(client: MetadataClient, plan: DeployPlan, *, force: bool = False) -> list[WfSpec]:
@@ -123,7 +133,10 @@ async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> 
         restored.fingerprint = f"copy-of-{version_text(target)}"
     is_changed = target != latest and not _has_same_code(current, restored)
     change = await _change(client, _request_of(restored), current, is_changed, None)
-    return target, replace(change, unrestored_events=shared_types.unrestored_events(restored, current))
+    candidates = [meanings.Candidate(name, Contract.of(restored), current)] if is_changed else []
+    values = shared_types.unrestored_events(restored, current)
+    values = values or [each.text for each in await meanings.problems(client, candidates, [name])]
+    return target, replace(change, unrestored=values)
 
 
 async def _protects_deploys(client: ApiClient) -> bool:
@@ -143,9 +156,29 @@ async def undeploy(client: ApiClient, name: str, version: str | None = None, *, 
     """Deletes one version of a workflow, or all from the oldest on. Returns their ids. Raises FailedPrecondition."""
     await require_version(client, "checking a deletion")
     deleted = await stored_versions(client, name, version)
+    if not force:
+        await _require_no_stranded_schedule(client, name, deleted)
     for id in deleted:
         await client.call("DeleteWfSpec", DeleteWfSpecRequest(id=id, force=force), Empty)
     return deleted
+
+
+async def _require_no_stranded_schedule(client: ApiClient, name: str, deleted: Sequence[WfSpecId]) -> None:
+    """A schedule whose version is deleted starts the latest one that is left, which must exist and fit its inputs."""
+    stored = await versions(client, name)
+    for schedule in await list_schedules(client, name):
+        if (started := started_by(schedule, stored)) is None or started not in deleted:
+            continue
+        if (next_id := started_by(schedule, [id for id in stored if id not in deleted])) is None:
+            reasons = ["it would have no version to start"]
+        else:
+            reasons = await schedule_inputs.misfits(client, schedule, await client.call("GetWfSpec", next_id, WfSpec))
+        if reasons:
+            message = (
+                f"the schedule {schedule.id.id} needs {name} {version_text(started)}: {'; '.join(reasons)}. "
+                "Delete the schedule first, or force the deletion"
+            )
+            raise FailedPrecondition("DeleteWfSpec", grpc.StatusCode.FAILED_PRECONDITION, message)
 
 
 def refuse(refusals: Sequence[str], force: bool) -> None:
@@ -155,7 +188,8 @@ def refuse(refusals: Sequence[str], force: bool) -> None:
 
 def _has_same_code(one: WfSpec, other: WfSpec | PutWfSpecRequest) -> bool:
     is_same_source = bool(one.fingerprint) and one.fingerprint == other.fingerprint
-    return is_same_source and language_of(one.module) == language_of(other.module)
+    is_same_language = language_of(one.module) == language_of(other.module)
+    return is_same_source and is_same_language and Contract.of(one) == Contract.of(other)
 
 
 async def _change(
@@ -169,7 +203,7 @@ async def _change(
     for schedule in await list_schedules(client, request.name) if is_changed else ():
         if schedule.state.HasField("major_version"):
             change.pinned.append(schedule.id.id)
-        elif reasons := list(effects.misfits(schedule, request, function)):
+        elif reasons := await schedule_inputs.misfits(client, schedule, request, function):
             change.stranded[schedule.id.id] = "; ".join(reasons)
         else:
             change.following.append(schedule.id.id)

@@ -8,25 +8,24 @@ the cluster or of the SDK changes no workflow. Only a deploy moves unchanged cod
 """
 
 import logging
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Protocol
 
 from google.protobuf.message import Message
 
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
-from konik.api.pb.expressions_pb2 import TaskNode
-from konik.api.pb.ids_pb2 import WfSpecId
-from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, PutWfSpecRequest
-from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
+from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
-from konik.api.pb.wf_spec_pb2 import Node, WfSpec
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.client.deployment import event_retention, meanings
+from konik.sdk.client.deployment.contracts import Contract, retention_of
 from konik.sdk.client.deployment.signatures import Signature, digest
-from konik.sdk.client.deployment.tasks import register_call, register_task
+from konik.sdk.client.deployment.specs import latest_version, nodes_of, task_calls, version_text
+from konik.sdk.client.deployment.tasks import is_stub, register_call, register_task
 from konik.sdk.client.machine_version import PROGRAMS, active_language, language_of, require_version, with_language
-from konik.sdk.client.searches import every_page
-from konik.sdk.errors import NotFound, PermissionDenied
+from konik.sdk.errors import DeployError, PermissionDenied
 from konik.sdk.language.tasks import Task
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.values.typedefs import struct_definition, structs_in
@@ -51,6 +50,8 @@ class CompiledWorkflow(Protocol):
     def thrown(self) -> Sequence[PutWorkflowEventDefRequest]: ...
     @property
     def forms(self) -> Sequence[PutUserTaskDefRequest]: ...
+    @property
+    def exchanged(self) -> Mapping[tuple[str, str], Any]: ...
 
 
 async def register_workflows(
@@ -59,13 +60,16 @@ async def register_workflows(
     """Registers workflows, given with children before their parents. Returns the version that has each one's code.
 
     Code that the cluster already has becomes the current version again only if `is_deploy`. `force` allows
-    incompatible changes of tasks.
+    incompatible changes. A deploy has checked the meanings of values in its plan.
     """
     language = await language_for(client, workflows)
     marks, specs = fingerprints(workflows), dict[str, WfSpec]()
+    versions = {} if is_deploy else {name: await _readable_version(client, name, marks[name]) for name in marks}
+    if not is_deploy and not force:
+        await _require_same_meanings(client, workflows, [name for name in marks if versions[name] is None])
     for workflow in workflows:
         name = workflow.request.name
-        known = None if is_deploy else await _readable_version(client, name, marks[name])
+        known = versions.get(name)
         current = None if known is None else await _readable_version(client, name)
         if known is not None and current is not None and known.id != current.id:
             log.warning(
@@ -80,12 +84,49 @@ async def register_workflows(
                 *(name, version_text(known.id), language_of(known.module), language),
             )
         revisions = await _register_definitions(client, workflow, is_known=known is not None, force=force)
+        await _register_events(client, workflow, workflows)
         request = _pinned(workflow.request, revisions, specs)
-        request.module = with_language(request.module, language)
+        request.module = stored_module(workflow, language)
         request.fingerprint, request.unless_known = marks[name], not is_deploy
         specs[name] = await client.put_wf_spec(request)
         client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
     return list(specs.values())
+
+
+def stored_module(workflow: CompiledWorkflow, language: int) -> str:
+    """In the first language version it has no contract, so that it equals the module that release 0.2.0 stored."""
+    module = with_language(workflow.request.module, language)
+    return module if language == PROGRAMS else Contract.declared(workflow.exchanged, workflow.events).added_to(module)
+
+
+def candidate(
+    workflow: CompiledWorkflow, current: WfSpec | None, every: Sequence[CompiledWorkflow], refused: Collection[str] = ()
+) -> meanings.Candidate:
+    """Describes one of the workflows that are registered together. The tasks `refused` need no further check."""
+    name = workflow.request.name
+    served = [task for task in workflow.tasks if not is_stub(task) and task.name not in refused]
+    is_child = any(node.run_child_wf.wf_spec_name == name for each in every for node in nodes_of(each.request))
+    return meanings.Candidate(name, Contract.declared(workflow.exchanged), current, served, is_child)
+
+
+async def _require_same_meanings(client: ApiClient, every: Sequence[CompiledWorkflow], new: Collection[str]) -> None:
+    """Raises DeployError if a value would be misread. One that would cause an error only causes a warning here."""
+    by_name = {each.request.name: each for each in every}
+    candidates = [candidate(by_name[name], await _readable_version(client, name), every) for name in new]
+    problems = await meanings.problems(client, candidates, by_name)
+    if silent := [each.text for each in problems if each.is_silent]:
+        raise DeployError("\n".join(f"{each} with `konik deploy --force`" for each in silent))
+    for problem in problems:
+        log.warning("`konik deploy` would refuse this code: %s", problem.text)
+
+
+async def _register_events(
+    client: MetadataClient, workflow: CompiledWorkflow, every: Sequence[CompiledWorkflow]
+) -> None:
+    names = [each.request.name for each in every]
+    for event in workflow.events:
+        declared = [retention_of(other) for each in every for other in each.events if other.name == event.name]
+        await client.put_external_event_def(await event_retention.sufficient(client, event, declared, names))
 
 
 async def language_for(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> int:
@@ -119,8 +160,6 @@ async def _register_definitions(
     """Returns the revision of each task."""
     await _register_structs(client, workflow.structs, unless_known=is_known)
     revisions = {task.name: await register_call(client, task, force=force) for task in workflow.tasks}
-    for event in workflow.events:
-        await client.put_external_event_def(event)
     for thrown in workflow.thrown:
         await client.put_workflow_event_def(thrown)
     for form in workflow.forms:
@@ -165,35 +204,8 @@ def fingerprints(workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
     return found
 
 
-async def versions(client: ApiClient, name: str) -> list[WfSpecId]:
-    """Returns a workflow's versions, oldest first."""
-    return await every_page(client, "SearchWfSpec", SearchWfSpecRequest(name=name), WfSpecIdList)
-
-
-async def latest_version(client: ApiClient, name: str, fingerprint: str = "") -> WfSpec | None:
-    """Returns a workflow's current version, or its latest one with this fingerprint. None if there is none."""
-    with suppress(NotFound):
-        return await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=name, fingerprint=fingerprint), WfSpec)
-    return None
-
-
 async def _readable_version(client: ApiClient, name: str, fingerprint: str = "") -> WfSpec | None:
     """A caller may be allowed to register workflows but not to read them. PutWfSpec checks the fingerprint too."""
     with suppress(PermissionDenied):
         return await latest_version(client, name, fingerprint)
     return None
-
-
-def nodes_of(spec: PutWfSpecRequest | WfSpec) -> Iterator[Node]:
-    for _, thread in sorted(spec.thread_specs.items()):
-        yield from (node for _, node in sorted(thread.nodes.items()))
-
-
-def task_calls(node: Node) -> list[TaskNode]:
-    """The task of a TASK node, or the reminders of a form."""
-    reminders = [each.task.task for each in node.user_task.actions if each.HasField("task")]
-    return [node.task] if node.HasField("task") else reminders
-
-
-def version_text(id: WfSpecId) -> str:
-    return f"{id.major_version}.{id.revision}"

@@ -12,8 +12,8 @@ from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.client import definitions
-from konik.sdk.client.deployment.effects import live_runs
 from konik.sdk.client.deployment.registration import CompiledWorkflow
+from konik.sdk.client.deployment.specs import live_runs
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.typedefs import LATEST, struct_definition
@@ -38,7 +38,7 @@ async def conflicts(client: ApiClient, workflows: Sequence[CompiledWorkflow]) ->
 
 
 async def retyped_events(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> list[str]:
-    """Returns a refusal for each event whose type would change although its workflow has live runs."""
+    """Returns a refusal for each event whose VariableType would change although its workflow has live runs."""
     found = list[str]()
     for workflow in workflows:
         for local in workflow.events:

@@ -16,7 +16,10 @@ from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
 from konik.sdk.client.definitions import task_def_differences
 from konik.sdk.client.deployment import compatibility
-from konik.sdk.client.deployment.signatures import Signature
+from konik.sdk.client.deployment.contracts import called_signatures
+from konik.sdk.client.deployment.descriptions import DetailedDescriber
+from konik.sdk.client.deployment.signatures import Signature, comparable
+from konik.sdk.client.deployment.specs import in_use
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
 from konik.sdk.language.tasks import Task
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
@@ -53,13 +56,17 @@ async def register_task(client: MetadataClient, task: Task[Any], *, force: bool 
     request.fingerprint, request.signature = signature.fingerprint, signature.text()
     while True:
         with suppress(AlreadyExists):
-            return _revision_of(await client.call("PutTaskDef", request, TaskDef), signature)
+            stored = await client.call("PutTaskDef", request, TaskDef)
+            if (revision := _revision_of(stored, signature)) or not stored.revisions:
+                return revision
+            request.fingerprint = signature.detailed_fingerprint  # Only its details differ from a stored signature.
+            continue
         stored = await client.call("GetTaskDef", TaskDefId(name=task.name), TaskDef)
         latest = max(1, len(stored.revisions))
         if request.follows_revision == latest:  # The cluster has ignored the field, so it has no revisions yet.
             await client.put_task_def(task.definition())
             return 0
-        change = _change(task, signature, stored)
+        change = await _change(client, task, signature, stored)
         if change.problems and not force:
             raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, change.refusal)
         request.follows_revision = latest
@@ -90,7 +97,7 @@ async def task_change(client: ApiClient, task: Task[Any]) -> TaskChange | None:
     first = _revisions(stored)[0]
     if not first.fingerprint and not _type_differences(task.definition(), first):
         return None
-    return _change(task, signature, stored)
+    return await _change(client, task, signature, stored)
 
 
 async def _stored(client: ApiClient, task: Task[Any]) -> TaskDef | None:
@@ -101,25 +108,43 @@ async def _stored(client: ApiClient, task: Task[Any]) -> TaskDef | None:
 
 
 def _revision_of(stored: TaskDef, signature: Signature) -> int:
-    fingerprints = [each.fingerprint for each in stored.revisions]
-    return fingerprints.index(signature.fingerprint) + 1 if signature.fingerprint in fingerprints else 0
+    for number, revision in enumerate(stored.revisions, start=1):
+        if revision.fingerprint == signature.detailed_fingerprint:
+            return number
+        if revision.fingerprint == signature.fingerprint:
+            if Signature.parse(revision.signature).details in (None, signature.details):
+                return number
+    return 0
 
 
 def _revisions(stored: TaskDef) -> list[TaskDefRevision]:
     return list(stored.revisions) or [TaskDefRevision(input_vars=stored.input_vars, return_type=stored.return_type)]
 
 
-def _change(task: Task[Any], signature: Signature, stored: TaskDef) -> TaskChange:
+async def _change(client: ApiClient, task: Task[Any], signature: Signature, stored: TaskDef) -> TaskChange:
     """Compares with every revision, because compatibility with the latest one does not imply it with the others."""
     revisions, problems = _revisions(stored), list[str]()
     for revision in reversed(revisions):
         old = Signature.parse(revision.signature) if revision.signature else None
-        problems = (compatibility.problems(old, signature) if old else []) or _type_problems(task, signature, revision)
+        problems = compatibility.problems(old, signature, is_previous=revision is revisions[-1]) if old else []
+        problems = problems or _type_problems(task, signature, revision)
         if problems or (old and old.is_forced):
             break
-    latest = revisions[-1].signature
-    old_source = Signature.parse(latest).source(task.name) if latest else []
-    return TaskChange(task.name, old_source, signature.source(task.name), problems)
+    if not revisions[-1].signature:
+        return TaskChange(task.name, [], signature.source(task.name), problems)
+    latest = Signature.parse(revisions[-1].signature)
+    if latest.details is None:
+        problems = problems or await _misread_calls(client, task)
+    old, new = comparable(latest, signature)
+    return TaskChange(task.name, old.source(task.name), new.source(task.name), problems)
+
+
+async def _misread_calls(client: ApiClient, task: Task[Any]) -> list[str]:
+    """A signature of release 0.2.0 lacks the names of enum members, but the workflows that call the task have them."""
+    signature = Signature.by(task, DetailedDescriber(with_subclasses=False))
+    calls = (called_signatures(version.spec).get(task.name) for version in await in_use(client, replaced=()))
+    found = (problem for called in calls if called for problem in compatibility.call_problems(called, signature))
+    return list(dict.fromkeys(each.text for each in found if each.is_silent))
 
 
 def _type_problems(task: Task[Any], signature: Signature, revision: TaskDefRevision) -> list[str]:

@@ -1,0 +1,225 @@
+"""Checks that a new version of a workflow changes the meaning of no value that crosses between it and other versions.
+
+Clients, workers and stored events have no version that the cluster could route by. While an older version is in use,
+its runs therefore get the values of new code, and new code gets theirs. A change that would misread a value without an
+error is a problem even if nothing is in use, because old and new clients overlap during every deploy.
+"""
+
+import inspect
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, Final
+
+from konik.api.pb.external_event_pb2 import ExternalEventDef
+from konik.api.pb.ids_pb2 import ExternalEventDefId
+from konik.api.pb.queries_pb2 import (
+    CorrelatedEventIdList,
+    ExternalEventIdList,
+    SearchCorrelatedEventRequest,
+    SearchExternalEventRequest,
+)
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.client.deployment import specs
+from konik.sdk.client.deployment.compatibility import Problem, backward, call_problems, forward
+from konik.sdk.client.deployment.contracts import Contract, Key, called_signatures
+from konik.sdk.client.deployment.descriptions import Described, DetailedDescriber
+from konik.sdk.client.deployment.signatures import Signature
+from konik.sdk.client.deployment.specs import InUse, nodes_of, version_text
+from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied
+from konik.sdk.language.primitives import Failure
+from konik.sdk.language.tasks import Task
+from konik.sdk.transport.interfaces import ApiClient
+from konik.sdk.values.records import hints_of
+
+_WAYS_OUT: Final = {
+    "input": "Keep the old type, or give the parameter a new name",
+    "result": "Keep the old type, or give the workflow a new name",
+    "reply": "Give the request a new name",
+    "form": "Give the form's class a new name, and keep the old class for the open forms",
+    "failure": "Raise a class with a new name, and keep the old class",
+}
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """A version that is about to become the current one."""
+
+    name: str
+    contract: Contract
+    current: WfSpec | None
+    tasks: Sequence[Task[Any]] = ()
+    """Those that its program serves."""
+    is_child: bool = False
+    """Whether a parent is deployed with it, so that clients may never start it."""
+
+
+async def problems(client: ApiClient, candidates: Sequence[Candidate], replaced: Collection[str]) -> list[Problem]:
+    """Returns a refusal for each value whose meaning would change. `replaced` names all workflows of the deploy."""
+    found, in_use = dict[Key, Problem](), None
+    for candidate in candidates:
+        change = _Change(candidate)
+        if not await change.concerns_others(client):
+            continue
+        in_use = await specs.in_use(client, replaced) if in_use is None else in_use
+        pairs = [pair for version in in_use for pair in change.against(version)]
+        pairs += change.against_current([key for key in change.keys if await _has_stored_events(client, key)])
+        for key, problem in pairs:
+            if key not in found or problem.is_silent > found[key].is_silent:
+                found[key] = problem
+    return list(found.values())
+
+
+class _Change:
+    """What a candidate changes. Values that it declares as its current version does were checked with that version."""
+
+    def __init__(self, candidate: Candidate) -> None:
+        self.candidate = candidate
+        current, tasks = self.candidate.current or WfSpec(), self.candidate.tasks
+        self._before = Contract.of(current)
+        self._types = {**_failures_near(tasks), **self.candidate.contract.types}
+        self.keys = [key for key in self._types if not self._is_unchanged(key)]
+        called = called_signatures(current)
+        signatures = {task.name: Signature.by(task, DetailedDescriber(with_subclasses=True)) for task in tasks}
+        self._calls = {
+            name: signature
+            for name, signature in signatures.items()
+            if name in called and call_problems(called[name], signature)
+        }
+
+    def _is_unchanged(self, key: Key) -> bool:
+        old, new = self._before.types.get(key), self._types[key]
+        if old is None:
+            return False
+        return not _both_ways(old, new, "") if self._before.is_recovered else old == new
+
+    async def concerns_others(self, client: ApiClient) -> bool:
+        """Reading all versions takes a few calls for each workflow, which most deploys can save."""
+        if self.candidate.current is not None:
+            return bool(self._calls) or any(key in self._before.types or key[0] != "input" for key in self.keys)
+        return any([await stored_event(client, name) for kind, name in self.keys if kind == "event"])
+
+    def against(self, version: InUse) -> Iterator[tuple[Key, Problem]]:
+        """Compares with a version that can still run."""
+        theirs, called = Contract.of(version.spec).types, called_signatures(version.spec)
+        is_own = version.spec.id.name == self.candidate.name
+        shares_task = any(task.name in called for task in self.candidate.tasks)
+        for key in (key for key in self.keys if key in theirs):
+            old, new, place = theirs[key], self._types[key], _place(key)
+            match key[0]:
+                case "event":
+                    found = _both_ways(old, new, place)
+                case "failure" if shares_task:
+                    found = _both_ways(old, new, place)
+                case "form" if is_own or self._had(key, old):  # Unrelated forms may have one name.
+                    found = _both_ways(old, new, place)
+                case "reply" | "workflow event":
+                    found = forward(old, new, place)
+                case "result" if is_own and version.has_root_runs and old.type not in ("none", "any"):
+                    found = forward(old, new, place)
+                case "input" if is_own and version.has_root_runs:
+                    found = _silent(forward(old, new, place))
+                case _:
+                    found = []
+            yield from self._refusal(key, version.subject, found)
+        for name in (name for name in self._calls if name in called):
+            yield from self._refusal(("task", name), version.subject, call_problems(called[name], self._calls[name]))
+        if is_own:
+            yield from self._renames(version, theirs, shares_task)
+
+    def _had(self, key: Key, described: Described) -> bool:
+        return key in self._before.types and not _both_ways(self._before.types[key], described, "")
+
+    def against_current(self, stored_events: Collection[Key]) -> Iterator[tuple[Key, Problem]]:
+        """Compares with the code that clients and workers have until they are deployed too."""
+        if (current := self.candidate.current) is None:
+            return
+        subject = f"programs with the code of {current.id.name} {version_text(current.id)}"
+        called = called_signatures(current)
+        for key in (key for key in self.keys if key in self._before.types):
+            old, new, place = self._before.types[key], self._types[key], _place(key)
+            if key in stored_events:
+                yield from self._refusal(key, "the events that wait for a run", forward(old, new, place))
+            if key[0] == "failure" and any(task.name in called for task in self.candidate.tasks):
+                yield from self._refusal(key, subject, forward(old, new, place))
+            if key[0] != "failure" and not (self.candidate.is_child and key[0] in ("input", "result")):
+                found = forward(old, new, place) if key[0] == "input" else _both_ways(old, new, place)
+                yield from self._refusal(key, subject, _silent(found))
+        for name, signature in self._calls.items():
+            yield from self._refusal(("task", name), subject, _silent(call_problems(called[name], signature)))
+
+    def _renames(
+        self, version: InUse, theirs: Mapping[Key, Described], shares_task: bool
+    ) -> Iterator[tuple[Key, Problem]]:
+        """Forms and failures are found by the names of their classes."""
+        caught = {name for node in nodes_of(version.spec) for edge in node.failure_edges for name in edge.classes}
+        for key in (key for key in theirs if key not in self._types):
+            kind, name = key
+            for new in (new for new in self.candidate.contract.types if new[0] == kind and new not in theirs):
+                if kind == "failure" and shares_task and name in caught:
+                    effect = f"catch {name}, and would not catch {new[1]}. Keep the old class, and subclass it"
+                elif kind == "form" and not _both_ways(theirs[key], self._types[new], ""):
+                    effect = f"ask for {name}, which {new[1]} does not answer. Keep the name of the class"
+                else:
+                    continue
+                text = f"the {kind} {name} seems to be renamed: {version.subject} {effect}, or force the change"
+                yield key, Problem(text)
+
+    def _refusal(self, key: Key, subject: str, found: Sequence[Problem]) -> Iterator[tuple[Key, Problem]]:
+        kind, name = key
+        if found:
+            is_own = kind in ("input", "result")
+            what = f"the {kind} {name}".rstrip() + (f" of {self.candidate.name}" if is_own else "")
+            reasons = "; ".join(dict.fromkeys(each.text for each in found))
+            way_out = _WAYS_OUT.get(kind, f"Give the {kind} a new name")
+            text = f"{what} has changed incompatibly for {subject}: {reasons}. {way_out}, or force the change"
+            yield (what, name), Problem(text, is_silent=bool(_silent(found)))
+
+
+def _place(key: Key) -> str:
+    return "its type" if key[0] in ("input", "result", "form", "reply") else "its content"
+
+
+def _both_ways(old: Described, new: Described, place: str) -> list[Problem]:
+    """The second direction mostly mirrors the reasons of the first."""
+    first, second = forward(old, new, place), backward(old, new, place)
+    return first if _silent(first) else first + second
+
+
+def _silent(found: Sequence[Problem]) -> list[Problem]:
+    return [each for each in found if each.is_silent]
+
+
+def _failures_near(tasks: Sequence[Task[Any]]) -> Mapping[Key, Described]:
+    """Returns the failures that the tasks could raise. Older versions may catch one that the new version ignores."""
+    annotations: dict[Key, Any] = {}
+    for function in filter(inspect.isfunction, (inspect.unwrap(task.function) for task in tasks)):
+        visible = list(function.__globals__.values())
+        with suppress(ValueError):  # A variable of the closure may still be unassigned.
+            visible += [cell.cell_contents for cell in function.__closure__ or ()]
+        for kind in (each for each in visible if type(each) is type and Failure in each.__mro__[1:]):
+            with suppress(NameError):
+                content = hints_of(kind)["content"]
+                DetailedDescriber(with_subclasses=True).annotation(content)
+                annotations["failure", kind.__name__] = content
+    return Contract.declared(annotations).types
+
+
+async def stored_event(client: ApiClient, name: str) -> ExternalEventDef | None:
+    with suppress(NotFound, PermissionDenied):
+        return await client.call("GetExternalEventDef", ExternalEventDefId(name=name), ExternalEventDef)
+    return None
+
+
+async def _has_stored_events(client: ApiClient, key: Key) -> bool:
+    """Whether an event of this name was sent that no run has taken yet."""
+    if key[0] != "event":
+        return False
+    id = ExternalEventDefId(name=key[1])
+    with suppress(InvalidArgument, PermissionDenied):  # The first stands for an event without a definition.
+        by_key = SearchCorrelatedEventRequest(external_event_def_id=id, limit=1)
+        if (await client.call("SearchCorrelatedEvent", by_key, CorrelatedEventIdList)).results:
+            return True
+        by_run = SearchExternalEventRequest(external_event_def_id=id, is_claimed=False, limit=1)
+        return bool((await client.call("SearchExternalEvent", by_run, ExternalEventIdList)).results)
+    return False

@@ -1,0 +1,155 @@
+"""Finds the stored versions of workflows, and those of them that can still run."""
+
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Final
+
+from konik.api.pb.enums_pb2 import HALTED, RUNNING
+from konik.api.pb.expressions_pb2 import TaskNode
+from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
+from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, PutWfSpecRequest
+from konik.api.pb.queries_pb2 import SearchWfRunRequest, SearchWfSpecRequest, WfRunIdList, WfSpecIdList
+from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
+from konik.api.pb.wf_spec_pb2 import Node, WfSpec
+from konik.sdk.client.schedules import list_schedules
+from konik.sdk.client.searches import every_page
+from konik.sdk.errors import NotFound, PermissionDenied
+from konik.sdk.transport.interfaces import ApiClient
+
+COUNTED_RUNS_MAX: Final = 1_000
+
+Spec = PutWfSpecRequest | WfSpec
+
+
+async def versions(client: ApiClient, name: str) -> list[WfSpecId]:
+    """Returns a workflow's versions, oldest first."""
+    return await every_page(client, "SearchWfSpec", SearchWfSpecRequest(name=name), WfSpecIdList)
+
+
+async def latest_version(client: ApiClient, name: str, fingerprint: str = "") -> WfSpec | None:
+    """Returns a workflow's current version, or its latest one with this fingerprint. None if there is none."""
+    with suppress(NotFound):
+        return await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=name, fingerprint=fingerprint), WfSpec)
+    return None
+
+
+async def readable(client: ApiClient, id: WfSpecId) -> WfSpec | None:
+    """Returns a version, or None if it was deleted or the caller may not read it."""
+    with suppress(NotFound, PermissionDenied):
+        return await client.call("GetWfSpec", id, WfSpec)
+    return None
+
+
+async def live_runs(client: ApiClient, name: str, version: WfSpecId | None = None) -> list[WfRunId]:
+    """Returns the running and paused runs of a workflow, or of one version, up to COUNTED_RUNS_MAX."""
+    found = list[WfRunId]()
+    for status in (RUNNING, HALTED):
+        request = SearchWfRunRequest(wf_spec_name=name, status=status, limit=COUNTED_RUNS_MAX)
+        if version is not None:
+            request.wf_spec_major_version, request.wf_spec_revision = version.major_version, version.revision
+        while len(found) < COUNTED_RUNS_MAX:
+            page = await client.call("SearchWfRun", request, WfRunIdList)
+            found += page.results
+            if not page.HasField("bookmark"):
+                break
+            request.bookmark = page.bookmark
+    return found[:COUNTED_RUNS_MAX]
+
+
+@dataclass(frozen=True)
+class InUse:
+    """A version that has live runs, or can get new ones."""
+
+    spec: WfSpec
+    subject: str
+    """Names its runs in a message, such as "live runs of buy 0.3"."""
+    has_root_runs: bool = False
+    """Whether some of its live runs have no parent, so that clients read their inputs and results."""
+
+
+async def in_use(client: ApiClient, replaced: Collection[str]) -> list[InUse]:
+    """Returns the versions that can still run after the workflows `replaced` have got new ones.
+
+    These are the versions that have live runs or a schedule of their own, the current versions of other workflows, and
+    the children of all these. Those that the caller may not read are left out.
+    """
+    by_name: dict[str, list[WfSpecId]] = {}
+    with suppress(PermissionDenied):
+        for id in await every_page(client, "SearchWfSpec", SearchWfSpecRequest(), WfSpecIdList):
+            by_name.setdefault(id.name, []).append(id)
+    pending = list[tuple[WfSpecId, str, bool]]()
+    for name, ids in by_name.items():
+        with suppress(PermissionDenied):
+            for id in ids if await live_runs(client, name) else ():
+                if runs := await live_runs(client, name, id):
+                    pending.append((id, "live", not all(run.HasField("parent_wf_run_id") for run in runs)))
+        if name not in replaced:
+            pending.append((max(ids, key=_number), "new", False))
+    pending += ((id, "scheduled", False) for id in await _pinned_by_schedules(client, by_name))
+    found: dict[str, InUse] = {}
+    for id, adjective, has_root_runs in pending:
+        version = f"{id.name} {version_text(id)}"
+        if version not in found and (spec := await readable(client, id)) is not None:
+            found[version] = InUse(spec, f"{adjective} runs of {version}", has_root_runs)
+            pending += ((child, "child", False) for child in pinned_children(spec))
+    return list(found.values())
+
+
+async def _pinned_by_schedules(client: ApiClient, stored: dict[str, list[WfSpecId]]) -> list[WfSpecId]:
+    with suppress(PermissionDenied):
+        pinned = [each for each in await list_schedules(client) if each.state.HasField("major_version")]
+        started = (started_by(each, stored.get(each.wf_spec_id.name, ())) for each in pinned)
+        return [id for id in started if id is not None]
+    return []
+
+
+def started_by(schedule: ScheduledWfRun, stored: Collection[WfSpecId]) -> WfSpecId | None:
+    """Returns the version that the schedule would start if its workflow had only these."""
+    state = schedule.state
+    fitting = (
+        id
+        for id in stored
+        if all(getattr(id, part) == getattr(state, part) for part in _NUMBER if state.HasField(part))
+    )
+    return max(fitting, key=_number, default=None)
+
+
+_NUMBER: Final = ("major_version", "revision")
+
+
+def _number(id: WfSpecId) -> tuple[int, int]:
+    return id.major_version, id.revision
+
+
+async def callers(client: ApiClient, children: Collection[str]) -> dict[str, list[WfSpecId]]:
+    """Returns, for each workflow outside `children`, the fixed versions of them that its current version starts."""
+    found: dict[str, list[WfSpecId]] = {}
+    every: list[WfSpecId] = await every_page(client, "SearchWfSpec", SearchWfSpecRequest(), WfSpecIdList)
+    for name in sorted({id.name for id in every} - set(children)):
+        spec = await latest_version(client, name)
+        if spec is not None and (ids := [id for id in pinned_children(spec) if id.name in children]):
+            found[name] = ids
+    return found
+
+
+def pinned_children(spec: Spec) -> list[WfSpecId]:
+    """Returns the exact versions of the child workflows that a version starts."""
+    starts = (node.run_child_wf for node in nodes_of(spec) if node.run_child_wf.HasField("revision"))
+    found = {(each.wf_spec_name, each.major_version, each.revision) for each in starts}
+    return [WfSpecId(name=name, major_version=major, revision=revision) for name, major, revision in sorted(found)]
+
+
+def nodes_of(spec: Spec) -> Iterator[Node]:
+    for _, thread in sorted(spec.thread_specs.items()):
+        yield from (node for _, node in sorted(thread.nodes.items()))
+
+
+def task_calls(node: Node) -> list[TaskNode]:
+    """The task of a TASK node, or the reminders of a form."""
+    reminders = [each.task.task for each in node.user_task.actions if each.HasField("task")]
+    return [node.task] if node.HasField("task") else reminders
+
+
+def version_text(id: WfSpecId) -> str:
+    return f"{id.major_version}.{id.revision}"
