@@ -22,6 +22,7 @@ import pytest
 from tests.mutants import (
     core,
     events,
+    deploys,
     gateway,
     merging,
     messages,
@@ -70,6 +71,7 @@ MUTANTS = (
     *placements.MUTANTS,
     *events.MUTANTS,
     *workflows.MUTANTS,
+    *deploys.MUTANTS,
 )
 
 

@@ -1,0 +1,22 @@
+"""The rules by which a deploy keeps the meaning of stored values, one broken in each mutant."""
+
+from tests.mutants.mutant import Mutant
+
+RANDOM = "workflows/test_random_deploys.py::test_an_accepted_deploy_keeps_the_meaning_of_every_value"
+
+MUTANTS = (
+    Mutant(
+        "a deploy keeps the name behind each value of an enum",
+        "konik.sdk.client.deployment.compatibility",
+        """if any(written["names"].get(other) == text for other in found) and read["names"].get(name, text) == text:""",
+        "if found:",
+        RANDOM + "[parameter_type]",
+    ),
+    Mutant(
+        "a deploy keeps the events of new senders readable for live runs",
+        "konik.sdk.client.deployment.meanings",
+        """case "event":\n                    found = _both_ways(old, new, place)""",
+        """case "event":\n                    found = forward(old, new, place)""",
+        RANDOM + "[event]",
+    ),
+)

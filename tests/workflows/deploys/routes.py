@@ -1,0 +1,369 @@
+"""The routes by which a value passes between two releases of a program.
+
+Each route has the source of a workflow around the type `T`, and a script that deploys the new release while the old
+one's values are stored. The script returns a `Crossing` for each direction. Only its own route uses `T` under a name
+that both releases share, so that the check of another route cannot refuse the deploy in its place.
+"""
+
+from collections.abc import Callable
+from contextlib import suppress
+from types import ModuleType
+from typing import NamedTuple
+
+from konik.sdk import DeployError, InvalidArgument, KonikError, from_value, to_value
+from konik.sdk.client.deployment.compatibility import problems
+from konik.sdk.client.deployment.registration import register_served
+from konik.sdk.client.deployment.signatures import Signature
+from konik.sdk.worker.executors import run_blocking
+from konik.testing.client import EngineClient
+from tests.workflows.deploys.edits import BACKWARD, BOTH, FORWARD
+
+COMMON = """
+SEEN = []
+go = Event("go", str)
+
+@task(name="seen-SIDE")
+def seen(value: T) -> None:
+    SEEN.append(value)
+"""
+
+
+class Crossing(NamedTuple):
+    writer: ModuleType
+    reader: ModuleType
+    arrived: list
+    """What has become of each of the writer's `VALUES`."""
+    may_convert: bool = False
+    """Whether the manual lets the type change, as long as the value fits."""
+    may_fail: bool = False
+    """Whether a value may be missing, because its sender gets an error."""
+
+
+class Route(NamedTuple):
+    name: str
+    needs: frozenset
+    source: str
+    play: Callable
+
+    @property
+    def has_workflow(self):
+        return "@workflow" in self.source
+
+
+ROUTES = []
+
+
+def route(needs, source):
+    def register(play):
+        ROUTES.append(Route(play.__name__, needs, COMMON + source, play))
+        return play
+
+    return register
+
+
+def keys(release, prefix=""):
+    return [f"{prefix}{index}" for index in range(len(release.VALUES))]
+
+
+def start_all(cluster, release):
+    return [cluster.start(release.flow, key, value) for key, value in zip(keys(release), release.VALUES, strict=True)]
+
+
+def resume_all(cluster, release):
+    for key in keys(release):
+        cluster.send(release.go, key, "")
+
+
+SIGNATURE = """
+@task
+def take(value: T) -> None: ...
+
+@task
+def make() -> T: ...
+"""
+
+
+def _through_the_codec(task, old, new, writer, reader):
+    """It needs no cluster, so these routes can try many more pairs than the others."""
+    if reasons := problems(Signature.of(getattr(old, task)), Signature.of(getattr(new, task))):
+        raise DeployError("; ".join(reasons))
+    return [Crossing(writer, reader, [from_value(to_value(each, writer.T), reader.T) for each in writer.VALUES])]
+
+
+@route(FORWARD, SIGNATURE)
+def parameter_type(cluster, old, new):
+    return _through_the_codec("take", old, new, writer=old, reader=new)
+
+
+@route(BACKWARD, SIGNATURE)
+def result_type(cluster, old, new):
+    return _through_the_codec("make", old, new, writer=new, reader=old)
+
+
+ARGUMENT = """
+@task
+def take(value: T) -> None:
+    SEEN.append(value)
+
+@workflow
+def flow(key: str, SIDE: T) -> None:
+    go.wait(key)
+    take(SIDE)
+"""
+
+
+@route(FORWARD, ARGUMENT)
+def argument(cluster, old, new):
+    start_all(cluster, old)
+    cluster.deploy(new.flow)
+    resume_all(cluster, old)
+    return [Crossing(old, new, new.SEEN)]
+
+
+@route(FORWARD, ARGUMENT)
+def worker_before_the_deploy(cluster, old, new):
+    start_all(cluster, old)
+    try:
+        run_blocking(register_served(EngineClient(cluster.engine), [new.take]))
+    except InvalidArgument as refusal:  # The cluster refuses a changed struct itself.
+        raise DeployError(refusal.message) from None
+    cluster._worker.serve(new.take)
+    resume_all(cluster, old)
+    return [Crossing(old, new, new.SEEN)]
+
+
+@route(
+    FORWARD,
+    """
+@task
+def take(PARAMETERS) -> None:
+    SEEN.append(T(NAMES))
+
+@workflow
+def flow(key: str, SIDE: T) -> None:
+    go.wait(key)
+    NAMES, = SIDE
+    take(NAMES)
+""",
+)
+def parameters(cluster, old, new):
+    return argument(cluster, old, new)
+
+
+@route(
+    BACKWARD,
+    """
+@task
+def make(key: str) -> T:
+    return VALUES[int(key)]
+
+@workflow
+def flow(key: str) -> None:
+    go.wait(key)
+    seen(make(key))
+""",
+)
+def result(cluster, old, new):
+    for key in keys(old):
+        cluster.start(old.flow, key)
+    cluster.deploy(new.flow)
+    resume_all(cluster, old)
+    return [Crossing(new, old, old.SEEN)]
+
+
+@route(
+    BOTH,
+    """
+class Declined(Failure):
+    content: T
+
+@task
+def fail(key: str) -> None:
+    raise Declined(VALUES[int(key)])
+
+@workflow
+def flow(key: str) -> None:
+    go.wait(key)
+    try:
+        fail(key)
+    except Declined as declined:
+        seen(declined.content)
+""",
+)
+def failure(cluster, old, new):
+    for key in keys(old):
+        cluster.start(old.flow, key)
+    cluster.deploy(new.flow)
+    resume_all(cluster, old)
+    cluster.replace(new.fail, old.fail.function)  # An old worker has the same signature, so it gets these calls too.
+    for key in keys(old):
+        cluster.start(new.flow, key)
+    resume_all(cluster, old)
+    return [Crossing(new, old, old.SEEN), Crossing(old, new, new.SEEN)]
+
+
+EVENT = """
+sent = Event("sent", T)
+
+@workflow
+def flow(key: str) -> None:
+    seen(sent.wait(key))
+"""
+
+
+@route(BOTH, EVENT)
+def event(cluster, old, new):
+    for key in keys(old):
+        cluster.start(old.flow, key)
+    cluster.deploy(new.flow)
+    for writer, prefix in ((new, ""), (old, "new-")):
+        for key, value in zip(keys(writer, prefix), writer.VALUES, strict=True):
+            if prefix:
+                cluster.start(new.flow, key)
+            cluster.send(writer.sent, key, value)
+    return [Crossing(new, old, old.SEEN), Crossing(old, new, new.SEEN)]
+
+
+@route(FORWARD, EVENT)
+def stored_event(cluster, old, new):
+    for key, value in zip(keys(old), old.VALUES, strict=True):
+        cluster.send(old.sent, key, value)
+    cluster.deploy(new.flow)
+    for key in keys(old):
+        cluster.start(new.flow, key)
+    return [Crossing(old, new, new.SEEN)]
+
+
+@route(
+    BOTH,
+    """
+told = Request("told", T)
+
+@workflow
+def flow() -> None:
+    @interrupt(told)
+    def listen(value: T) -> None:
+        seen(value)
+
+    go.wait("never")
+""",
+)
+def request(cluster, old, new):
+    before = cluster.start(old.flow)
+    cluster.deploy(new.flow)
+    for writer, run in ((new, before), (old, cluster.start(new.flow))):
+        for value in writer.VALUES:
+            cluster.request(run, writer.told, value)
+    return [Crossing(new, old, old.SEEN), Crossing(old, new, new.SEEN)]
+
+
+@route(
+    FORWARD,
+    """
+asked = Request("asked", str, reply=T)
+
+@workflow
+def flow(key: str, SIDE: T) -> None:
+    @interrupt(asked)
+    def answer(question: str) -> T:
+        return SIDE
+
+    go.wait(key)
+""",
+)
+def reply(cluster, old, new):
+    runs = start_all(cluster, old)
+    cluster.deploy(new.flow)
+    return [Crossing(old, new, [cluster.request(run, new.asked, "") for run in runs])]
+
+
+@route(
+    BOTH,
+    """
+@workflow
+def flow() -> None:
+    seen(ask(T, group="clerks"))
+""",
+)
+def form(cluster, old, new):
+    for _ in old.VALUES:
+        cluster.start(old.flow)
+    cluster.deploy(new.flow)
+    if old.T.__name__ != new.T.__name__:  # It is another form, and the old class answers the open ones.
+        return []
+    for value in new.VALUES:
+        cluster.answer(value)
+    for value in old.VALUES:
+        cluster.start(new.flow)
+        cluster.answer(value)
+    return [Crossing(new, old, old.SEEN), Crossing(old, new, new.SEEN)]
+
+
+INPUT = """
+@workflow
+def flow(key: str, value: T) -> None:
+    seen(value)
+"""
+
+
+@route(FORWARD, INPUT)
+def schedule(cluster, old, new):
+    daily = [cluster.start(old.flow.every("0 8 * * *"), *each) for each in zip(keys(old), old.VALUES, strict=True)]
+    cluster.deploy(new.flow)
+    for each in daily:
+        each.trigger()
+    for key, value in zip(keys(old), new.SEEN, strict=False):
+        cluster.start(new.flow.every("0 8 * * *"), key, value)
+    assert len(cluster.schedules()) == len(daily), "the same call has made a second schedule"
+    return [Crossing(old, new, new.SEEN, may_convert=True)]
+
+
+@route(BACKWARD, INPUT)
+def schedule_after_a_rollback(cluster, old, new):
+    cluster.deploy(new.flow, force=True)
+    daily = [cluster.start(new.flow.every("0 8 * * *"), *each) for each in zip(keys(new), new.VALUES, strict=True)]
+    cluster.rollback(new.flow)
+    for each in daily:
+        each.trigger()
+    return [Crossing(new, old, old.SEEN)]
+
+
+@route(FORWARD, INPUT)
+def start_by_an_old_client(cluster, old, new):
+    cluster.deploy(new.flow)
+    with suppress(KonikError):
+        cluster.start(old.flow, "", old.VALUES[0])
+    return [Crossing(old, new, new.SEEN, may_convert=True, may_fail=True)]
+
+
+@route(
+    FORWARD,
+    """
+@workflow
+def flow(key: str, SIDE: T) -> T:
+    go.wait(key)
+    return SIDE
+""",
+)
+def outcome(cluster, old, new):
+    runs = start_all(cluster, old)
+    cluster.deploy(new.flow)
+    resume_all(cluster, old)
+    return [Crossing(old, new, [cluster.run(new.flow, run.id.id).result for run in runs])]
+
+
+@route(
+    FORWARD,
+    """
+published = WorkflowEvent("published", T)
+
+@workflow
+def flow(key: str, SIDE: T) -> None:
+    published.throw(SIDE)
+    go.wait(key)
+""",
+)
+def published_event(cluster, old, new):
+    runs = start_all(cluster, old)
+    cluster.deploy(new.flow)
+    return [Crossing(old, new, [run.events(new.published)[0].content for run in runs])]
