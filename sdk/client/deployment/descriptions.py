@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Final, NotRequired, Self, TypedDict
 
-from konik.sdk.values.annotations import PORTABLE, constraints_of, is_alias
+from konik.sdk.values.annotations import PORTABLE, constraints_of, is_alias, unportable_constraints
 from konik.sdk.values.codec.choices import Choice, Enumeration, has_missing_hook
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
@@ -26,11 +26,12 @@ from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson
 from konik.sdk.values.codec.wrappers import Converted
 from konik.sdk.values.narrowing import is_list, is_plain_dict
-from konik.sdk.values.records import STRUCTS
+from konik.sdk.values.records import STRUCTS, validation_of
 
 UTF8_BYTES: Final = "utf-8 bytes"
 UNKNOWN: Final = "unknown"
 
+_CHECKED_CLASSES: Final = ("Str", "Date", "Datetime")
 _MSGSPEC_CONSTRAINTS: Final = ("gt", "ge", "lt", "le", "multiple_of", "pattern", "min_length", "max_length", "tz")
 
 
@@ -234,7 +235,7 @@ class DetailedDescriber(Describer):
         super()._fill(record, shape)
         record["name"] = shape.kind.__name__
         for member, slot in zip(record["fields"], shape.slots.values(), strict=True):
-            member["attribute"], member["constraints"] = slot.field.name, _constraints(slot)
+            member["attribute"], member["constraints"] = slot.field.name, _constraints(slot, shape.kind)
         if self._with_subclasses:
             record["subclasses"] = dict(self._subclasses(shape))
 
@@ -249,8 +250,12 @@ class DetailedDescriber(Describer):
                 yield name, self._class(subclass)
 
 
-def _constraints(slot: Slot) -> dict[str, Any]:
+def _constraints(slot: Slot, owner: type) -> dict[str, Any]:
     found: dict[str, Any] = {}
+    if (validation := validation_of(owner)) is not None:
+        found |= constraints_of(_notes(validation.fields[slot.field.name].type, ()))
+    if slot.shape.dialect is Dialect.PYDANTIC:  # Such as EmailStr and AwareDatetime, which travel as a plainer type.
+        found |= {name: True for name in unportable_constraints(slot.field.type) if name.endswith(_CHECKED_CLASSES)}
     for note in _notes(slot.field.type, ()):
         if slot.shape.dialect is Dialect.PYDANTIC:
             found |= {name: bound for name, bound in constraints_of([note]).items() if name not in PORTABLE}

@@ -2,11 +2,12 @@
 
 import enum
 from dataclasses import dataclass, make_dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Annotated, Any, Literal, NamedTuple, NotRequired, TypedDict
 
 import pytest
-from pydantic import BaseModel, Field
+from pydantic import AwareDatetime, BaseModel, Field, create_model
+from pydantic.dataclasses import dataclass as validated
 
 from konik.sdk import TaskContext, task
 from konik.sdk.client.deployment.compatibility import problems
@@ -71,6 +72,8 @@ WIDER = [
     (order(("cents", int)), order(("cents", float))),
     (list[order(("size", Two))], list[order(("size", Three))]),
     (model(le=5), model(le=10)),
+    (create_model("Order", due=(AwareDatetime, ...)), create_model("Order", due=(datetime, ...))),
+    (validated(order(("count", Annotated[int, Field(le=5)]))), validated(order(("count", int)))),
 ]
 
 
