@@ -189,7 +189,28 @@ def _await_report(attempt: Coroutine[Any, Any, ReportTaskRun], is_async: bool) -
     if is_async:
         with ThreadPoolExecutor(1) as thread:
             return thread.submit(asyncio.run, attempt).result()
-    return outside_event_loop(lambda: run_blocking(attempt))
+    with _hidden_event_loop():
+        return run_blocking(attempt)
+
+
+@contextmanager
+def _hidden_event_loop() -> Generator[None]:
+    """Lets a plain task call `asyncio.run`, as on a worker.
+
+    It stays in the test's thread, because objects such as a sqlite3 connection belong to the thread that made them.
+    """
+    loop = asyncio._get_running_loop()
+    current = loop and asyncio.current_task(loop)
+    if loop is None or current is None:
+        yield
+        return
+    asyncio._leave_task(loop, current)
+    asyncio._set_running_loop(None)
+    try:
+        yield
+    finally:
+        asyncio._set_running_loop(loop)
+        asyncio._enter_task(loop, current)
 
 
 def outside_event_loop(function: Callable[[], T]) -> T:

@@ -37,7 +37,7 @@ class Rehearsal:
     events: dict[str, list[Any]] = field(default_factory=dict)
     """The contents that are still to arrive, by the name of the event or form."""
     calls: list[tuple[Any, ...]] = field(default_factory=list)
-    """The tasks that have run, each with its name and its arguments."""
+    """The tasks that have run, each with its name and its arguments in the order of its parameters."""
     thrown: list[tuple[str, Any]] = field(default_factory=list)
     """The events that were thrown, each with its name and its content."""
     replies: list[tuple[str, Any]] = field(default_factory=list)
@@ -316,7 +316,9 @@ def as_step(name: str, function: Callable[..., Any], policy: RetryPolicy) -> Cal
         return function
 
     def copied(args: Any, kwargs: Any) -> Any:
-        (_rehearsal.get() or Rehearsal()).calls.append((name, *copy.deepcopy((*args, *kwargs.values()))))
+        parameters = inspect.signature(function).parameters if kwargs else ()
+        named = [kwargs[each] for each in parameters if each in kwargs]
+        (_rehearsal.get() or Rehearsal()).calls.append((name, *copy.deepcopy((*args, *named))))
         return copy.deepcopy((args, kwargs))
 
     @functools.wraps(function)

@@ -62,9 +62,4 @@ def outcomes_for_each(source, argument_lists):
                 expected = plain.flow(*eval(arguments, vars(plain)))
             except Exception as error:
                 expected = type(error).__name__
-        yield (found, _calls(cluster.calls)), (expected, _calls(local.calls))
-
-
-def _calls(calls):
-    """A local call lists keyword arguments in the order in which they were written."""
-    return [(name, sorted(map(repr, arguments))) for name, *arguments in calls]
+        yield (found, repr(cluster.calls)), (expected, repr(local.calls))
