@@ -16,6 +16,7 @@ from decimal import Decimal
 from typing import Any, NamedTuple
 
 from konik.sdk.compiler.module import is_by_user, own_members
+from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.types import is_immutable
 from konik.sdk.compiler.uses import COMPARISON, Operation, classes_in
 from konik.sdk.values import schema
@@ -286,6 +287,8 @@ def _method_differences(kind: Any) -> Iterator[Difference]:
     ):
         causes["__hash__"] = Operation.HASH
     yield from (Difference(operations, f"the {name} of {kind.__name__}") for name, operations in causes.items())
+    if inspect.isabstract(kind):
+        yield Difference(Operation.CONSTRUCTION, f"the abstract methods of {kind.__name__}")
     if metaclass_method(kind, "__call__") is not None:
         yield Difference(BUILDING, f"the __call__ of {type(kind).__name__}")
     for base in kind.__mro__:
@@ -345,7 +348,7 @@ def _inherited(kind: Any) -> Iterator[Difference]:
         and not hasattr(kind, "__pydantic_validator__")
         and kind.__init__ is not object.__init__
     ):
-        for name in sorted(inspect.signature(kind).parameters.keys() - arguments):
+        for name in sorted(signature_of(kind).parameters.keys() - arguments):
             yield Difference(Operation.REPLACEMENT, f"the InitVar {kind.__name__}.{name}")
 
 

@@ -6,9 +6,9 @@ import json
 import traceback
 import typing
 from collections import defaultdict
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from pathlib import PurePath
 from types import FunctionType, NoneType
@@ -70,6 +70,8 @@ class Compiled:
 
     `request` has the newest language version. Its programs are valid in every version that has these features.
     """
+    uncorrected: "Compiled | None" = None
+    """The workflow for a cluster with the first language version, if its `needs` only correct results of that one."""
 
 
 def compiled(
@@ -86,7 +88,12 @@ def compiled(
     source = source_of(typing.cast(FunctionType, function))
     try:
         with compiling(function):
-            return compile_source(name, source, deadline, searchable)
+            result = compile_source(name, source, deadline, searchable)
+            with suppress(WorkflowError):
+                older = compile_source(name, source, deadline, searchable, is_corrected=False) if result.needs else None
+                if older is not None and not older.needs:
+                    return replace(result, uncorrected=older)
+            return result
     except WorkflowError:
         raise
     except Crash as crash:
@@ -103,12 +110,21 @@ def _crashed(error: BaseException | None) -> str:
 
 
 def compile_source(
-    name: str, source: Source, deadline: timedelta | None = None, searchable: Sequence[str] | None = None
+    name: str,
+    source: Source,
+    deadline: timedelta | None = None,
+    searchable: Sequence[str] | None = None,
+    *,
+    is_corrected: bool = True,
 ) -> Compiled:
     """Like `compiled`, but it lets an unexpected exception through."""
-    to, inputs = _with_identities(source, deadline, Module)
-    if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
-        to, inputs = _with_identities(source, deadline, lambda: Module(ambiguous))
+    ambiguous = frozenset[str]()
+    if is_corrected:
+        to, inputs = _with_identities(source, deadline, ambiguous)
+        if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
+            to, inputs = _with_identities(source, deadline, ambiguous)
+    else:
+        to, inputs = _translate(source, deadline, Module(is_corrected=False))
     has_masked_content = any(
         map(holds_mask, [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)])
     )
@@ -154,22 +170,20 @@ def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str]
 Translation = tuple[Translator, dict[Variable, inspect.Parameter]]
 
 
-def _with_identities(source: Source, deadline: timedelta | None, new_module: Callable[[], Module]) -> Translation:
-    to, inputs = _translate(source, deadline, new_module())
+def _with_identities(source: Source, deadline: timedelta | None, qualified: frozenset[str]) -> Translation:
+    to, inputs = _translate(source, deadline, Module(qualified))
     if changed := (identities := Identities(to, inputs)).changed():
         # The first translation has read these objects as constants. It is kept if the workflow needs one of them at
         # compile time, and no name leads a change to it.
         with suppress(*([] if identities.changed(by_name=True) else [WorkflowSyntaxError])):
-            to, inputs = _translate(source, deadline, new_module(), changed)
+            to, inputs = _translate(source, deadline, Module(qualified, changed))
             identities = Identities(to, inputs)
     if identities.is_noticed() or changed:
         identities.share()
     return to, inputs
 
 
-def _translate(
-    source: Source, deadline: timedelta | None, module: Module, changing: Container[int] = ()
-) -> Translation:
+def _translate(source: Source, deadline: timedelta | None, module: Module) -> Translation:
     tree, hints = source.tree, _annotations(source)
     thread, body = ir.Thread(ENTRYPOINT), ir.Inlined()
     returns = hints.get("return")
@@ -178,7 +192,6 @@ def _translate(
     context = Context(scope, thread, thread.body, (Activation(tree, body, result, returns),))
     to = Translator(source.function, context, module)
     to.threads.append(thread)
-    to.changing = changing
     inputs = {scope.variable(name): each for name, each in inspect.signature(source.function).parameters.items()}
     for variable in inputs:
         to.check_round_trip(hints[variable.name], parameter_at(tree, variable.name))
@@ -268,7 +281,7 @@ class Assembler:
         module = self._to.module
         parts = {"classes": module.classes, "functions": module.functions, "variables": types, "inputs": list(types)}
         request.module = self._json(parts, [])
-        if context := self._decimal_context():
+        if module.is_corrected and (context := self._decimal_context()):
             request.module = self._json(parts | context, [])
         return request
 

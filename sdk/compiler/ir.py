@@ -212,9 +212,9 @@ def is_lambda(code: Code) -> bool:
 class Constant(list[Any]):
     """An expression that gives a collection or record of the user's module. `identity.py` decides if as a copy."""
 
-    def __init__(self, code: Code, value: object) -> None:
+    def __init__(self, code: Code, value: object, may_change: bool) -> None:
         super().__init__(code)
-        self.value = value
+        self.value, self.may_change = value, may_change
 
 
 def fresh(code: Code, kept: Container[int] = ()) -> Code:

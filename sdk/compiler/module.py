@@ -4,7 +4,7 @@ import enum
 import inspect
 import math
 from collections import Counter, defaultdict
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Container, Hashable, Iterator
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import MappingProxyType, ModuleType
@@ -42,7 +42,13 @@ class NotData(Exception):
 class Module:
     """What becomes `WfSpec.module`."""
 
-    def __init__(self, qualified: frozenset[str] = frozenset()) -> None:
+    def __init__(
+        self, qualified: frozenset[str] = frozenset(), changing: Container[int] = (), *, is_corrected: bool = True
+    ) -> None:
+        self.is_corrected = is_corrected
+        """Whether it may use the corrections of language version 3, which the first one cannot run."""
+        self.changing = changing
+        """The `id` of each object of the user's module that the workflow may change. Only a run can read it."""
         self._qualified = qualified
         """The paths of the exception classes that cannot have their plain names."""
         self.exception_names: dict[str, str] = {}
@@ -97,7 +103,7 @@ class Module:
     def constant(self, value: Any) -> Code:
         """An expression that gives an equal value. Raises NotData."""
         code = self._built(value)
-        return code if isinstance(value, IMMUTABLE) else Constant(code, value)
+        return code if isinstance(value, IMMUTABLE) else Constant(code, value, id(value) in self.changing)
 
     def _built(self, value: Any) -> Code:
         kind = type(cast(object, value))
@@ -161,7 +167,7 @@ class Module:
             raise NotData(f"this {kind.__name__}, which only pydantic can write")
         has_place_for_mark = shape.form == "object" and kind not in STRUCTS
         is_final = record.validator is not None and has_place_for_mark and shape.would_change(value)
-        if is_final or (is_model and (record.validator is not None or not _is_valid(value))):
+        if is_final or (is_model and (record.validator is not None or (self.is_corrected and not _is_valid(value)))):
             return ["restore", id, fields, is_final]
         return ["new", id, fields]
 

@@ -6,8 +6,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from konik.sdk.compiler.ir import Code, Thread, Variable
-from konik.sdk.compiler.source import Definition, Source
+from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.types import Annotation
+from konik.sdk.language.source_files import Definition
 
 
 @dataclass(frozen=True)

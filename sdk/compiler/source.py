@@ -10,14 +10,12 @@ import inspect
 import json
 import sys
 import textwrap
-import warnings
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date, time, timedelta
 from decimal import Decimal
-from functools import lru_cache
 from pathlib import PurePath
 from types import FunctionType
 from typing import Any, cast
@@ -25,10 +23,8 @@ from typing import Any, cast
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import SourceText
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
-from konik.sdk.language.source_files import lines_of
+from konik.sdk.language.source_files import Definition, definitions_of
 from konik.sdk.values.narrowing import is_plain_dict
-
-Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
 
 
 @dataclass(frozen=True)
@@ -59,8 +55,7 @@ def source_of(function: FunctionType) -> Source:
     name, code = function.__name__, function.__code__
     if hasattr(function, "__wrapped__"):
         raise WorkflowError(f"{name} has a decorator, which the cluster cannot run. Remove it, or call it in a @task")
-    lines = lines_of(function)
-    found = _definitions(lines).get((code.co_firstlineno, code.co_name), [])
+    lines, found = definitions_of(function)
     if len(found) != 1:
         raise WorkflowError(f"{name} has no source that can be read. Define it with `def`, in a file")
     outside = {**vars(builtins), **function.__globals__}
@@ -68,20 +63,6 @@ def source_of(function: FunctionType) -> Source:
         with suppress(ValueError):  # the enclosing function has not assigned it yet
             outside[free] = cell.cell_contents
     return Source(function, code.co_filename, lines, found[0], outside)
-
-
-@lru_cache(maxsize=64)
-def _definitions(lines: tuple[str, ...]) -> dict[tuple[int, str], list[Definition]]:
-    """The functions of a file by first line and name. The first line is that of the first decorator."""
-    found = defaultdict[tuple[int, str], list[Definition]](list)
-    with warnings.catch_warnings(action="ignore"):  # The import has shown them.
-        tree = ast.parse("".join(lines))
-    for each in ast.walk(tree):
-        if isinstance(each, ast.Lambda):
-            found[each.lineno, "<lambda>"].append(each)
-        elif isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef):
-            found[min(node.lineno for node in (each, *each.decorator_list)), each.name].append(each)
-    return found
 
 
 def signature_of(function: Callable[..., Any]) -> inspect.Signature:

@@ -9,7 +9,7 @@ first result in a temporary, and gives an expression over the results.
 
 import ast
 from collections import Counter
-from collections.abc import Callable, Container, Generator, Sequence
+from collections.abc import Callable, Generator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import singledispatch
@@ -25,12 +25,13 @@ from konik.sdk.compiler.ir import Block, Code, Thread, Variable
 from konik.sdk.compiler.masking import Masking
 from konik.sdk.compiler.module import Module, NotData
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
-from konik.sdk.compiler.source import Definition, Source, heading_of
+from konik.sdk.compiler.source import Source, heading_of
 from konik.sdk.compiler.types import Annotation, class_of, conflicts, is_immutable, named
 from konik.sdk.compiler.uses import Operation, Use
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Callee
+from konik.sdk.language.source_files import Definition
 from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema
 from konik.sdk.values.records import UnreadableAnnotation
@@ -153,8 +154,6 @@ class Translator:
     uses: list[Use] = field(default_factory=list)
     arrivals: list[Annotation] = field(default_factory=list)
     """The types of the inputs, and of the outputs of steps."""
-    changing: Container[int] = ()
-    """The `id` of each object of the module that the workflow may change. It cannot be read at compile time."""
     unvalidated: list[type] = field(default_factory=list)
     """The class of each argument that a worker validates."""
     tested: dict[str, type] = field(default_factory=dict)
@@ -258,7 +257,8 @@ class Translator:
 
     def known(self, value: object) -> Operand:
         """The operand for an object that the compiler has read from the module."""
-        return Computed(self.module.constant(value), type(value)) if id(value) in self.changing else Known(value)
+        may_change = id(value) in self.module.changing
+        return Computed(self.module.constant(value), type(value)) if may_change else Known(value)
 
     def use(
         self,
@@ -267,9 +267,11 @@ class Translator:
         *types: Annotation,
         operands: Sequence[Code] = (),
         keywords: Sequence[str] = (),
+        is_logged: bool = False,
     ) -> None:
         """Records an operation whose result depends on the classes of its values."""
-        self.uses.append(Use(operation, types, node, self.context.scope.source, tuple(operands), tuple(keywords)))
+        source = self.context.scope.source
+        self.uses.append(Use(operation, types, node, source, tuple(operands), tuple(keywords), is_logged))
 
     def may_mutate(self, block: Block) -> bool:
         """Whether an object can change while these statements run. An interrupt handler can run at any step."""

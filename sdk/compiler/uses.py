@@ -57,6 +57,8 @@ class Use(NamedTuple):
     operands: tuple[Code, ...] = ()
     """Of a comparison or a lookup: the two values that meet."""
     keywords: tuple[str, ...] = ()
+    is_logged: bool = False
+    """Its result only goes into a log line, so a difference from Python changes nothing else."""
 
     def reach(self, kind: type) -> Reach:
         return max((reach_of(each, kind, self.operation) for each in self.types), default=Reach.NEVER)

@@ -17,7 +17,10 @@ RAISED_BY_CLUSTER: Final = {
     """.split(),
     "dataclasses": ["FrozenInstanceError"],
     "attr": ["FrozenInstanceError"],
-    "decimal": ["DecimalException", "DivisionByZero", "InvalidOperation", "Overflow"],
+    "decimal": """
+        Clamped DecimalException DivisionByZero FloatOperation Inexact InvalidOperation Overflow Rounded Subnormal
+        Underflow
+    """.split(),
     "json": ["JSONDecodeError"],
     "konik": """
         Aborted DeadlineReached Failure KonikError LimitExceeded NotInTime TaskException TaskFailed Terminated

@@ -14,6 +14,7 @@ import traceback
 import warnings
 from collections import defaultdict, deque
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import lru_cache
 from importlib.machinery import SourceFileLoader
 from types import CodeType, FunctionType
@@ -24,6 +25,9 @@ from konik.sdk.errors import WorkflowError
 
 _TEXTS_PER_FILE_MAX: Final = 8
 _STARTED_NS: Final = time.time_ns()
+
+
+Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
 
 
 class SourceLost(WorkflowError):
@@ -41,17 +45,35 @@ _remembered = defaultdict[str, deque[_Text]](lambda: deque(maxlen=_TEXTS_PER_FIL
 
 
 def remember(function: FunctionType) -> None:
-    """Keeps the current text of the function's file, for `lines_of`."""
+    """Keeps the current text of the function's file, for `definitions_of`."""
     texts, text = _remembered[function.__code__.co_filename], _read(function)
     if text.lines and (not texts or texts[0] != text):
         texts.appendleft(text)
 
 
-def lines_of(function: FunctionType) -> tuple[str, ...]:
-    """Returns the lines of the function's file as Python has loaded it, or none if it has no source.
+def definitions_of(function: FunctionType) -> tuple[tuple[str, ...], list[Definition]]:
+    """Returns the lines of the function's file as Python has loaded it, and the definitions that can be the function.
 
-    Raises SourceLost if the file has changed and the earlier text is gone.
+    Both are empty if it has no source. Raises SourceLost if the file has changed and the earlier text is gone.
     """
+    lines, code = _lines_of(function), function.__code__
+    return lines, _definitions(lines).get((code.co_firstlineno, code.co_name), [])
+
+
+@lru_cache(maxsize=64)
+def _definitions(lines: tuple[str, ...]) -> dict[tuple[int, str], list[Definition]]:
+    """The functions of a file by first line and name. The first line is that of the first decorator."""
+    found = defaultdict[tuple[int, str], list[Definition]](list)
+    with suppress(SyntaxError), warnings.catch_warnings(action="ignore"):  # The import has shown the warnings.
+        for each in ast.walk(ast.parse("".join(lines))):
+            if isinstance(each, ast.Lambda):
+                found[each.lineno, "<lambda>"].append(each)
+            elif isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef):
+                found[min(part.lineno for part in (each, *each.decorator_list)), each.name].append(each)
+    return found
+
+
+def _lines_of(function: FunctionType) -> tuple[str, ...]:
     code, texts = function.__code__, list[_Text]()
     for text in _candidates(function):
         if _defines(text.lines, code):

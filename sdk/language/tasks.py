@@ -17,7 +17,7 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.values_pb2 import ReturnType
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
-from konik.sdk.language import rehearsal
+from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.retries import ExceptionClasses, Retries, RetryPolicy
 from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name
@@ -91,6 +91,8 @@ class Task(Generic[Function]):
         checked: Any = _checked(function, name)
         functools.update_wrapper(typing.cast(Any, self), checked)  # for `help` and `inspect.signature`
         self.function = checked
+        if inspect.isfunction(written := inspect.unwrap(getattr(checked, "__func__", checked))):
+            source_files.remember(written)  # A registration reads its body, to tell whether it is a stub.
         self.name = name or self.function.__name__.replace("_", "-").strip("-")
         if not is_a_name(self.name):
             raise TaskSignatureError(

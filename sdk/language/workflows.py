@@ -95,8 +95,9 @@ class WorkflowFunction(Callee, Generic[P, R]):
         is_own = threading.get_ident() == self._defining_thread
         with decimal.localcontext(decimal.getcontext() if is_own else self._decimal_context):
             result = compiled(self.name, self.function, self.deadline, searchable=self.searchable)
-        if self._retention is not None:
-            result.request.retention_policy.CopyFrom(self._retention)
+        for each in (result, result.uncorrected):
+            if each is not None and self._retention is not None:
+                each.request.retention_policy.CopyFrom(self._retention)
         return result
 
     @property
@@ -114,8 +115,8 @@ class WorkflowFunction(Callee, Generic[P, R]):
 
         New code becomes the current version. Code that the cluster already has changes nothing, so a process can call
         this at every start without reverting a deploy or a rollback. Raises AlreadyExists for an incompatible change
-        of a task, DeployError for a changed type that would misread values, and WorkflowError for workflows that call
-        each other or that the cluster is too old for.
+        of a task, DeployError for a changed type that would misread stored values, and WorkflowError for workflows
+        that call each other or that the cluster is too old for.
         """
         # Imported late, because it imports gRPC.
         from konik.sdk.client.deployment.registration import register_workflows

@@ -94,6 +94,16 @@ def test_a_child_with_an_unreadable_annotation_is_refused_itself():
     assert "def child" in refusal.value.text
 
 
+def test_a_type_whose_description_explodes_is_refused():
+    fields = "".join(f"  f{n}: 'T{n} | None'\n" for n in range(12))
+    classes = "".join(f"class T{n}(TypedDict):\n{fields}" for n in range(12))
+    flow = "@workflow\ndef flow(n: T0) -> None: ..."
+    with pytest.raises(WorkflowSyntaxError, match="the type is too large for a workflow"):
+        load(
+            f"from typing import TypedDict\nfrom konik.sdk import workflow\n{classes}{flow}", "any_source"
+        ).flow.compile()
+
+
 def test_a_bug_of_the_compiler_is_a_refusal_for_users_and_a_crash_for_the_survey(monkeypatch):
     monkeypatch.setattr(built_ins, "call_built_in", lambda *_: 1 / 0)
     flow = flow_of("return abs(n)")

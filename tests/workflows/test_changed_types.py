@@ -98,10 +98,69 @@ def test_members_that_only_exchange_their_names_stop_a_worker_and_get_a_revision
     old, new = load(SETTLE), load(SETTLE, EXCHANGED)
     cluster = Cluster(old.settle)
     client = EngineClient(cluster.engine)
+    cluster.start(old.settle)
     with pytest.raises(AlreadyExists, match=r"Action\.REFUND would arrive as Action\.KEEP"):
         run_blocking(register_served(client, [new.apply]))
     cluster.deploy(new.settle, force=True)
     assert [run_blocking(register_served(client, [each.apply])) for each in (old, new)] == [[1], [2]]
+
+
+def restart(cluster, workflow, as_worker):
+    client = EngineClient(cluster.engine)
+    run_blocking(register_served(client, workflow.tasks) if as_worker else workflow.register(client))
+
+
+@by_release
+@pytest.mark.parametrize("as_worker", [False, True], ids=["register", "worker"])
+@pytest.mark.parametrize("pair", [INSERTED, ("lat: float\n    lon", "lon: float\n    lat")], ids=["enum", "tuple"])
+def test_a_restart_with_another_meaning_raises_only_while_runs_call_the_task(
+    load, make_cluster, as_worker, pair, caplog
+):
+    old, new = load(SETTLE), load(SETTLE, pair)
+    cluster = make_cluster(old.settle)
+    run = cluster.start(old.settle)
+    with pytest.raises((AlreadyExists, DeployError), match="the task apply has changed incompatibly"):
+        restart(cluster, new.settle, as_worker)
+    cluster.terminate(run)
+    restart(cluster, new.settle, as_worker)
+    assert revisions(cluster) == 2 and "`konik deploy` would refuse this code: the task apply" in caplog.text
+
+
+def test_a_schedule_keeps_a_worker_from_misreading_its_next_run(load):
+    old, new = load(SETTLE), load(SETTLE, INSERTED)
+    cluster = Cluster(old.settle)
+    cluster.start(old.settle.every(DAILY))
+    with pytest.raises(AlreadyExists, match=r"Action\.REFUND would arrive as Action\.DELETE"):
+        restart(cluster, new.settle, as_worker=True)
+    restart(cluster, new.settle, as_worker=False)
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [("Decimal", "Any"), ("Annotated[str, Field()]", "Annotated[str, Field(pattern='.')]")],
+    ids=["any", "constraint"],
+)
+def test_a_worker_starts_with_a_type_that_may_still_take_the_values_of_live_runs(load, before, after):
+    program = """
+from decimal import Decimal
+from typing import Any
+from pydantic import BaseModel, Field
+
+class Bill(BaseModel):
+    total: TYPE
+
+@task
+def pay(bill: Bill) -> None: ...
+
+@workflow
+def buy(bill: Bill) -> None:
+    go.wait("o-1")
+    pay(bill)
+"""
+    old, new = (load(program, ("TYPE", each)) for each in (before, after))
+    cluster = Cluster(old.buy)
+    cluster.start(old.buy, old.Bill(total="5"))
+    assert run_blocking(register_served(EngineClient(cluster.engine), [new.pay])) == [2]
 
 
 def test_unchanged_code_keeps_the_revision_that_release_0_2_gave_it(load):
@@ -266,6 +325,12 @@ def test_register_refuses_only_what_would_be_misread(load, caplog):
         run_blocking(load(DECIDE, INSERTED).decide.register(EngineClient(cluster.engine)))
     assert run_blocking(load(DECIDE, APPENDED).decide.register(EngineClient(cluster.engine))).id.revision == 1
     assert "`konik deploy` would refuse this code: the event decided" in caplog.text
+
+
+def test_workflows_without_runs_register_a_changed_event_one_by_one(load):
+    cluster = Cluster(load(DECIDE).decide, load(AUDIT).audit)
+    for each in (load(DECIDE, INSERTED).decide, load(AUDIT, INSERTED).audit):
+        assert run_blocking(each.register(EngineClient(cluster.engine))).id.revision == 1
 
 
 def test_a_rollback_does_not_misread_the_events_that_wait(load):

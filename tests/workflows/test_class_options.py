@@ -251,6 +251,7 @@ FOLLOWED = [
     ("@attrs.define\nclass Job:\n  n: int\n  log: list = attrs.field(init=False, factory=list)", "one = Job(n)\none.log.append(1)\nreturn repr(attrs.evolve(one))"),
     (CLASSES["eq key"][0] + "\n@dataclass\nclass Cart:\n  items: list[K]\n  def add(self, item): self.items.append(item)", "cart, table = Cart([]), {}\ncart.add(K(text))\ntable.update((each.a, each) for each in cart.items)\nreturn list(table)"),
     (attrs_class("repr=False", body="def __str__(self): return self.a"), "return f'{K(text)}'"),
+    (CLASSES["repr function with a pattern"][0] + "\nimport logging", "logging.info('%s', K(text))\nreturn n"),
     (TOTAL, "return repr(dataclasses.replace(Sum(n), n=5))"),
     (UNSET, "job = Job(n)\njob.log = 2\nreturn repr(job)"),
     (ALIASED, "return [In(count=n).n, In(size=n).n, Out(it=In(size=n)).it.n]"),
@@ -275,6 +276,7 @@ FOLLOWED = [
 REFUSED = [
     (JOB, "return dataclasses.replace(Job(n), tries=n).n", "`init` of Job.tries"),
     ("@attrs.define\nclass Job:\n  _n: int", "return attrs.evolve(Job(n), n=2)._n", "`alias` of Job._n"),
+    ("import abc\n@dataclass\nclass Base(abc.ABC):\n  n: int\n  @abc.abstractmethod\n  def run(self): ...", "return Base(n).n", "the abstract methods of Base"),
     (UNSET, "return Job(n).log", "nothing assigns Job.log"),
     (ALIASED, "return In(n=n).n", "no argument 'n'. It takes count, size"),
     (ALIASED, "return In(count=n, size=n).n", "under two of its names"),

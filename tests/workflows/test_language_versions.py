@@ -1,6 +1,7 @@
 """Deploys, restarts, rollbacks and migrations across the upgrade that activates language version 3."""
 
 import copy
+import decimal
 from dataclasses import dataclass
 from datetime import timedelta
 
@@ -20,7 +21,7 @@ from konik.statemachine.storage.tables import task_def_key
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from tests.workflows import goldens
-from tests.workflows.python import outcome_of
+from tests.workflows.python import module_of, outcome_of
 
 HOUR = timedelta(hours=1)
 IN_2, IN_3 = "TypeError: Note.text: str is expected, not NoneType", "None"
@@ -141,6 +142,62 @@ def test_a_workflow_that_needs_a_later_language_version_is_refused_before_anythi
     cluster.deploy(calls_it)
     assert cluster.engine.view.get(task_def_key("default", "read"))
     assert cluster.start(calls_it).result == ["b", "a"]
+
+
+CORRECTED = {
+    "namesake": (
+        "class TimeoutError(Exception): ...",
+        "try: raise TimeoutError\n  except TimeoutError: return 'right'",
+    ),
+    "identity": ("A, B = [], []", "chosen = A if n else B\n  return 'wrong' if chosen is A else 'right'"),
+    "decimal": ("decimal.getcontext().prec = 9", "return 'right' if decimal.Decimal(n) + 1 == 1 else ''"),
+    "default": ("class M(pydantic.BaseModel):\n  price: float = 0\nFREE = M()", "return [FREE] and 'right'"),
+    "reset": (
+        "@dataclass\nclass Job:\n  n: int\n  tries: int = field(init=False, default=0)",
+        "return replace(Job(n), n=1).tries or 'right'",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", CORRECTED)
+def test_a_workflow_that_an_older_cluster_has_run_does_not_need_its_corrections(name, caplog):
+    definitions, body = CORRECTED[name]
+    imports = "import decimal, pydantic\nfrom dataclasses import *\nfrom konik.sdk import workflow"
+    with decimal.localcontext():
+        flow = module_of(f"{imports}\n{definitions}\n@workflow\ndef flow(n: int) -> str:\n  {body}\n").flow
+        assert flow.compiled.needs
+    cluster = cluster_of_version(2)
+    run_blocking(flow.register(EngineClient(cluster.engine)))
+    assert "the workflow flow can differ from Python, because the cluster is too old for" in caplog.text
+    cluster.deploy(flow)
+    assert cluster.start(flow, 0).result == "right"
+    activate(cluster, 3)
+    stored = run_blocking(flow.register(EngineClient(cluster.engine)))
+    assert (stored.id.revision, language_of(stored.module), cluster.start(flow, 0).result) == (1, 3, "right")
+
+
+def test_a_parent_catches_the_exception_of_a_child_with_another_language_version():
+    class Refused(Exception): ...
+
+    @workflow
+    def child() -> None:
+        raise Refused("no")
+
+    @workflow
+    def parent() -> str:
+        try:
+            child()
+        except Refused as error:
+            return str(error)
+        return ""
+
+    for parents, childs in ((2, 3), (3, 2)):
+        cluster = Cluster()
+        for flow, language in ((child, childs), (parent, parents)):
+            request = copy.deepcopy(flow.compile())
+            request.module = with_language(request.module, language)
+            cluster.engine.call("PutWfSpec", request)
+        assert cluster.start(parent).result == "no"
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ import zipfile
 import pytest
 
 from konik.sdk import WorkflowError, WorkflowSyntaxError, workflow
+from konik.sdk.client.deployment.tasks import is_stub
 from konik.testing import Cluster
 
 PRICE = "from konik.sdk import workflow\n@workflow\ndef price(n: int) -> int:\n    return n * {}\n"
@@ -61,6 +62,15 @@ def test_each_workflow_keeps_its_code_across_a_reload(folder):
     before = imported(folder, "prices", PRICE.format(2)).price
     after = imported(folder, "prices", PRICE.format(30)).price
     assert (result_of(before), result_of(after)) == (200, 3000)
+
+
+@pytest.mark.parametrize(("loaded", "later"), [("...", "return n"), ("return n", "...")])
+def test_a_task_is_a_stub_if_its_loaded_body_is_one(folder, loaded, later):
+    text = "from konik.sdk import task\n@task\ndef rate(n: int) -> int:\n    {}\n"
+    rates = imported(folder, "rates", text.format(loaded))
+    (folder / "rates.py").write_text(text.format(later))
+    linecache.checkcache()
+    assert is_stub(rates.rate) == (loaded == "...")
 
 
 def test_a_reloaded_helper_is_compiled_as_reloaded(folder):

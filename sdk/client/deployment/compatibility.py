@@ -33,6 +33,8 @@ _PLAIN: Final = ("none", "bool", "int", "float", "str", "any", UNKNOWN)
 _ENCODED: Final = ("timedelta", "bytes", UTF8_BYTES)
 """The types whose documents say something else to a reader that expects another type."""
 
+_TYPED_DICT: Final = "the dict"
+
 
 class Problem(NamedTuple):
     """A reason why values cannot pass from one release to the other."""
@@ -49,14 +51,20 @@ _MISFIT: Final = Problem("")
 _SILENT_MISFIT: Final = Problem("", is_silent=True)
 
 
-def problems(old: Signature, new: Signature, *, is_previous: bool = True) -> list[str]:
+def problems(old: Signature, new: Signature, *, is_previous: bool = True) -> list[Problem]:
     """Returns each reason why `new` cannot replace `old`. If not `is_previous`, it may be several changes apart."""
     old, new = comparable(old, new)
     found = [*_parameter_problems(old, new), *_result_problems(old, new)]
-    return list(dict.fromkeys(each.text for each in found if is_previous or not each.is_guess))
+    return [each for each in found if is_previous or not each.is_guess]
 
 
-def _parameter_problems(old: Signature, new: Signature) -> list[Problem]:
+def fits(old: Signature, new: Signature) -> bool:
+    """Whether the documents of each side are valid for the other, whatever they mean there."""
+    found = [*_parameter_problems(old, new, by_meaning=False), *_result_problems(old, new, by_meaning=False)]
+    return all(each.is_guess for each in found)
+
+
+def _parameter_problems(old: Signature, new: Signature, by_meaning: bool = True) -> list[Problem]:
     before, after = [each["name"] for each in old.parameters], [each["name"] for each in new.parameters]
     if len(before) > len(after):
         return [Problem(f"the parameter {name!r} was removed") for name in before if name not in after]
@@ -67,7 +75,7 @@ def _parameter_problems(old: Signature, new: Signature) -> list[Problem]:
     added = [each["name"] for each in new.parameters[len(before) :] if not each["has_default"]]
     return [
         *moves,
-        *_argument_problems(old, new),
+        *_argument_problems(old, new, by_meaning),
         *(Problem(f"the parameter {name!r} has no default, and older runs do not pass it") for name in added),
     ]
 
@@ -77,16 +85,17 @@ def call_problems(called: Signature, new: Signature) -> list[Problem]:
     return [*_argument_problems(called, new), *_result_problems(called, new)]
 
 
-def _argument_problems(old: Signature, new: Signature) -> Iterator[Problem]:
-    comparison = _Comparison(old.classes, new.classes, is_reader_new=True)
+def _argument_problems(old: Signature, new: Signature, by_meaning: bool = True) -> Iterator[Problem]:
+    comparison = _Comparison(old.classes, new.classes, is_reader_new=True, by_meaning=by_meaning)
     for written, read in zip(old.parameters, new.parameters, strict=False):
         yield from comparison.problems(written["type"], read["type"], f"the parameter {read['name']!r}")
 
 
-def _result_problems(old: Signature, new: Signature) -> list[Problem]:
+def _result_problems(old: Signature, new: Signature, by_meaning: bool = True) -> list[Problem]:
     if old.result == "none":  # A run ignores such a result.
         return []
-    return backward(Described(old.result, old.classes), Described(new.result, new.classes), "the result")
+    comparison = _Comparison(new.classes, old.classes, is_reader_new=False, by_meaning=by_meaning)
+    return comparison.problems(new.result, old.result, "the result")
 
 
 def forward(old: Described, new: Described, place: str) -> list[Problem]:
@@ -102,8 +111,9 @@ def backward(old: Described, new: Described, place: str) -> list[Problem]:
 class _Comparison:
     """Checks that the values which one side writes keep their meaning for the other."""
 
-    def __init__(self, writer: Classes, reader: Classes, *, is_reader_new: bool) -> None:
-        self._writer, self._reader, self._is_reader_new = writer, reader, is_reader_new
+    def __init__(self, writer: Classes, reader: Classes, *, is_reader_new: bool, by_meaning: bool = True) -> None:
+        """Without `by_meaning`, it suffices that the reader accepts the documents."""
+        self._writer, self._reader, self._is_reader_new, self._by_meaning = writer, reader, is_reader_new, by_meaning
         self._overlaps = Overlaps(writer, reader)
         self._classes: dict[tuple[str, str | None], list[Problem]] = {}
 
@@ -137,7 +147,7 @@ class _Comparison:
             case _, ["checked", other, _]:
                 return [*self._compare(written, other), _MISFIT]
             case _, "any":  # An old reader has always got plain JSON.
-                return self._as_json(written) if self._is_reader_new else []
+                return self._as_json(written) if self._is_reader_new and self._by_meaning else []
             case ["choice", name, _, given], ["choice", _, _, wanted]:
                 return list(self._member_problems(name, given, wanted))
             case ["record", one], ["record", other]:
@@ -167,13 +177,13 @@ class _Comparison:
         """Returns None unless both are arrays or objects. Items are compared even if the collections do not fit."""
         match written, read:
             case ["record", id], ["dict", key, item] if self._writer[id]["form"] not in ("array", "root"):
-                fits = key in ("str", "any") and item == "any" and self._writer[id]["form"] == "object"
-                return self._each([each["type"] for each in self._writer[id]["fields"]], item) + _unless(fits)
+                is_open = key in ("str", "any") and item == "any" and self._writer[id]["form"] == "object"
+                return self._each([each["type"] for each in self._writer[id]["fields"]], item) + _unless(is_open)
             case ["typeddict", given, _], ["dict", key, item]:
                 return self._each(list(given.values()), item) + _unless(key in ("str", "any") and item == "any")
             case ["typeddict" | "record", *_], ["typeddict" | "record", *_]:
                 one, other = _record(written, self._writer), _record(read, self._reader)
-                return [*self._field_problems("the dict", one, other), *_unless(written[0] == read[0])]
+                return [*self._field_problems(_TYPED_DICT, one, other), *_unless(written[0] == read[0])]
             case ["dict", key, item], ["dict", wanted_key, wanted]:
                 return self._key_problems(key, wanted_key) + self._compare(item, wanted)
             case ["counter", key], ["counter", wanted_key]:
@@ -216,7 +226,7 @@ class _Comparison:
         gains_text = any(_is_text(each) and each not in given for each in _members(read))
         found = self._compare(written, read)
         is_taken = gains_text and not any(map(_is_text, given)) and len(_members(read)) + (read == "any") > 1
-        return [*found, _SILENT_MISFIT] if is_taken else found
+        return [*found, _SILENT_MISFIT] if is_taken and self._by_meaning else found
 
     # Unions
 
@@ -232,6 +242,8 @@ class _Comparison:
         self, written: TypeJson, index: int, given: Sequence[TypeJson], wanted: Sequence[TypeJson]
     ) -> list[Problem]:
         """Finds the member that is meant to read one member of the writer, and then those that could take its place."""
+        if not self._by_meaning:
+            return min((self._compare(written, each) for each in wanted), key=len)
         name = _class_name(written, self._writer)
         old_names = {_class_name(each, self._writer) for each in given}
         names = [_class_name(each, self._reader) for each in wanted]
@@ -314,13 +326,13 @@ class _Comparison:
             constraints = wanted[key].get("constraints", {})
             if not _is_within(given[key].get("constraints", constraints), constraints):
                 yield Problem(f"{place} has {'tighter' if self._is_reader_new else 'looser'} constraints than before")
-        if is_positional:
+        if is_positional and self._by_meaning:
             yield from self.moves(written["fields"], read["fields"], f"{name}.{{}}")
         else:
             yield from _exchanged_keys(name, written, read)
         dropped = [given[key]["name"] for key in given if key not in wanted]
         absent = [wanted[key] for key in wanted if key not in given]
-        if dropped and absent:
+        if dropped and absent and (self._by_meaning or name != _TYPED_DICT):
             old, new = self._in_order(dropped[0], absent[0]["name"])
             is_silent = all(each["has_default"] for each in absent)
             yield Problem(f"{name}.{old} was replaced by {name}.{new}, so its values would be lost", is_silent)
@@ -344,8 +356,8 @@ class _Comparison:
             # With one more or one fewer, the renamed one may just as well have moved.
             later = [(written[index], each) for each in read[len(written) :]]
             later += [(each, read[index]) for each in written[len(read) :]]
-            fits = any(self._overlaps.exists(one["type"], other["type"]) for one, other in later)
-            if fits or (later and old[index]["has_default"] != new[index]["has_default"]):
+            overlaps = any(self._overlaps.exists(one["type"], other["type"]) for one, other in later)
+            if overlaps or (later and old[index]["has_default"] != new[index]["has_default"]):
                 text = (
                     f"{place.format(before[index])} is gone while the number of positions has changed, so its values "
                     f"could arrive as {after[index]!r}; if it was renamed, deploy that by itself first"
@@ -354,8 +366,8 @@ class _Comparison:
         return []
 
 
-def _unless(fits: bool) -> list[Problem]:
-    return [] if fits else [_MISFIT]
+def _unless(is_fitting: bool) -> list[Problem]:
+    return [] if is_fitting else [_MISFIT]
 
 
 def _taken(written: TypeJson, rival: TypeJson) -> Problem:

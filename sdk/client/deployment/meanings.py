@@ -9,7 +9,7 @@ import inspect
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.ids_pb2 import ExternalEventDefId
@@ -54,9 +54,15 @@ class Candidate:
     """Whether a parent is deployed with it, so that clients may never start it."""
 
 
-async def problems(client: ApiClient, candidates: Sequence[Candidate], replaced: Collection[str]) -> list[Problem]:
-    """Returns a refusal for each value whose meaning would change. `replaced` names all workflows of the deploy."""
-    found, in_use = dict[Key, Problem](), None
+class Refusal(NamedTuple):
+    text: str
+    misreads_runs: bool = False
+    """A value of a live or scheduled run, or a stored event, would arrive as another one without an error."""
+
+
+async def refusals(client: ApiClient, candidates: Sequence[Candidate], replaced: Collection[str]) -> list[Refusal]:
+    """Returns one for each value whose meaning would change. `replaced` names all workflows of the deploy."""
+    found, in_use = dict[Key, Refusal](), None
     for candidate in candidates:
         change = _Change(candidate)
         if not await change.concerns_others(client):
@@ -64,9 +70,9 @@ async def problems(client: ApiClient, candidates: Sequence[Candidate], replaced:
         in_use = await specs.in_use(client, replaced) if in_use is None else in_use
         pairs = [pair for version in in_use for pair in change.against(version)]
         pairs += change.against_current([key for key in change.keys if await _has_stored_events(client, key)])
-        for key, problem in pairs:
-            if key not in found or problem.is_silent > found[key].is_silent:
-                found[key] = problem
+        for key, refusal in pairs:
+            if key not in found or refusal.misreads_runs > found[key].misreads_runs:
+                found[key] = refusal
     return list(found.values())
 
 
@@ -99,7 +105,7 @@ class _Change:
             return bool(self._calls) or any(key in self._before.types or key[0] != "input" for key in self.keys)
         return any([await stored_event(client, name) for kind, name in self.keys if kind == "event"])
 
-    def against(self, version: InUse) -> Iterator[tuple[Key, Problem]]:
+    def against(self, version: InUse) -> Iterator[tuple[Key, Refusal]]:
         """Compares with a version that can still run."""
         theirs, called = Contract.of(version.spec).types, called_signatures(version.spec)
         is_own = version.spec.id.name == self.candidate.name
@@ -121,16 +127,18 @@ class _Change:
                     found = _silent(forward(old, new, place))
                 case _:
                     found = []
-            yield from self._refusal(key, version.subject, found)
+            # A live run reads its inputs with its own code.
+            yield from self._refusal(key, version.subject, found, is_stored=not version.is_idle and key[0] != "input")
         for name in (name for name in self._calls if name in called):
-            yield from self._refusal(("task", name), version.subject, call_problems(called[name], self._calls[name]))
+            found = call_problems(called[name], self._calls[name])
+            yield from self._refusal(("task", name), version.subject, found, is_stored=not version.is_idle)
         if is_own:
             yield from self._renames(version, theirs, shares_task)
 
     def _had(self, key: Key, described: Described) -> bool:
         return key in self._before.types and not _both_ways(self._before.types[key], described, "")
 
-    def against_current(self, stored_events: Collection[Key]) -> Iterator[tuple[Key, Problem]]:
+    def against_current(self, stored_events: Collection[Key]) -> Iterator[tuple[Key, Refusal]]:
         """Compares with the code that clients and workers have until they are deployed too."""
         if (current := self.candidate.current) is None:
             return
@@ -139,7 +147,9 @@ class _Change:
         for key in (key for key in self.keys if key in self._before.types):
             old, new, place = self._before.types[key], self._types[key], _place(key)
             if key in stored_events:
-                yield from self._refusal(key, "the events that wait for a run", forward(old, new, place))
+                yield from self._refusal(
+                    key, "the events that wait for a run", forward(old, new, place), is_stored=True
+                )
             if key[0] == "failure" and any(task.name in called for task in self.candidate.tasks):
                 yield from self._refusal(key, subject, forward(old, new, place))
             if key[0] != "failure" and not (self.candidate.is_child and key[0] in ("input", "result")):
@@ -150,7 +160,7 @@ class _Change:
 
     def _renames(
         self, version: InUse, theirs: Mapping[Key, Described], shares_task: bool
-    ) -> Iterator[tuple[Key, Problem]]:
+    ) -> Iterator[tuple[Key, Refusal]]:
         """Forms and failures are found by the names of their classes."""
         caught = {name for node in nodes_of(version.spec) for edge in node.failure_edges for name in edge.classes}
         for key in (key for key in theirs if key not in self._types):
@@ -163,9 +173,11 @@ class _Change:
                 else:
                     continue
                 text = f"the {kind} {name} seems to be renamed: {version.subject} {effect}, or force the change"
-                yield key, Problem(text)
+                yield key, Refusal(text)
 
-    def _refusal(self, key: Key, subject: str, found: Sequence[Problem]) -> Iterator[tuple[Key, Problem]]:
+    def _refusal(
+        self, key: Key, subject: str, found: Sequence[Problem], *, is_stored: bool = False
+    ) -> Iterator[tuple[Key, Refusal]]:
         kind, name = key
         if found:
             is_own = kind in ("input", "result")
@@ -173,7 +185,7 @@ class _Change:
             reasons = "; ".join(dict.fromkeys(each.text for each in found))
             way_out = _WAYS_OUT.get(kind, f"Give the {kind} a new name")
             text = f"{what} has changed incompatibly for {subject}: {reasons}. {way_out}, or force the change"
-            yield (what, name), Problem(text, is_silent=bool(_silent(found)))
+            yield (what, name), Refusal(text, misreads_runs=is_stored and bool(_silent(found)))
 
 
 def _place(key: Key) -> str:

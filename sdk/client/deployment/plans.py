@@ -18,7 +18,7 @@ from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.client.deployment.registration import (
     candidate,
     fingerprints,
-    language_for,
+    for_cluster,
     register_workflows,
     stored_module,
 )
@@ -91,14 +91,13 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         raise DeployError("there is nothing to deploy; name at least one workflow")
     if twice := [name for name in names if names.count(name) > 1]:
         raise DeployError(f"two workflows are named {twice[0]}. Give one another name: @workflow(name='…')")
-    compiled = [each.compiled for each in every]
-    language = await language_for(client, compiled)
+    language, compiled = await for_cluster(client, [each.compiled for each in every])
     refuse(await shared_types.conflicts(client, compiled), force=False)
     marks, changes = fingerprints(compiled), list[WorkflowChange]()
-    for each in every:
+    for each, fitting in zip(every, compiled, strict=True):
         current = await latest_version(client, each.name)
-        request = copy.deepcopy(each.compile())
-        request.module, request.fingerprint = stored_module(each.compiled, language), marks[each.name]
+        request = copy.deepcopy(fitting.request)
+        request.module, request.fingerprint = stored_module(fitting, language), marks[each.name]
         is_changed = current is None or not _has_same_code(current, request)
         changes.append(await _change(client, request, current, is_changed, each.function))
     tasks = {task.function: task for each in every for task in each.compiled.tasks}.values()
@@ -110,7 +109,7 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         if change.is_changed
     ]
     values = await shared_types.retyped_events(client, compiled)
-    values = values or [each.text for each in await meanings.problems(client, candidates, names)]
+    values = values or [each.text for each in await meanings.refusals(client, candidates, names)]
     return DeployPlan(every, changes, changed_tasks, values)
 
 
@@ -135,7 +134,7 @@ async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> 
     change = await _change(client, _request_of(restored), current, is_changed, None)
     candidates = [meanings.Candidate(name, Contract.of(restored), current)] if is_changed else []
     values = shared_types.unrestored_events(restored, current)
-    values = values or [each.text for each in await meanings.problems(client, candidates, [name])]
+    values = values or [each.text for each in await meanings.refusals(client, candidates, [name])]
     return target, replace(change, unrestored=values)
 
 

@@ -52,6 +52,8 @@ class CompiledWorkflow(Protocol):
     def forms(self) -> Sequence[PutUserTaskDefRequest]: ...
     @property
     def exchanged(self) -> Mapping[tuple[str, str], Any]: ...
+    @property
+    def uncorrected(self) -> "CompiledWorkflow | None": ...
 
 
 async def register_workflows(
@@ -62,7 +64,7 @@ async def register_workflows(
     Code that the cluster already has becomes the current version again only if `is_deploy`. `force` allows
     incompatible changes. A deploy has checked the meanings of values in its plan.
     """
-    language = await language_for(client, workflows)
+    language, workflows = await for_cluster(client, workflows)
     marks, specs = fingerprints(workflows), dict[str, WfSpec]()
     versions = {} if is_deploy else {name: await _readable_version(client, name, marks[name]) for name in marks}
     if not is_deploy and not force:
@@ -83,7 +85,7 @@ async def register_workflows(
                 "%s %s keeps language version %d. `konik deploy` moves its new runs to language version %d",
                 *(name, version_text(known.id), language_of(known.module), language),
             )
-        revisions = await _register_definitions(client, workflow, is_known=known is not None, force=force)
+        revisions = await _register_definitions(client, workflow, marks, is_known=known is not None, force=force)
         await _register_events(client, workflow, workflows)
         request = _pinned(workflow.request, revisions, specs)
         request.module = stored_module(workflow, language)
@@ -110,14 +112,14 @@ def candidate(
 
 
 async def _require_same_meanings(client: ApiClient, every: Sequence[CompiledWorkflow], new: Collection[str]) -> None:
-    """Raises DeployError if a value would be misread. One that would cause an error only causes a warning here."""
+    """Raises DeployError if a stored value would be misread. Anything else that a deploy refuses causes a warning."""
     by_name = {each.request.name: each for each in every}
     candidates = [candidate(by_name[name], await _readable_version(client, name), every) for name in new]
-    problems = await meanings.problems(client, candidates, by_name)
-    if silent := [each.text for each in problems if each.is_silent]:
-        raise DeployError("\n".join(f"{each} with `konik deploy --force`" for each in silent))
-    for problem in problems:
-        log.warning("`konik deploy` would refuse this code: %s", problem.text)
+    refusals = await meanings.refusals(client, candidates, by_name)
+    if misread := [each.text for each in refusals if each.misreads_runs]:
+        raise DeployError("\n".join(f"{each} with `konik deploy --force`" for each in misread))
+    for refusal in refusals:
+        log.warning("`konik deploy` would refuse this code: %s", refusal.text)
 
 
 async def _register_events(
@@ -129,14 +131,26 @@ async def _register_events(
         await client.put_external_event_def(await event_retention.sufficient(client, event, declared, names))
 
 
-async def language_for(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> int:
-    """Returns the language version to register with. Raises WorkflowError if a workflow needs a newer one."""
+async def for_cluster(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> tuple[int, list[CompiledWorkflow]]:
+    """Returns the language version to register with, and the workflows in the form that this version can run.
+
+    Raises WorkflowError if a workflow needs a newer one.
+    """
     for workflow in reversed(workflows):  # The last one is the one that the caller has named.
         subject = f"the workflow {workflow.request.name}"
         await require_version(client, subject, ", or write the workflow with the builder")
-        for feature, needed in workflow.needs.items():
+        for feature, needed in workflow.needs.items() if workflow.uncorrected is None else ():
             await require_version(client, f"{feature} in {subject}", needed=needed)
-    return await active_language(client)
+    language, fitting = await active_language(client), list(workflows)
+    for index, workflow in enumerate(workflows):
+        if language == PROGRAMS and workflow.uncorrected is not None:
+            fitting[index] = workflow.uncorrected
+            log.warning(
+                "the workflow %s can differ from Python, because the cluster is too old for %s. "
+                "Upgrade every node to Konik 0.3.0, and then run `konik deploy`",
+                *(workflow.request.name, " and ".join(workflow.needs)),
+            )
+    return language, fitting
 
 
 async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) -> list[int]:
@@ -155,11 +169,13 @@ async def _register_structs(client: MetadataClient, kinds: Sequence[type], *, un
 
 
 async def _register_definitions(
-    client: MetadataClient, workflow: CompiledWorkflow, *, is_known: bool, force: bool
+    client: MetadataClient, workflow: CompiledWorkflow, replaced: Collection[str], *, is_known: bool, force: bool
 ) -> dict[str, int]:
     """Returns the revision of each task."""
     await _register_structs(client, workflow.structs, unless_known=is_known)
-    revisions = {task.name: await register_call(client, task, force=force) for task in workflow.tasks}
+    revisions = {
+        task.name: await register_call(client, task, force=force, replaced=replaced) for task in workflow.tasks
+    }
     for thrown in workflow.thrown:
         await client.put_workflow_event_def(thrown)
     for form in workflow.forms:

@@ -66,6 +66,8 @@ class InUse:
     """Names its runs in a message, such as "live runs of buy 0.3"."""
     has_root_runs: bool = False
     """Whether some of its live runs have no parent, so that clients read their inputs and results."""
+    is_idle: bool = False
+    """It gets a run only if a client starts one, so none of its values is stored yet."""
 
 
 async def in_use(client: ApiClient, replaced: Collection[str]) -> list[InUse]:
@@ -78,28 +80,32 @@ async def in_use(client: ApiClient, replaced: Collection[str]) -> list[InUse]:
     with suppress(PermissionDenied):
         for id in await every_page(client, "SearchWfSpec", SearchWfSpecRequest(), WfSpecIdList):
             by_name.setdefault(id.name, []).append(id)
-    pending = list[tuple[WfSpecId, str, bool]]()
+    busy, idle = list[tuple[WfSpecId, str, bool]](), list[tuple[WfSpecId, str, bool]]()
     for name, ids in by_name.items():
         with suppress(PermissionDenied):
             for id in ids if await live_runs(client, name) else ():
                 if runs := await live_runs(client, name, id):
-                    pending.append((id, "live", not all(run.HasField("parent_wf_run_id") for run in runs)))
+                    busy.append((id, "live", not all(run.HasField("parent_wf_run_id") for run in runs)))
         if name not in replaced:
-            pending.append((max(ids, key=_number), "new", False))
-    pending += ((id, "scheduled", False) for id in await _pinned_by_schedules(client, by_name))
+            idle.append((max(ids, key=_number), "new", False))
+    busy += ((id, "scheduled", False) for id in await _scheduled(client, by_name, replaced))
     found: dict[str, InUse] = {}
-    for id, adjective, has_root_runs in pending:
-        version = f"{id.name} {version_text(id)}"
-        if version not in found and (spec := await readable(client, id)) is not None:
-            found[version] = InUse(spec, f"{adjective} runs of {version}", has_root_runs)
-            pending += ((child, "child", False) for child in pinned_children(spec))
+    for pending in (busy, idle):
+        for id, adjective, has_root_runs in pending:
+            version = f"{id.name} {version_text(id)}"
+            if version not in found and (spec := await readable(client, id)) is not None:
+                found[version] = InUse(spec, f"{adjective} runs of {version}", has_root_runs, pending is idle)
+                pending += ((child, "child", False) for child in pinned_children(spec))
     return list(found.values())
 
 
-async def _pinned_by_schedules(client: ApiClient, stored: dict[str, list[WfSpecId]]) -> list[WfSpecId]:
+async def _scheduled(client: ApiClient, stored: dict[str, list[WfSpecId]], replaced: Collection[str]) -> list[WfSpecId]:
     with suppress(PermissionDenied):
-        pinned = [each for each in await list_schedules(client) if each.state.HasField("major_version")]
-        started = (started_by(each, stored.get(each.wf_spec_id.name, ())) for each in pinned)
+        schedules = await list_schedules(client)
+        staying = [
+            each for each in schedules if each.state.HasField("major_version") or each.wf_spec_id.name not in replaced
+        ]
+        started = (started_by(each, stored.get(each.wf_spec_id.name, ())) for each in staying)
         return [id for id in started if id is not None]
     return []
 

@@ -3,7 +3,8 @@
 import ast
 import copy
 import inspect
-import textwrap
+import logging
+from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
@@ -16,13 +17,17 @@ from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
 from konik.sdk.client.definitions import task_def_differences
 from konik.sdk.client.deployment import compatibility
+from konik.sdk.client.deployment.compatibility import Problem
 from konik.sdk.client.deployment.contracts import called_signatures
 from konik.sdk.client.deployment.descriptions import DetailedDescriber
 from konik.sdk.client.deployment.signatures import Signature, comparable
-from konik.sdk.client.deployment.specs import in_use
+from konik.sdk.client.deployment.specs import in_use, nodes_of, task_calls
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
+from konik.sdk.language.source_files import SourceLost, definitions_of
 from konik.sdk.language.tasks import Task
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
+
+log = logging.getLogger(__name__)
 
 WAY_OUT = (
     "Keep the old task for the runs that call it, and give the new one another name: @task(name='{name}-2'). "
@@ -40,6 +45,10 @@ class TaskChange:
     new: list[str]
     problems: list[str]
     """The reasons why the change is incompatible. Empty if it is compatible."""
+    fits: bool
+    """Whether old and new code accept each other's documents, whatever they mean."""
+    is_silent: bool
+    """Whether a value would arrive as another one without an error."""
 
     @property
     def refusal(self) -> str:
@@ -47,10 +56,13 @@ class TaskChange:
         return f"the task {self.name} has changed incompatibly: {reasons}. {WAY_OUT.format(name=self.name)}"
 
 
-async def register_task(client: MetadataClient, task: Task[Any], *, force: bool = False) -> int:
+async def register_task(
+    client: MetadataClient, task: Task[Any], *, force: bool = False, replaced: Collection[str] = ()
+) -> int:
     """Returns the revision of the TaskDef that has this signature, or 0 on a cluster without revisions.
 
-    Raises AlreadyExists, with the reasons, for an incompatible change that is not forced.
+    Unless `force`, it raises AlreadyExists if the signature does not fit, or would misread the values of live or
+    scheduled runs. Any other incompatible change causes a warning. `replaced` are the workflows that get new versions.
     """
     signature, request = Signature.of(task), task.definition()
     request.fingerprint, request.signature = signature.fingerprint, signature.text()
@@ -68,12 +80,19 @@ async def register_task(client: MetadataClient, task: Task[Any], *, force: bool 
             return 0
         change = await _change(client, task, signature, stored)
         if change.problems and not force:
-            raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, change.refusal)
+            if not change.fits or (change.is_silent and await _has_callers(client, task.name, replaced)):
+                raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, change.refusal)
+            log.warning("`konik deploy` would refuse this code: %s", change.refusal)
         request.follows_revision = latest
         request.signature = replace(signature, is_forced=bool(change.problems)).text()
 
 
-async def register_call(client: MetadataClient, task: Task[Any], *, force: bool = False) -> int:
+async def _has_callers(client: ApiClient, name: str, replaced: Collection[str]) -> bool:
+    specs = (each.spec for each in await in_use(client, replaced) if not each.is_idle)
+    return any(call.task_def_id.name == name for spec in specs for node in nodes_of(spec) for call in task_calls(node))
+
+
+async def register_call(client: MetadataClient, task: Task[Any], *, force: bool, replaced: Collection[str]) -> int:
     """Registers a task that a workflow calls. Returns the revision to call, or 0 for the first that fits.
 
     A stub declares a task that another program serves, perhaps with other classes or in another language. It adds no
@@ -86,7 +105,7 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool 
             return 0
         if _fits(task, stored) and not _revision_of(stored, Signature.of(task)):
             return 0
-    return await register_task(client, task, force=force)
+    return await register_task(client, task, force=force, replaced=replaced)
 
 
 async def task_change(client: ApiClient, task: Task[Any]) -> TaskChange | None:
@@ -123,28 +142,31 @@ def _revisions(stored: TaskDef) -> list[TaskDefRevision]:
 
 async def _change(client: ApiClient, task: Task[Any], signature: Signature, stored: TaskDef) -> TaskChange:
     """Compares with every revision, because compatibility with the latest one does not imply it with the others."""
-    revisions, problems = _revisions(stored), list[str]()
+    revisions, problems, fits = _revisions(stored), list[Problem](), True
     for revision in reversed(revisions):
         old = Signature.parse(revision.signature) if revision.signature else None
-        problems = compatibility.problems(old, signature, is_previous=revision is revisions[-1]) if old else []
-        problems = problems or _type_problems(task, signature, revision)
-        if problems or (old and old.is_forced):
+        found = compatibility.problems(old, signature, is_previous=revision is revisions[-1]) if old else []
+        on_the_wire = list(map(Problem, _type_problems(task, signature, revision)))
+        fits = not on_the_wire and not (old and found and not compatibility.fits(old, signature))
+        problems = found or on_the_wire if not problems or not fits else problems
+        if not fits or (old and old.is_forced):
             break
-    if not revisions[-1].signature:
-        return TaskChange(task.name, [], signature.source(task.name), problems)
-    latest = Signature.parse(revisions[-1].signature)
-    if latest.details is None:
-        problems = problems or await _misread_calls(client, task)
-    old, new = comparable(latest, signature)
-    return TaskChange(task.name, old.source(task.name), new.source(task.name), problems)
+    before, after = list[str](), signature.source(task.name)
+    if revisions[-1].signature:
+        latest = Signature.parse(revisions[-1].signature)
+        if latest.details is None and fits:
+            problems += await _misread_calls(client, task)
+        before, after = (each.source(task.name) for each in comparable(latest, signature))
+    texts = list(dict.fromkeys(each.text for each in problems))
+    return TaskChange(task.name, before, after, texts, fits, any(each.is_silent for each in problems))
 
 
-async def _misread_calls(client: ApiClient, task: Task[Any]) -> list[str]:
+async def _misread_calls(client: ApiClient, task: Task[Any]) -> list[Problem]:
     """A signature of release 0.2.0 lacks the names of enum members, but the workflows that call the task have them."""
     signature = Signature.by(task, DetailedDescriber(with_subclasses=False))
     calls = (called_signatures(version.spec).get(task.name) for version in await in_use(client, replaced=()))
     found = (problem for called in calls if called for problem in compatibility.call_problems(called, signature))
-    return list(dict.fromkeys(each.text for each in found if each.is_silent))
+    return [each for each in found if each.is_silent]
 
 
 def _type_problems(task: Task[Any], signature: Signature, revision: TaskDefRevision) -> list[str]:
@@ -175,10 +197,9 @@ def _fits(task: Task[Any], stored: TaskDef) -> bool:
 
 def is_stub(task: Task[Any]) -> bool:
     """Whether the function's body is only a docstring, `...` or `raise NotImplementedError`."""
-    try:
-        tree = ast.parse(textwrap.dedent(inspect.getsource(task.function))).body[0]
-    except (OSError, SyntaxError):
-        return False
+    function, tree = inspect.unwrap(getattr(task.function, "__func__", task.function)), None
+    with suppress(SourceLost):
+        tree = next(iter(definitions_of(function)[1]), None) if inspect.isfunction(function) else None
     if not isinstance(tree, ast.FunctionDef | ast.AsyncFunctionDef):
         return False
     return all(

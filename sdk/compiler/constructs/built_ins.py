@@ -280,7 +280,7 @@ def log(level: int, node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(node, f"logging takes no argument {keyword!r}")
     if to.has_effects(*arguments.keywords.values()):  # A run has no use for their values.
         arguments = saved(arguments, to)
-    to.use(Operation.TEXT, node, *map(type_of, arguments.positional))
+    to.use(Operation.TEXT, node, *map(type_of, arguments.positional), is_logged=True)
     if level == _FROM_ARGUMENT and arguments.positional:
         given = arguments.positional.pop(0)
         if not isinstance(given, Known) or not isinstance(given.value, int):

@@ -15,10 +15,11 @@ from konik.sdk.compiler.constructs.names import declare, hints_of
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
-from konik.sdk.compiler.source import Definition, Source, bindings_of, body_of, parameters_of, signature_of, source_of
+from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
 from konik.sdk.compiler.translator import Activation, Context, NeedsInlining, Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.errors import WorkflowError
+from konik.sdk.language.source_files import Definition
 from konik.sdk.values.typedefs import remarks
 
 

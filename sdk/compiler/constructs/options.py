@@ -82,7 +82,7 @@ class Options:
             # A run refuses these already, and only if it gets to them.
             guarded = {*entry.get("unsupported", ()), *(["dump_hook"] if entry.get("dump_hook") else [])}
             found = [*self._failures.get(kind, ()), *(self._differences(kind) if is_record(kind) else ())]
-            for use in self._to.uses:
+            for use in (use for use in self._to.uses if not use.is_logged):
                 marks = _GUARDS.get(use.operation, ())
                 causes = [each.cause for each in found if use.operation in each.operations]
                 if use.operation is Operation.REPLACEMENT and is_record(kind):
@@ -117,7 +117,9 @@ class Options:
             named = [use for use in self._to.members if use.name == name]
             if any(isinstance(getattr(use.node, "ctx", None), ast.Store) for use in named):
                 continue
-            readers = [use for use in self._declared if use.operation in COMPARISON | Operation.TEXT]
+            readers = [
+                use for use in self._declared if use.operation in COMPARISON | Operation.TEXT and not use.is_logged
+            ]
             places = [(use.source, use.node) for use in named if use.owner is kind]
             places += [(use.source, use.node) for use in readers if use.reach(kind) is Reach.DECLARED]
             for source, node in places:
@@ -264,7 +266,7 @@ def _field_text(kind: type, name: str, custom: Any, instance: Variable, to: Tran
 
 def _add_resets(kind: Any, to: Translator) -> Iterator[Difference]:
     """`replace` calls the constructor, which gives the fields that it does not take their defaults."""
-    for entry in _entry(kind, to).get("fields", ()):
+    for entry in _entry(kind, to).get("fields", ()) if to.module.is_corrected else ():
         field = record_of(kind).fields[entry["name"]]
         if field.is_given or (field.default is MISSING and field.factory is None):
             continue
@@ -301,7 +303,7 @@ def _add_validation(kind: Any, to: Translator) -> list[Difference]:
     built = [
         use.types for use in to.uses if use.operation is Operation.CONSTRUCTION and use.reach(kind) is Reach.DECLARED
     ]
-    entry, is_nested = _entry(kind, to), any(kind not in types for types in built)
+    entry, is_nested = _entry(kind, to), to.module.is_corrected and any(kind not in types for types in built)
     if is_nested and (setting := class_options.config_of(kind).get("revalidate_instances", "never")) != "never":
         entry["revalidate"] = setting
     for name, info in class_options.pydantic_fields(kind).items() if is_nested else ():

@@ -109,7 +109,7 @@ def test_a_field_with_a_default_may_be_added_or_removed(fewer, more):
     ],
 )
 def test_the_reason_names_the_place(old, new, reason):
-    assert problems(old, new)[0].startswith(reason)
+    assert problems(old, new)[0].text.startswith(reason)
 
 
 def test_parameters_may_be_renamed_and_optional_ones_appended():
