@@ -88,12 +88,15 @@ class Masking:
                 case Variable():
                     if each in self.declared or each in self._derived:
                         return True
+                case ir.Constant(may_change=True) if ir.MODULE in self._derived:
+                    return True
                 case Sensitivity(is_masked=True):
                     return True
                 case Sensitivity():  # An unmasked field is trusted only if its record has arrived as declared.
                     owner = _owner_of(each)
                     if owner in self._derived if isinstance(owner, Variable) else self._was_given_mask(owner):
                         return True
+                    pending += [owner] if isinstance(owner, ir.Constant) and ir.MODULE in self._derived else []
                 case _ if self._was_given_mask(each) or self._makes_mask(each):
                     return True
                 case _:
@@ -284,4 +287,6 @@ def _named(names: Iterable[str], code: Code) -> set[Variable]:
 
 
 def _mutable_in(code: Code) -> list[Variable]:
-    return [each for each in _variables_in(code) if not is_immutable(each.type)]
+    """`ir.MODULE` stands for all objects of the module that the run may change."""
+    is_shared = any(isinstance(each, ir.Constant) and each.may_change for each in _parts(code))
+    return [each for each in _variables_in(code) if not is_immutable(each.type)] + [ir.MODULE] * is_shared

@@ -2,12 +2,27 @@
 
 import logging
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Annotated
 
 import pytest
 
 from konik.api.pb import queries_pb2 as queries
-from konik.sdk import Var, parallel, task, undo, workflow
+from konik.api.pb.ids_pb2 import CheckpointId
+from konik.api.pb.security_pb2 import PutPrincipalRequest
+from konik.api.pb.task_run_pb2 import Checkpoint
+from konik.sdk import (
+    Request,
+    ValueConversionError,
+    Var,
+    interrupt,
+    parallel,
+    task,
+    task_context,
+    undo,
+    wait_until,
+    workflow,
+)
 from konik.testing import Cluster
 
 Secret = Annotated[str, Var(masked=True)]
@@ -79,6 +94,69 @@ def test_readers_see_no_masked_value(finished, method, request_class, answer):
     for id in (run.id, *children.results):
         found = cluster.engine.get(method, request_class(wf_run_id=id), answer)
         assert found.results and VALUE not in f"{found} {run.read()}"
+
+
+@pytest.mark.parametrize(("annotation", "value"), [(Annotated[int, Var(masked=True)], 5), (Login, Login("ada", VALUE))])
+def test_a_masked_result_reaches_a_parent_but_no_client(annotation, value):
+    @workflow
+    def issues() -> annotation:
+        return value
+
+    @workflow
+    def compares() -> bool:
+        return issues() == value
+
+    cluster = Cluster(compares)
+    assert cluster.start(compares).result is True
+    with pytest.raises(ValueConversionError, match="is masked, so clients cannot read it"):
+        _ = cluster.start(issues).result
+
+
+def test_a_reply_with_a_masked_annotation_is_masked():
+    asked = Request("asked", str, reply=Secret)
+
+    @workflow
+    def answers() -> None:
+        @interrupt(asked)
+        def on_asked(text: str) -> str:
+            return text
+
+        wait_until(lambda: False)
+
+    cluster = Cluster(answers)
+    assert cluster.request(cluster.start(answers), asked, VALUE) == "*****"
+
+
+def test_a_masked_checkpoint_is_shown_only_to_a_worker_of_the_running_attempt():
+    seen = {}
+
+    @task(retries=0, timeout=timedelta(seconds=5))
+    def saves(token: Secret, is_late: bool) -> None:
+        task_context().checkpoint(lambda: token)
+        seen.update((who, checkpoint(who)) for who in ("anonymous", "reader"))
+        if is_late:
+            cluster.skip(timedelta(minutes=1))
+
+    @workflow
+    def flow(token: Secret, is_late: bool) -> None:
+        saves(token, is_late)
+
+    def checkpoint(principal):
+        request = queries.SearchTaskRunRequest(task_def_name="saves")
+        id = cluster.engine.get("SearchTaskRun", request, queries.TaskRunIdList).results[-1]
+        result = cluster.engine.machine.query(
+            "GetCheckpoint", "default", principal, CheckpointId(task_run=id).SerializeToString()
+        )
+        return Checkpoint.FromString(result.body).value.str or result.code.name
+
+    cluster = Cluster(flow)
+    acls = {"acls": [{"resources": ["ACL_TASK"], "allowed_actions": ["READ"]}]}
+    cluster.engine.call("PutPrincipal", PutPrincipalRequest(id="reader", per_tenant_acls={"default": acls}))
+    cluster.start(flow, VALUE, False)
+    assert seen == {"anonymous": VALUE, "reader": "*****"} and checkpoint("anonymous") == "*****"
+    cluster.skip(timedelta(seconds=1))
+    cluster.start(flow, VALUE, True)
+    assert (checkpoint("anonymous"), checkpoint("reader")) == ("FAILED_PRECONDITION", "*****")
 
 
 def test_workers_get_the_value_and_unmasked_fields_stay_visible(finished):

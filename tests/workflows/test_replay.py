@@ -4,12 +4,12 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any
+from typing import Annotated, Any
 
 import pytest
 
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Event, Failure, WorkflowFunction, ask, sleep, task, task_context, workflow
+from konik.sdk import Event, Failure, Var, WorkflowFunction, ask, sleep, task, task_context, workflow
 from konik.sdk.client.recordings import Recording, record
 from konik.testing import Cluster, replay
 
@@ -88,6 +88,27 @@ def recorded(amount: float | None = 12.5, approved: bool = True) -> Recording:
 @pytest.mark.parametrize(("amount", "approved"), [(12.5, True), (None, True), (None, False)])
 def test_nothing_is_different_for_the_same_workflow(amount: float | None, approved: bool) -> None:
     assert replay(sell, recorded(amount, approved)) == []
+
+
+def test_a_replay_says_that_masked_outcomes_may_explain_a_difference() -> None:
+    @workflow
+    def quote(item: Annotated[str, Var(masked=True)]) -> None:
+        if price(item):
+            ship("ink", 1.0)
+
+    @workflow
+    def order(item: Annotated[str, Var(masked=True)]) -> None:
+        ship(item, 1.0)
+
+    def differences(flow: WorkflowFunction[..., None]) -> list[str]:
+        cluster = Cluster(flow)
+        cluster.replace(price, lambda item: 12.5)
+        cluster.replace(ship, lambda item, amount: item)
+        client: Any = _Asked(cluster)
+        return replay(flow, asyncio.run(record(client, cluster.start(flow, "ink").id)))
+
+    assert differences(order) == []
+    assert differences(quote)[-1] == "the recorded outcomes of price are masked, which may explain these differences"
 
 
 @version

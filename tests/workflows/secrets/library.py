@@ -62,6 +62,10 @@ class Declined(Failure):
     content: str
 
 
+class Refusal(Failure):
+    content: Secret
+
+
 def keep(into: list[str], text: str) -> None:
     into.append(text)
 
@@ -125,6 +129,11 @@ def keep_crashing(text: str) -> None:
 @task
 def decline(text: str) -> None:
     raise Declined(text)
+
+
+@task
+def refuse() -> None:
+    raise Refusal(VALUE)
 
 
 @task

@@ -18,6 +18,8 @@ SOURCES = {
     "event": "OUT = told.wait('key')",
     "interrupt": "wait_until(lambda: heard != '')\nOUT = heard",
     "child": "OUT = issues()",
+    "masked content": "try: refuse()\nexcept Refusal as e: OUT = e.content",
+    "masked content under its base class": "try: refuse()\nexcept Failure as e: OUT = str(e)",
     "error of a child": "try: crashes_on_its_own()\nexcept ValueError as e: OUT = str(e)",
     "error of a grandchild": "try: delegates()\nexcept ValueError as e: OUT = str(e)",
 }
@@ -40,6 +42,11 @@ LINKS = {
     "closure": "a_N = []\ndef f_N(x):\n    pause()\n    a_N.append(x)\nf_N(IN)\nOUT = a_N[0]",
     "missing key": "a_N = defaultdict(int)\na_N[IN]\nOUT = list(a_N)[0]",
     "key": "a_N = {}\na_N.setdefault(IN, []).append(1)\nOUT = list(a_N)[0]",
+    "object of the module": "(KEPT if public else []).append(IN)\nOUT = KEPT[-1]",
+    "field of an object of the module": "a_N = BOX if public else Box()\na_N.text = IN\nOUT = BOX.text",
+    "unpacking around a step": "a_N = {}\na_N[echo('k')], b_N = IN, 1\nOUT = a_N['k']",
+    "generator with a step": "a_N = []\ntry: a_N.extend(x + echo('') for x in [IN])\nfinally: OUT = a_N[0]",
+    "late pattern": "OUT = ''\nmatch [IN, 1]:\n    case [OUT, 1]: pass",
     "unmasked field": "a_N = Login(IN, '')\nOUT = a_N.user",
     "caught": "try: int(IN)\nexcept ValueError as e: OUT = str(e)",
     "caught key": "try: {}[IN]\nexcept KeyError as e: OUT = e.args[0]",
@@ -80,6 +87,7 @@ ENDINGS = {
     "raise": "raise ValueError(IN)",
     "assert": "assert not IN, IN",
     "business error": "raise Declined(IN)",
+    "masked content": "refuse()",
     "failed task": "crash(IN)",
     "declining task": "decline(IN)",
     "retrying task": "keep_crashing(IN)",
@@ -100,6 +108,8 @@ import asyncio, logging
 from collections import defaultdict
 from konik.sdk import first, interrupt, parallel, spawn, undo, wait_until
 from tests.workflows.secrets.library import *
+
+KEPT, BOX = [], Box()
 
 @task
 def arrived(text: str) -> None: ...
