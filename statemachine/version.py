@@ -96,6 +96,8 @@ MASKED_TASKS: Final = Change(3)
 """A TaskRun to which a `@workflow` gives masked data is masked, and so is its failure, which keeps its message."""
 EQUAL_SCHEDULE_INPUTS: Final = Change(3)
 """A schedule's masked inputs count as unchanged if the workflow reads the same values from other bytes."""
+MIGRATED_INPUTS: Final = Change(3)
+"""A run does not migrate to a version that would misread an input which the run has not read yet."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

@@ -41,6 +41,8 @@ class Carryover:
     """The compensation stacks that start empty."""
     missing: list[str]
     """The variables that need a value from the request that applies the plan."""
+    inputs: list[str]
+    """The inputs of both versions that the new code may read."""
     preamble: Preamble | None
     """What the run executes before it starts the new step."""
     is_same_step: bool
@@ -93,6 +95,7 @@ class _Matcher:
             temporaries=stacks | self._match_temporaries(),
             new_stacks=new_stacks,
             missing=self._missing_variables(),
+            inputs=self._kept_inputs(),
             preamble=self._preamble,
             is_same_step=is_same_step,
             can_restart=not (reads_outcome or consumes or arrives.kind == "wait_for_child_wf"),
@@ -146,6 +149,10 @@ class _Matcher:
                     "changed, so the run has no state for it. Migrate at a step before or after it"
                 )
         return matched
+
+    def _kept_inputs(self) -> list[str]:
+        before, after = (each.programs.module.definitions.inputs for each in (self._old, self._new))
+        return sorted(name for name in after if name in before and name in self._live)
 
     def _missing_variables(self) -> list[str]:
         declared, missing = self._new.entrypoint.variables, []

@@ -5,9 +5,14 @@ class was removed or renamed raises Unsupported when it is used.
 """
 
 from collections.abc import Iterator
+from datetime import timedelta
 from typing import Any, Final
 
-from konik.statemachine.programs.values.classes import Classes, EnumClass, RecordClass
+from konik.statemachine.programs.meter import Meter
+from konik.statemachine.programs.objects import HeapObject, Value
+from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, RecordClass
+from konik.statemachine.programs.values.kinds import Record, Sequence
+from konik.statemachine.programs.values.mappings import Dict, HashTable
 
 _CONTAINERS: Final = ("list", "set", "frozenset", "vartuple", "tuple", "dict", "counter")
 
@@ -63,6 +68,42 @@ def includes(wider: Any, narrower: Any) -> bool:
         case [str(kind), *parts], [other, *others] if kind in _CONTAINERS:
             return kind == other and len(parts) == len(others) and all(map(includes, parts, others))
     return bool(wider == narrower)
+
+
+def means_the_same(old: Value, new: Value, classes: Classes) -> bool:
+    """Compares what two modules have decoded from the same bytes, by names. `classes` are those of the new one.
+
+    The heap stores fields and members by name. On the wire they have keys, positions and values instead.
+    """
+    pairs: list[tuple[Value, Value]] = []
+    if isinstance(old, Record | EnumMember) and isinstance(new, Record | EnumMember):
+        if old.cls.id != new.cls.id and old.cls.id in classes:  # Another member of a union has taken it.
+            return False
+    if isinstance(old, EnumMember) and isinstance(new, EnumMember):
+        before, after = _names(old), _names(new)
+        is_known = isinstance(old.value, str) or not before or not before.isdisjoint(after)
+        return is_known and before & new.cls.members.keys() == after & old.cls.members.keys()
+    if isinstance(old, Record) and isinstance(new, Record):
+        pairs = [(old.get(name), new.get(name)) for name in old.fields if name in new.fields]
+    elif isinstance(old, HeapObject) or isinstance(new, HeapObject):
+        pairs = list(zip(_parts(old), _parts(new), strict=False))
+    elif type(old) is type(new):
+        return bool(old == new) or repr(old) == repr(new)  # NaN is unequal to itself.
+    else:
+        return {type(old), type(new)}.isdisjoint((timedelta, bytes))  # Their documents say something else as they are.
+    return all(means_the_same(*pair, classes) for pair in pairs)
+
+
+def _names(member: EnumMember) -> set[str]:
+    """A member's name and aliases, or the names of the flags that it combines."""
+    value, members = member.value, member.cls.members.items()
+    return {name for name, each in members if each.value == value or (member.cls.flag and each.value & value)}
+
+
+def _parts(value: Value) -> list[Value]:
+    if isinstance(value, Dict):
+        return [part for pair in value.pairs(Meter()) for part in pair]
+    return value.keys(Meter()) if isinstance(value, HashTable) else value.all() if isinstance(value, Sequence) else []
 
 
 def rehashed(old: Classes, new: Classes) -> list[str]:

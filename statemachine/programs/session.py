@@ -147,6 +147,18 @@ class Session:
 
         self._guarded(assign, 0, thread, ())
 
+    def unread(self, thread: int, name: str) -> Value:
+        """Decodes the Variable of a name that no program has used yet, and gives UNBOUND for any other name.
+
+        Raises ProgramFailed if it does not fit the name's type.
+        """
+
+        def decode(frame: Frame) -> Value:
+            runtime, slot = frame.runtime, frame.runtime.slot(thread, name)
+            return runtime.read(slot) if runtime.heap.read_name(slot.thread, name) is UNREAD else UNBOUND
+
+        return self._guarded(decode, 0, thread, ())
+
     def rename(self, thread: int, names: Iterable[str], kept: Mapping[str, str]) -> None:
         """Unbinds `names`, which this session has not used. `kept` maps new names to those whose values they take."""
         self._runtime.heap.cells.rename(

@@ -19,4 +19,11 @@ MUTANTS = (
         """case "event":\n                    found = forward(old, new, place)""",
         RANDOM + "[event]",
     ),
+    Mutant(
+        "a migration keeps the meaning of an input that the run has not read",
+        "konik.statemachine.engines.python.migration",
+        "if old is UNBOUND or class_changes",
+        "if True or class_changes",
+        "workflows/test_migration.py::test_a_run_stays_if_the_new_version_would_misread_an_input_that_it_has_not_read",
+    ),
 )

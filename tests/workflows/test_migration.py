@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
 from enum import Enum
+from typing import NamedTuple
 
 import pytest
 
@@ -403,6 +404,54 @@ def test_a_run_that_no_longer_fits_its_plan_stays_and_says_why():
     ((level, text),) = upgrade.run.logs
     assert level == "WARNING" and text.startswith("The run stays in version 0.0 and does not migrate to 0.1")
     assert "uses records as keys" in text
+
+
+def receiving(kind):
+    def order(given: kind) -> str:
+        sleep(HOUR)
+        return repr(given)
+
+    return order
+
+
+def place(*names, name="Place"):
+    return NamedTuple(name, [(each, float) for each in names])
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "value", "problem"),
+    [
+        (place("lat", "lon"), place("lon", "lat"), lambda kind: kind(52.0, 21.0), "would arrive as another value"),
+        (Enum("Old", "KEEP REFUND"), Enum("New", "KEEP DELETE REFUND"), lambda kind: kind.REFUND, "would arrive as"),
+        (list[timedelta], list[float], lambda kind: [HOUR], "would arrive as another value"),
+        (list[str], list[int], lambda kind: ["many"], "does not fit its new type"),
+        (place("lat", "lon"), place("lat", "lon", name="Spot"), lambda kind: kind(52.0, 21.0), None),
+        (Enum("Old", "KEEP REFUND"), Enum("New", "KEEP REFUND DELETE"), lambda kind: kind.REFUND, None),
+        (list[int], list[float], lambda kind: [1], None),
+    ],
+)
+def test_a_run_stays_if_the_new_version_would_misread_an_input_that_it_has_not_read(old, new, value, problem):
+    upgrade = Upgrade(receiving(old), receiving(new), value(old))
+    upgrade.migrate_all("sleep")
+    upgrade.cluster.skip(HOUR)
+    assert upgrade.run.status == "COMPLETED" and upgrade.has_migrated == (problem is None)
+    if problem is not None:
+        assert upgrade.run.result == repr(value(old)) and f"the input given {problem}" in upgrade.run.logs[0][1]
+
+
+def test_a_named_tuple_that_was_read_keeps_its_fields_in_another_order():
+    def reading(kind):
+        def order(given: kind) -> str:
+            note(str(given.lat))
+            sleep(HOUR)
+            return repr(given)
+
+        return order
+
+    upgrade = Upgrade(reading(old := place("lat", "lon")), reading(place("lon", "lat")), old(52.0, 21.0))
+    upgrade.migrate_all("sleep")
+    upgrade.cluster.skip(HOUR)
+    assert upgrade.has_migrated and upgrade.run.result == "Place(lon=21.0, lat=52.0)"
 
 
 def test_a_step_that_uses_the_previous_result_needs_that_step():

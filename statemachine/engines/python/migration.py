@@ -22,6 +22,7 @@ from konik.statemachine.plan.carryover import WAITS, Carryover, carryover
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import ProgramFailed, Session
+from konik.statemachine.programs.storage.heap import UNBOUND
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import indexed_inputs, user_tasks, variables
 from konik.statemachine.runs.node_type import At
@@ -63,6 +64,8 @@ def target_of(
     try:
         found = _carryover(run, node.name)
         _check_values(run, has_record_keys)
+        if version.MIGRATED_INPUTS.is_active(run.context.txn):
+            _check_inputs(run, [name for name in found.inputs if name not in _given(run)])
     except Rejection as refusal:
         old, new = run.wf_run.wf_spec_id, destination(_plan_of(run))
         stays = f"The run stays in version {old.major_version}.{old.revision}"
@@ -174,6 +177,24 @@ def _carryover(run: Run, source: str) -> Carryover:
     if missing := [name for name in found.missing if name not in _given(run)]:
         raise invalid(f"the new version needs a value for {', '.join(missing)}; pass it in migration_vars_by_thread")
     return found
+
+
+def _check_inputs(run: Run, names: list[str]) -> None:
+    """An input stays in the bytes that arrived until it is read, so the new version's type would decode it."""
+    module, host = _new_version(run).programs.module, ReadOnlyHost(run.context, run.prefix)
+    before, after = Session(run.plan.programs.module, host), Session(module, host)
+    for name in names:
+        try:
+            old = before.unread(0, name)
+        except ProgramFailed:  # The migration may be meant to fix that.
+            continue
+        try:
+            if old is UNBOUND or class_changes.means_the_same(old, after.unread(0, name), module.definitions.classes):
+                continue
+            problem = "would arrive as another value"
+        except ProgramFailed:  # Its text may quote a masked value.
+            problem = "does not fit its new type"
+        raise failed_precondition(f"the input {name} {problem}; pass it in migration_vars_by_thread")
 
 
 def _check_values(run: Run, has_record_keys: bool = False) -> None:

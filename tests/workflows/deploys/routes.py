@@ -7,15 +7,19 @@ that both releases share, so that the check of another route cannot refuse the d
 
 from collections.abc import Callable
 from contextlib import suppress
-from types import ModuleType
+from datetime import timedelta
+from types import ModuleType, SimpleNamespace
 from typing import NamedTuple
 
+from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, MigrateWfSpecRequest
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import DeployError, InvalidArgument, KonikError, from_value, to_value
 from konik.sdk.client.deployment.compatibility import problems
 from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.client.deployment.signatures import Signature
 from konik.sdk.worker.executors import run_blocking
 from konik.testing.client import EngineClient
+from konik.testing.engine import Refused
 from tests.workflows.deploys.edits import BACKWARD, BOTH, FORWARD
 
 COMMON = """
@@ -86,7 +90,7 @@ def make() -> T: ...
 def _through_the_codec(task, old, new, writer, reader):
     """It needs no cluster, so these routes can try many more pairs than the others."""
     if reasons := problems(Signature.of(getattr(old, task)), Signature.of(getattr(new, task))):
-        raise DeployError("; ".join(reasons))
+        raise DeployError("; ".join(each.text for each in reasons))
     return [Crossing(writer, reader, [from_value(to_value(each, writer.T), reader.T) for each in writer.VALUES])]
 
 
@@ -350,6 +354,52 @@ def outcome(cluster, old, new):
     cluster.deploy(new.flow)
     resume_all(cluster, old)
     return [Crossing(old, new, [cluster.run(new.flow, run.id.id).result for run in runs])]
+
+
+def _migrated(cluster, old, new):
+    """A run that the cluster leaves in its old version has lost nothing either."""
+    runs = start_all(cluster, old)
+    cluster.deploy(new.flow)
+    target = cluster.engine.get("GetLatestWfSpec", GetLatestWfSpecRequest(name="flow"), WfSpec)
+    request = MigrateWfSpecRequest(old_wf_spec={"name": "flow"})
+    request.migration.new_major_version, request.migration.new_revision = target.id.major_version, target.id.revision
+    (step,) = (
+        name for name, node in target.thread_specs["entrypoint"].nodes.items() if node.HasField("external_event")
+    )
+    thread = request.migration.thread_spec_migrations["entrypoint"]
+    thread.new_thread_spec_name, thread.node_migrations[step].new_node_name = "entrypoint", step
+    with suppress(Refused):
+        cluster.engine.call("MigrateWfSpec", request)
+    cluster.skip(timedelta(seconds=1))
+    crossings = []
+    for run, key, value in zip(runs, keys(old), old.VALUES, strict=True):
+        old.SEEN.clear()
+        new.SEEN.clear()
+        cluster.send(old.go, key, "")
+        failure = run.read().failure
+        assert run.status == "COMPLETED" or "Unsupported" in failure.classes, failure  # Its class was renamed.
+        writer = SimpleNamespace(DEFINITIONS=old.DEFINITIONS, VALUES=[value])
+        crossings.append(Crossing(writer, new, list(new.SEEN), may_convert=True, may_fail=True))
+    return crossings
+
+
+MIGRATED = """
+@workflow
+def flow(key: str, value: T) -> None:
+    {}
+    go.wait(key)
+    seen(value)
+"""
+
+
+@route(FORWARD, MIGRATED.format("pass"))
+def migrated_input(cluster, old, new):
+    return _migrated(cluster, old, new)
+
+
+@route(FORWARD, MIGRATED.format("held = [value]"))
+def migrated_variable(cluster, old, new):
+    return _migrated(cluster, old, new)
 
 
 @route(
