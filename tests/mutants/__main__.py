@@ -21,8 +21,8 @@ import pytest
 
 from tests.mutants import (
     core,
-    events,
     deploys,
+    events,
     gateway,
     merging,
     messages,
