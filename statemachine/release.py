@@ -82,6 +82,10 @@ _ADDED_IN_3: Final = {
     "PutCorrelatedEventRequest": "guid",
     "Node": "shielded_if",
     "ThreadSpec": "deadline",
+    "ClassOrigins": "paths namesakes incomplete",
+    "LHTaskError": "origins",
+    "LHTaskException": "origins masked",
+    "PutExternalEventDefRequest": "hides_content",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

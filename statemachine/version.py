@@ -114,6 +114,12 @@ COMPENSATION_INCIDENTS: Final = Change(3)
 """A failed compensation is an incident of its own, and can be retried."""
 HANDLER_FAILURES: Final = Change(3)
 """The failure of every interrupt handler is raised, in the `try` where thread 0 stands, and can be rescued."""
+MASKED_TASKS: Final = Change(3)
+"""A TaskRun to which a `@workflow` gives masked data is masked, and so is its failure, which keeps its message."""
+EQUAL_SCHEDULE_INPUTS: Final = Change(3)
+"""A schedule's masked inputs count as unchanged if the workflow reads the same values from other bytes."""
+MIGRATED_INPUTS: Final = Change(3)
+"""A run does not migrate to a version that would misread an input which the run has not read yet."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 
@@ -135,6 +141,19 @@ RAISED_OBJECTS: Final = Change(3)
 """An `except` clause gets the object that the run's code has raised, also from another node or thread."""
 ERRNO_ARGUMENTS: Final = Change(3)
 """The `args` of a task's OSError are its error number and message."""
+CLASS_ORIGINS: Final = Change(3)
+"""Exception classes with one name are told apart by their paths. See `programs/class_names.py`."""
+SHARED_CONSTANTS: Final = Change(3)
+"""The expression `shared` gives one object for the whole run."""
+DECIMAL_CONTEXTS: Final = Change(3)
+"""A module can state the precision, rounding and traps of its Decimal operations."""
+RESET_FIELDS: Final = Change(3)
+"""`replace` and `evolve` give a field that the constructor does not take its default again."""
+NESTED_MODELS: Final = Change(3)
+"""A model in the arguments of another is validated again if its class asks for that. A dict is no model whose fields
+have validation aliases."""
+DUMPED_TUPLES: Final = Change(3)
+"""`model_dump` gives a plain tuple for a named tuple."""
 
 
 class UnknownVersion(Exception):

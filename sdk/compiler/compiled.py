@@ -1,12 +1,14 @@
 """Runs the compiler's passes, and assembles their result into the request that registers a workflow."""
 
+import decimal
 import inspect
 import json
+import traceback
 import typing
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from pathlib import PurePath
 from types import FunctionType, NoneType
@@ -16,24 +18,28 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
-from konik.sdk.client.machine_version import LANGUAGE, with_language
-from konik.sdk.compiler import catalog, graph, ir
+from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, with_language
+from konik.sdk.compiler import catalog, decimals, graph, ir
+from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
+from konik.sdk.compiler.identity import Identities
 from konik.sdk.compiler.input_index import input_index
 from konik.sdk.compiler.ir import Place, Thread, Variable
-from konik.sdk.compiler.module import unique
+from konik.sdk.compiler.masking import holds_mask
+from konik.sdk.compiler.module import Module, content_type, unique
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.source import Source, body_of, parameter_at, source_of, source_texts
-from konik.sdk.compiler.translator import Activation, Context, Translator
-from konik.sdk.compiler.types import unwrapped
-from konik.sdk.errors import TaskSignatureError, ValueConversionError
-from konik.sdk.language.primitives import Callee
+from konik.sdk.compiler.translator import IMPORT_IT, Activation, Context, Crash, Translator
+from konik.sdk.compiler.types import is_exception_class, unwrapped
+from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError, WorkflowSyntaxError
+from konik.sdk.language.class_paths import STANDARD
+from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import round_trip_problem
-from konik.sdk.values.typedefs import structs_in, type_definition
+from konik.sdk.values.typedefs import masks_whole_value, structs_in, type_definition
 
 ENTRYPOINT = "entrypoint"
 
@@ -52,15 +58,20 @@ class Compiled:
     thrown: list[PutWorkflowEventDefRequest]
     forms: list[PutUserTaskDefRequest]
     children: list[Callee]
+    exchanged: Mapping[tuple[str, str], Any]
+    """The annotation of each value that it exchanges with clients and workers, by its kind and its name."""
     places: Mapping[str, str]
     """The source line of each step as a traceback writes it, by the name of its node."""
     variables: Mapping[str, Any]
     """The declared or inferred annotation of each variable of the workflow's body, if it is known."""
+    traits: Traits
     needs: Mapping[str, int]
     """The features that the first language version lacks, each with the version that has it.
 
     `request` has the newest language version. Its programs are valid in every version that has these features.
     """
+    uncorrected: "Compiled | None" = None
+    """The workflow for a cluster with the first language version, if its `needs` only correct results of that one."""
 
 
 def compiled(
@@ -70,17 +81,66 @@ def compiled(
     *,
     searchable: Sequence[str] | None = None,
 ) -> Compiled:
-    """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run."""
+    """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run.
+
+    The compiler calls the user's objects, which may raise anything. That and its own bugs also become refusals.
+    """
     source = source_of(typing.cast(FunctionType, function))
-    to, inputs = _translate(source, deadline)
-    members.resolve(to)
-    to.masking.solve()
+    try:
+        with compiling(function):
+            result = compile_source(name, source, deadline, searchable)
+            with suppress(WorkflowError):
+                older = compile_source(name, source, deadline, searchable, is_corrected=False) if result.needs else None
+                if older is not None and not older.needs:
+                    return replace(result, uncorrected=older)
+            return result
+    except WorkflowError:
+        raise
+    except Crash as crash:
+        raise crash.source.error(crash.node, _crashed(crash.__cause__)) from crash.__cause__
+    except Exception as error:
+        raise source.error(source.tree, _crashed(error)) from error
+
+
+def _crashed(error: BaseException | None) -> str:
+    return (
+        f"compiling this raised {''.join(traceback.format_exception_only(error)).strip()}. Move the code into a @task. "
+        "If none of your objects has raised that, please report it as a bug of the compiler"
+    )
+
+
+def compile_source(
+    name: str,
+    source: Source,
+    deadline: timedelta | None = None,
+    searchable: Sequence[str] | None = None,
+    *,
+    is_corrected: bool = True,
+) -> Compiled:
+    """Like `compiled`, but it lets an unexpected exception through."""
+    ambiguous = frozenset[str]()
+    if is_corrected:
+        to, inputs = _with_identities(source, deadline, ambiguous)
+        if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
+            to, inputs = _with_identities(source, deadline, ambiguous)
+    else:
+        to, inputs = _translate(source, deadline, Module(is_corrected=False))
+    has_masked_content = any(
+        map(holds_mask, [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)])
+    )
+
+    def fails_masked(step: ir.Step) -> bool:
+        child = to.definitions.children.get(step.node.run_child_wf.wf_spec_name)
+        return has_masked_content or any(each.can_fail_masked for each in descendants([child] if child else []))
+
+    to.masking.solve(to.threads, to.module, fails_masked)
     assembler = Assembler(to, inputs)
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
     request.sources.extend(source_texts([source, *found.sources], found.declarations, request))
-    request.module = with_language(request.module, LANGUAGE)  # Last, so that its number discloses no constant.
+    # Last, so that the number and the paths disclose no constant.
+    request.module = with_language(_with_exceptions(request.module, to), LANGUAGE)
     return Compiled(
         request,
         structs=structs_in([*found.annotations, *(each for task in found.tasks.values() for each in task.types)]),
@@ -89,19 +149,48 @@ def compiled(
         thrown=list(found.thrown.values()),
         forms=list(found.forms.values()),
         children=list(found.children.values()),
+        exchanged=_exchanged(_annotations(source), to),
         places=assembler.places,
-        needs=assembler.needs,
+        traits=Traits(frozenset(to.module.exception_names), has_masked_content or assembler.has_masks),
+        needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if ambiguous else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
     )
 
 
-def _translate(source: Source, deadline: timedelta | None) -> tuple[Translator, dict[ir.Variable, inspect.Parameter]]:
+def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str], Any]:
+    failures = (kind for kind in to.module.class_ids if issubclass(kind, Failure))
+    return {
+        **{("input", name): hint for name, hint in hints.items() if name != "return"},
+        ("result", ""): hints.get("return", Any),
+        **{("failure", kind.__name__): content_type(kind) or Any for kind in failures},
+        **to.definitions.exchanged,
+    }
+
+
+Translation = tuple[Translator, dict[Variable, inspect.Parameter]]
+
+
+def _with_identities(source: Source, deadline: timedelta | None, qualified: frozenset[str]) -> Translation:
+    to, inputs = _translate(source, deadline, Module(qualified))
+    if changed := (identities := Identities(to, inputs)).changed():
+        # The first translation has read these objects as constants. It is kept if the workflow needs one of them at
+        # compile time, and no name leads a change to it.
+        with suppress(*([] if identities.changed(by_name=True) else [WorkflowSyntaxError])):
+            to, inputs = _translate(source, deadline, Module(qualified, changed))
+            identities = Identities(to, inputs)
+    if identities.is_noticed() or changed:
+        identities.share()
+    return to, inputs
+
+
+def _translate(source: Source, deadline: timedelta | None, module: Module) -> Translation:
     tree, hints = source.tree, _annotations(source)
     thread, body = ir.Thread(ENTRYPOINT), ir.Inlined()
     returns = hints.get("return")
     result = None if returns is NoneType else ir.Variable("%result", thread)
     scope = new_scope(source, tree, None, thread)
-    to = Translator(source.function, Context(scope, thread, thread.body, (Activation(tree, body, result, returns),)))
+    context = Context(scope, thread, thread.body, (Activation(tree, body, result, returns),))
+    to = Translator(source.function, context, module)
     to.threads.append(thread)
     inputs = {scope.variable(name): each for name, each in inspect.signature(source.function).parameters.items()}
     for variable in inputs:
@@ -109,6 +198,7 @@ def _translate(source: Source, deadline: timedelta | None) -> tuple[Translator, 
         to.describe(hints[variable.name], parameter_at(tree, variable.name))  # adds its classes to the module
         names.declare(variable, hints[variable.name], to)
         to.definitions.annotations.append(variable.type)
+        to.arrivals.append(variable.type)
     with to.within(place=ir.Place(source.file, tree.lineno, "")):
         to.announce()
         with deadlines.time_limit(Known(deadline), tree, to):
@@ -120,9 +210,28 @@ def _translate(source: Source, deadline: timedelta | None) -> tuple[Translator, 
     exit = exit_step(to)
     if result is not None:
         to.check_round_trip(returns, getattr(tree, "returns", tree))
-        to.argument(exit, exit.node.exit.return_content, result, to.describe(returns, getattr(tree, "returns", tree)))
+        described = to.describe(returns, getattr(tree, "returns", tree))
+        is_masked = returns is not None and masks_whole_value(returns)  # Any other result is meant to be read.
+        code = ir.Sensitivity(result, True) if is_masked else result
+        to.argument(exit, exit.node.exit.return_content, code, described, maskable=is_masked)
     compensation.guard(thread, exit, to)
+    members.resolve(to)
     return to, inputs
+
+
+def _with_exceptions(module: str, to: Translator) -> str:
+    """Adds the paths of the exception classes. They are no part of the fingerprint, because a class may move."""
+    own = to.module.exception_names
+    if not own:
+        return module
+    plain = {path.rpartition(".")[2] for path in own if not path.startswith(STANDARD)}
+    children = descendants(to.definitions.children.values()) if plain else ()
+    below = {path for each in children for path in each.exception_paths if path not in own}
+    table = {
+        "paths": {name: path for path, name in own.items()},
+        "others": sorted(path for path in below if path.rpartition(".")[2] in plain),
+    }
+    return json.dumps(json.loads(module) | {EXCEPTIONS: table})
 
 
 def _annotations(source: Source) -> dict[str, Any]:
@@ -135,8 +244,8 @@ def _annotations(source: Source) -> dict[str, Any]:
             raise source.error(each, f"the parameter {each.arg!r} needs an annotation")
     try:
         return typing.get_type_hints(source.function, include_extras=True)
-    except NameError as error:
-        message = f"{error}. Import it at the top of the module, and not under `if TYPE_CHECKING`"
+    except Exception as error:  # An annotation can be any expression.
+        message = f"an annotation cannot be read: {error}. {IMPORT_IT}"
         raise source.error(arguments if arguments.args else source.tree, message) from None
 
 
@@ -148,8 +257,11 @@ class Assembler:
     def __init__(self, to: Translator, inputs: dict[Variable, inspect.Parameter]) -> None:
         self.places: dict[str, str] = {}
         self.needs: dict[str, int] = {}
+        self.has_masks = False
+        """Whether a program or the argument of a step is masked."""
         self._to, self._inputs = to, inputs
         self._tree = to.context.calls[0].tree
+        self._has_decimals = False
         self._used = defaultdict[Thread, set[str]](set)
 
     def request(self, name: str) -> PutWfSpecRequest:
@@ -170,7 +282,18 @@ class Assembler:
         module = self._to.module
         parts = {"classes": module.classes, "functions": module.functions, "variables": types, "inputs": list(types)}
         request.module = self._json(parts, [])
+        if module.is_corrected and (context := self._decimal_context()):
+            request.module = self._json(parts | context, [])
         return request
+
+    def _decimal_context(self) -> dict[str, Any]:
+        context = decimal.getcontext()
+        if self._has_decimals and not context.capitals:
+            raise self._to.refuse(
+                self._tree, "a workflow writes exponents as `E`. Leave the decimal context's capitals at 1"
+            )
+        described = decimals.described(context) if self._has_decimals else None
+        return {} if described is None else {"decimal": described}
 
     def _name_variables(self) -> None:
         """A WfSpec declares each name once, so a name that two threads use gets a number in the later one."""
@@ -221,6 +344,7 @@ class Assembler:
             elif each.place is not None and not node.HasField("exit"):
                 self.places[name] = f'File "{each.place.file}", line {each.place.line}'
                 node.source = each.place.text[:STATEMENT_CHARACTERS_MAX]
+            self.has_masks |= node.nop.masked or any(argument.field.masked for argument in each.arguments)
             node.places.extend(f"{PurePath(place.file).name}:{place.line}" for place in places)
             spec.nodes[name].CopyFrom(node)
 
@@ -243,6 +367,7 @@ class Assembler:
                 f"this workflow's code and constants exceed {catalog.LENGTH_MAX:,} characters. Load the data in a @task"
             )
             raise self._to.refuse(self._tree, message)
+        self._has_decimals |= decimals.has_decimals(text)
         used = catalog.features_of(json.loads(text))
         self.needs |= {each: catalog.SINCE[each] for each in used if each in catalog.SINCE}
         return text

@@ -4,17 +4,18 @@ import enum
 import inspect
 import math
 from collections import Counter, defaultdict
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Container, Hashable, Iterator
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import MappingProxyType, ModuleType
-from typing import Any, TypeGuard, cast, get_type_hints
+from typing import Any, TypeGuard, cast
 from uuid import UUID
 
 from konik.sdk.compiler import catalog
-from konik.sdk.compiler.ir import Code, call
-from konik.sdk.compiler.types import Annotation
+from konik.sdk.compiler.ir import Code, Constant, call
+from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
+from konik.sdk.language.class_paths import RAISED_BY_CLUSTER, STANDARD, class_path
 from konik.sdk.language.primitives import Failure
 from konik.sdk.names import dashed
 from konik.sdk.values import schema
@@ -22,7 +23,16 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.conversion import to_value
-from konik.sdk.values.records import STRUCTS, is_record, library_of, record_of
+from konik.sdk.values.narrowing import class_of
+from konik.sdk.values.records import (
+    STRUCTS,
+    UnreadableAnnotation,
+    hints_of,
+    is_record,
+    library_of,
+    record_of,
+    validation_of,
+)
 
 
 class NotData(Exception):
@@ -32,7 +42,17 @@ class NotData(Exception):
 class Module:
     """What becomes `WfSpec.module`."""
 
-    def __init__(self) -> None:
+    def __init__(
+        self, qualified: frozenset[str] = frozenset(), changing: Container[int] = (), *, is_corrected: bool = True
+    ) -> None:
+        self.is_corrected = is_corrected
+        """Whether it may use the corrections of language version 3, which the first one cannot run."""
+        self.changing = changing
+        """The `id` of each object of the user's module that the workflow may change. Only a run can read it."""
+        self._qualified = qualified
+        """The paths of the exception classes that cannot have their plain names."""
+        self.exception_names: dict[str, str] = {}
+        """The name of each exception class in programs and failure edges, by the class's path."""
         self.class_ids: dict[type, str] = {}
         self.classes: dict[str, dict[str, Any]] = {}
         self.function_ids: dict[Hashable, str | None] = {}
@@ -52,23 +72,40 @@ class Module:
             try:
                 is_exception = issubclass(kind, BaseException)
                 self.classes[id] = self._exception(kind) if is_exception else schema.describe_class(kind, self.class_id)
-            except TaskSignatureError:
+            except (TaskSignatureError, UnreadableAnnotation):
                 del self.class_ids[kind]
                 raise
         return self.class_ids[kind]
+
+    def exception_name(self, kind: type[BaseException]) -> str:
+        path = class_path(kind)
+        return self.exception_names.setdefault(path, path if path in self._qualified else kind.__name__)
+
+    def ambiguous_exceptions(self) -> frozenset[str]:
+        """The paths of the classes that share their name with another class of the workflow, or of the cluster."""
+        taken = Counter(self.exception_names.values())
+        validates = any(library_of(each) == "pydantic" or validation_of(each) for each in self.class_ids)
+        for package, names in RAISED_BY_CLUSTER.items():
+            taken.update(names if validates or package != "pydantic_core" else ())
+        found = self.exception_names.items()
+        return frozenset(path for path, name in found if taken[name] > 1 and path != STANDARD + name)
 
     def _exception(self, kind: type) -> dict[str, Any]:
         is_failure = issubclass(kind, Failure)
         return {
             "kind": "exception",
             "name": kind.__name__,
-            "mro": [each.__name__ for each in kind.__mro__[:-1]],
+            "mro": [self.exception_name(each) for each in kind.__mro__[:-1]],
             "failure": dashed(kind.__name__) if is_failure else None,
             "content": self.describe(content_type(kind)) if is_failure else None,
         }
 
     def constant(self, value: Any) -> Code:
-        """An expression that builds an equal value each time it is evaluated. Raises NotData."""
+        """An expression that gives an equal value. Raises NotData."""
+        code = self._built(value)
+        return code if isinstance(value, IMMUTABLE) else Constant(code, value, id(value) in self.changing)
+
+    def _built(self, value: Any) -> Code:
         kind = type(cast(object, value))
         if kind is int and value.bit_length() >= catalog.INT_BITS_MAX:
             raise NotData(f"an integer of more than {catalog.INT_BITS_MAX - 1} bits")
@@ -90,6 +127,8 @@ class Module:
             raise NotData(f"the {kind.__name__} {getattr(value, '__name__', 'object')}")
         try:
             return self._instance(value)
+        except UnreadableAnnotation:
+            raise NotData(f"this {kind.__name__}") from None
         except (TaskSignatureError, NotData) as error:
             return self._encoded(value, str(error))
 
@@ -128,7 +167,7 @@ class Module:
             raise NotData(f"this {kind.__name__}, which only pydantic can write")
         has_place_for_mark = shape.form == "object" and kind not in STRUCTS
         is_final = record.validator is not None and has_place_for_mark and shape.would_change(value)
-        if is_final or (is_model and record.validator is not None):
+        if is_final or (is_model and (record.validator is not None or (self.is_corrected and not _is_valid(value)))):
             return ["restore", id, fields, is_final]
         return ["new", id, fields]
 
@@ -139,6 +178,32 @@ class Module:
         except NotData:
             return False
         return True
+
+
+def _is_valid(model: Any) -> bool:
+    """Whether validation leaves the fields as they are. pydantic does not apply it to defaults and assignments."""
+    kind = class_of(model)
+    try:
+        again = kind(**{field.argument: getattr(model, name) for name, field in record_of(kind).fields.items()})
+    except ValueError:
+        return False
+    return is_same(again, model)
+
+
+def is_same(one: Any, other: Any) -> bool:
+    """Whether two values are equal, and have the same classes at any depth."""
+    kind = class_of(one)
+    if kind is not class_of(other):
+        return False
+    if is_record(kind):
+        return all(is_same(getattr(one, name, None), getattr(other, name, None)) for name in record_of(kind).fields)
+    if kind in (set, frozenset):
+        one, other = sorted(one, key=repr), sorted(other, key=repr)
+    elif kind is dict:
+        one, other = list(one.items()), list(other.items())
+    elif kind not in (list, tuple):
+        return one is other or bool(one == other)
+    return len(one) == len(other) and all(map(is_same, one, other))
 
 
 def _clock_fields(value: time | datetime) -> tuple[Any, ...]:
@@ -160,7 +225,7 @@ _CONSTRUCTORS: dict[type, Callable[[Any], tuple[Any, ...]]] = {
 
 def content_type(failure: type) -> Annotation:
     """The annotation of a Failure's `content`, if its class declares one."""
-    declared = get_type_hints(failure, include_extras=True).get("content")
+    declared = hints_of(failure).get("content")
     return None if declared in (Any, object) else declared
 
 
@@ -178,12 +243,13 @@ def own_members(kind: type) -> Iterator[tuple[str, Any]]:
     seen = set[str]()
     for base in kind.__mro__:
         for name, member in vars(base).items():
-            if name not in seen and _is_users(base) and not _is_generated(member):
+            if name not in seen and is_by_user(base) and not _is_generated(member):
                 yield name, member
             seen.add(name)
 
 
-def _is_users(owner: Any) -> bool:
+def is_by_user(owner: Any) -> bool:
+    """Whether a class or function comes from outside the libraries that define records and enums."""
     return str(owner.__module__).partition(".")[0] not in _LIBRARIES | {"collections", "reprlib"}
 
 
@@ -203,4 +269,5 @@ def _is_generated(member: object) -> bool:
     if function is None:
         return inspect.ismethoddescriptor(member) and hasattr(member, "__objclass__") or inspect.isbuiltin(member)
     file = function.__code__.co_filename
-    return not _is_users(function) or file == "<string>" or file.startswith("<attrs generated")
+    is_of_attrs = function.__globals__.get("__name__") == "attr._make"  # It gives its methods the class's module.
+    return not is_by_user(function) or is_of_attrs or file == "<string>" or file.startswith("<attrs generated")

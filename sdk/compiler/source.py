@@ -8,15 +8,14 @@ import ast
 import builtins
 import inspect
 import json
-import linecache
+import sys
 import textwrap
-from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date, time, timedelta
 from decimal import Decimal
-from functools import lru_cache
 from pathlib import PurePath
 from types import FunctionType
 from typing import Any, cast
@@ -24,9 +23,8 @@ from typing import Any, cast
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import SourceText
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
+from konik.sdk.language.source_files import Definition, definitions_of
 from konik.sdk.values.narrowing import is_plain_dict
-
-Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
 
 
 @dataclass(frozen=True)
@@ -35,13 +33,14 @@ class Source:
 
     function: FunctionType
     file: str
+    lines: tuple[str, ...]
     tree: Definition
     outside: dict[str, Any]
 
     def error(self, node: ast.AST, message: str) -> WorkflowSyntaxError:
         """An error that shows the user's line and marks the node in it."""
         at: Any = next(each for each in ast.walk(node) if hasattr(each, "lineno"))
-        lines = linecache.getlines(self.file)
+        lines = self.lines
 
         def column(line: int, byte_offset: int) -> int:
             return len(lines[line - 1].encode()[:byte_offset].decode()) + 1
@@ -52,31 +51,28 @@ class Source:
 
 
 def source_of(function: FunctionType) -> Source:
-    """Raises WorkflowError if the function has no source, such as one that was typed at Python's prompt."""
+    """Raises WorkflowError if the function's source is lost, or it has none, such as one typed at Python's prompt."""
     name, code = function.__name__, function.__code__
     if hasattr(function, "__wrapped__"):
         raise WorkflowError(f"{name} has a decorator, which the cluster cannot run. Remove it, or call it in a @task")
-    text = "".join(linecache.getlines(code.co_filename, function.__globals__))
-    found = _definitions(text).get((code.co_firstlineno, code.co_name), [])
+    lines, found = definitions_of(function)
     if len(found) != 1:
         raise WorkflowError(f"{name} has no source that can be read. Define it with `def`, in a file")
     outside = {**vars(builtins), **function.__globals__}
     for free, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
         with suppress(ValueError):  # the enclosing function has not assigned it yet
             outside[free] = cell.cell_contents
-    return Source(function, code.co_filename, found[0], outside)
+    return Source(function, code.co_filename, lines, found[0], outside)
 
 
-@lru_cache(maxsize=64)
-def _definitions(text: str) -> dict[tuple[int, str], list[Definition]]:
-    """The functions of a file by first line and name. The first line is that of the first decorator."""
-    found = defaultdict[tuple[int, str], list[Definition]](list)
-    for each in ast.walk(ast.parse(text)):
-        if isinstance(each, ast.Lambda):
-            found[each.lineno, "<lambda>"].append(each)
-        elif isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef):
-            found[min(node.lineno for node in (each, *each.decorator_list)), each.name].append(each)
-    return found
+def signature_of(function: Callable[..., Any]) -> inspect.Signature:
+    """From Python 3.14 on, `inspect.signature` evaluates annotations, which may name what only type checkers import."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        return inspect.signature(function, annotation_format=Format.STRING)
+    else:
+        return inspect.signature(function)
 
 
 def body_of(definition: Definition) -> list[ast.stmt]:
@@ -170,7 +166,7 @@ def source_texts(sources: Iterable[Source], events: Iterable[str], request: PutW
 
 def _function(source: Source) -> SourceText:
     first = source.function.__code__.co_firstlineno
-    lines = linecache.getlines(source.file)[first - 1 : source.tree.end_lineno]
+    lines = source.lines[first - 1 : source.tree.end_lineno]
     text = textwrap.dedent("".join(lines)).rstrip()
     return SourceText(name=source.function.__name__, file=PurePath(source.file).name, first_line=first, text=text)
 

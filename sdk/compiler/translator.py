@@ -20,17 +20,21 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import InterruptDef, Node
-from konik.sdk.compiler import catalog, ir
+from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.ir import Block, Code, Thread, Variable
 from konik.sdk.compiler.masking import Masking
 from konik.sdk.compiler.module import Module, NotData
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
-from konik.sdk.compiler.source import Definition, Source, heading_of
-from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, conflicts, is_immutable, named
-from konik.sdk.errors import TaskSignatureError, WorkflowSyntaxError
+from konik.sdk.compiler.source import Source, heading_of
+from konik.sdk.compiler.types import Annotation, class_of, conflicts, is_immutable, named
+from konik.sdk.compiler.uses import Operation, Use
+from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
+from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Callee
+from konik.sdk.language.source_files import Definition
 from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema
+from konik.sdk.values.records import UnreadableAnnotation
 
 
 @dataclass
@@ -46,6 +50,8 @@ class Definitions:
     children: dict[str, Callee] = field(default_factory=dict)
     annotations: list[Any] = field(default_factory=list)
     """The annotations of inputs and event contents, which may need StructDefs."""
+    exchanged: dict[tuple[str, str], Any] = field(default_factory=dict)
+    """The annotations of events, replies and forms, as in `Compiled.exchanged`."""
     sources: list[Source] = field(default_factory=list)
     """The helper functions and methods that were compiled."""
 
@@ -55,12 +61,24 @@ STEPS_MAX = 2_000
 
 MODULE_STATE = "this changes an object of the module, and runs share no state. Copy it first, or change it in a @task"
 
+IMPORT_IT = "Import its names at the top of the module, and not under `if TYPE_CHECKING`"
+
 _WRAPPING_DEPTH = 8
 """The levels that the graph adds around a statement of the user's."""
 
 
 class NeedsInlining(Exception):
     """The helper function that is being translated has a step, so it cannot be a function of the module."""
+
+
+class Crash(Exception):
+    """An unexpected exception, which is its cause, has interrupted the translation of a statement.
+
+    It is no WorkflowError, because the translator treats that as a sign that programs cannot run a method.
+    """
+
+    def __init__(self, source: Source, node: ast.AST) -> None:
+        self.source, self.node = source, node
 
 
 @dataclass(frozen=True)
@@ -135,10 +153,13 @@ class Translator:
     interrupts: list[InterruptDef] = field(default_factory=list)
     accesses: list[Access] = field(default_factory=list)
     members: list[MemberUse] = field(default_factory=list)
+    uses: list[Use] = field(default_factory=list)
+    arrivals: list[Annotation] = field(default_factory=list)
+    """The types of the inputs, and of the outputs of steps."""
     unvalidated: list[type] = field(default_factory=list)
     """The class of each argument that a worker validates."""
-    raised: Variable = field(default_factory=lambda: Variable("raised", None))
-    """Stands for all exceptions in the analysis of masks: what one `raise` gives, any `except` may get."""
+    tested: dict[str, type] = field(default_factory=dict)
+    """The exception classes that the code tests for, by path."""
     steps: int = 0
     numbers: "count[int]" = field(default_factory=lambda: count(1))
 
@@ -149,6 +170,18 @@ class Translator:
             yield
         finally:
             self.context = outer
+
+    @contextmanager
+    def inspecting(self, node: ast.AST) -> Generator[None]:
+        """Refuses the node if the block raises. An operation on an object of the user's may raise anything."""
+        try:
+            yield
+        except Exception as error:
+            raise self.refuse(node, f"{type(error).__name__}: {error}") from error
+
+    def is_true(self, operand: Known, node: ast.AST) -> bool:
+        with self.inspecting(node):
+            return bool(operand.value)
 
     def refuse(self, node: ast.AST, message: str) -> WorkflowSyntaxError:
         """An error at the user's line, for the caller to raise."""
@@ -188,6 +221,15 @@ class Translator:
                     statement(node, self)
             except RecursionError:
                 raise self.refuse(node, _TOO_DEEP) from None
+            except UnreadableAnnotation as error:
+                message = f"an annotation of {error.kind.__name__} cannot be read: {error}. {IMPORT_IT}"
+                raise self.refuse(node, message) from None
+            except TaskSignatureError as error:
+                raise self.refuse(node, str(error)) from None
+            except (WorkflowError, NeedsInlining, Crash):
+                raise
+            except Exception as error:
+                raise Crash(self.context.scope.source, node) from error
             self._check_depth(node, self.context.block[start:])
             # The statements of an inlined function are part of the caller's statement, which may still take slots.
             if thread is not None and len(self.context.calls) == 1:
@@ -210,11 +252,38 @@ class Translator:
         if isinstance(operand, Computed):
             return operand.code
         try:
-            code = self.module.constant(operand.value)
-            return code if isinstance(operand.value, IMMUTABLE) else ir.Constant(code)
+            return self.module.constant(operand.value)
         except NotData as error:
             message = f"a run cannot hold {error}. Use it directly, choose between such objects with `if`, or move "
             raise self.refuse(node, message + "this code into a @task") from None
+
+    def known(self, value: object) -> Operand:
+        """The operand for an object that the compiler has read from the module."""
+        may_change = id(value) in self.module.changing
+        return Computed(self.module.constant(value), type(value)) if may_change else Known(value)
+
+    def use(
+        self,
+        operation: Operation,
+        node: ast.AST,
+        *types: Annotation,
+        operands: Sequence[Code] = (),
+        keywords: Sequence[str] = (),
+        is_logged: bool = False,
+    ) -> None:
+        """Records an operation whose result depends on the classes of its values."""
+        source = self.context.scope.source
+        self.uses.append(Use(operation, types, node, source, tuple(operands), tuple(keywords), is_logged))
+
+    def may_mutate(self, block: Block) -> bool:
+        """Whether an object can change while these statements run. An interrupt handler can run at any step."""
+        has_handler = bool(self.interrupts) and any(isinstance(each, ir.Step) for each in effects.nodes_of(block))
+        return has_handler or effects.may_mutate(block, self.module.functions)
+
+    def has_effects(self, *operands: Operand) -> bool:
+        """Whether it matters when, or how often, these operands are evaluated."""
+        codes = [each.code for each in operands if isinstance(each, Computed)]
+        return effects.has_effects(codes, self.module.functions)
 
     def value(self, node: ast.expr) -> Code:
         return self.code(expression(node, self), node)
@@ -231,13 +300,18 @@ class Translator:
         found = expression(node, self) if isinstance(inner, ast.Constant | ast.Name) else None
         return found if isinstance(found, Known) else None
 
-    def call(self, function: object, at: ast.AST) -> Code:
-        """Translates a call without arguments that the source does not spell out, such as that of a default factory."""
+    def call(self, function: object, at: ast.AST, *arguments: Variable) -> Computed:
+        """Translates a call that the source does not spell out, such as that of a default factory."""
         name = str(getattr(function, "__name__", "factory"))
-        scope = Scope(self.context.scope.source, Counter([name]), names={name: Known(function)})
-        node = ast.copy_location(ast.Call(ast.copy_location(ast.Name(name, ast.Load()), at), [], []), at)
-        with self.within(scope=scope):
-            return self.pure(at, lambda: self.value(node), f"the default factory {name} has steps. Pass the field")
+        names: dict[str, Variable | Known] = {name: Known(function)}
+        names |= {f"%{index}": each for index, each in enumerate(arguments)}
+        called, *given = (ast.copy_location(ast.Name(each, ast.Load()), at) for each in names)
+        node = ast.copy_location(ast.Call(called, list(given), []), at)
+        with self.collecting(scope=Scope(self.context.scope.source, Counter(list(names)), names=names)) as steps:
+            found = expression(node, self)
+        if steps:
+            raise self.refuse(at, f"the default factory {name} has steps. Pass the field")
+        return Computed(self.code(found, at), type_of(found))
 
     def discard(self, operand: Operand) -> None:
         """Evaluates an expression for its effects. The unused output of a step is not even decoded."""
@@ -254,8 +328,13 @@ class Translator:
         nodes: Sequence[ast.expr],
         translate: Callable[[ast.expr], Operand] | None = None,
         before: Sequence[Operand] = (),
+        consume: Callable[[list[Operand], bool], list[Operand] | None] | None = None,
     ) -> list[Operand]:
-        """Translates expressions in order, after those `before`. A value that precedes a step is saved before it."""
+        """Translates expressions in order, after those `before`. A value that precedes a step is saved before it.
+
+        Python unpacks or formats some operands before it evaluates the next. `consume` can replace those that precede
+        a step by the result. Its second argument says whether objects can change meanwhile.
+        """
         found, saved, has_lazy = list(before), 0, False
         for node in nodes:
             steps_before = self.steps
@@ -265,6 +344,9 @@ class Translator:
                 has_lazy = has_lazy or any(isinstance(x, Computed) and ir.is_lazy(x.code) for x in found[saved:])
                 if has_lazy and self.steps > steps_before:
                     raise self.refuse(node, _LAZY_BEFORE_STEP)
+                meanwhile = [*(each.code for each in found[saved:] if isinstance(each, Computed)), *steps]
+                if consume is not None and (consumed := consume(found, self.may_mutate(meanwhile))) is not None:
+                    found, saved = consumed, 0
                 found[saved:], saved = map(self.save, found[saved:]), len(found)
                 self.emit(*steps)
             found.append(operand)
@@ -360,6 +442,13 @@ class Translator:
             return self.module.class_id(kind)
         except TaskSignatureError as error:
             raise self.refuse(node, str(error)) from None
+
+    def exception_name(self, kind: type[BaseException], node: ast.AST) -> str:
+        """The name by which `except` and `isinstance` test for a class."""
+        self.class_id(kind, node)
+        if self.tested.setdefault(path := class_path(kind), kind) is not kind:
+            raise self.refuse(node, f"two classes are called {path}, so a run cannot tell them apart. Rename one")
+        return self.module.exception_name(kind)
 
     def check_type(self, operand: Operand, wanted: Annotation, node: ast.AST, subject: str) -> None:
         """Refuses a value that cannot have the wanted type. An inferred type is left for the run to check."""

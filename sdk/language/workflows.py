@@ -1,9 +1,10 @@
 """`@workflow`: defines a workflow from an ordinary typed function."""
 
+import decimal
 import functools
 import inspect
-import linecache
 import math
+import threading
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
@@ -18,7 +19,7 @@ from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
 from konik.sdk.client.starts import IfExists, WithOptions, set_id, start_run
 from konik.sdk.errors import WorkflowError
-from konik.sdk.language import rehearsal
+from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.primitives import Callee, timeout
 from konik.sdk.language.tasks import Task
 from konik.sdk.names import dashed, is_a_name
@@ -70,8 +71,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
             raise WorkflowError(f"the deadline of a workflow is a positive timedelta, not {deadline!r}")
         if not inspect.isfunction(function) or function.__name__ == "<lambda>":
             raise WorkflowError(f"{function!r} is not a function; write one that calls it, with @workflow above it")
-        # Caches the source now, because the file may change before the function is compiled.
-        linecache.getlines(function.__code__.co_filename, function.__globals__)
+        source_files.remember(function)  # The file may change before the function is compiled.
         name = name or dashed(function.__name__)
         if not is_a_name(name):
             raise WorkflowError(f"{name!r} is not a valid workflow name; use letters, digits and hyphens in name='…'")
@@ -80,6 +80,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         self.deadline = deadline
         self.searchable = searchable
         self._retention = retention_policy(retention, keep_steps)
+        self._defining_thread, self._decimal_context = threading.get_ident(), decimal.getcontext()
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
         return cast(R, rehearsal.perform(self.function, args, kwargs, timeout(self.deadline)))
@@ -90,9 +91,13 @@ class WorkflowFunction(Callee, Generic[P, R]):
         # Imported late, because most programs only start runs and never compile.
         from konik.sdk.compiler.compiled import compiled
 
-        result = compiled(self.name, self.function, self.deadline, searchable=self.searchable)
-        if self._retention is not None:
-            result.request.retention_policy.CopyFrom(self._retention)
+        # Each thread has its own decimal context, and a module can set only that of the thread that imports it.
+        is_own = threading.get_ident() == self._defining_thread
+        with decimal.localcontext(decimal.getcontext() if is_own else self._decimal_context):
+            result = compiled(self.name, self.function, self.deadline, searchable=self.searchable)
+        for each in (result, result.uncorrected):
+            if each is not None and self._retention is not None:
+                each.request.retention_policy.CopyFrom(self._retention)
         return result
 
     @property
@@ -110,7 +115,8 @@ class WorkflowFunction(Callee, Generic[P, R]):
 
         New code becomes the current version. Code that the cluster already has changes nothing, so a process can call
         this at every start without reverting a deploy or a rollback. Raises AlreadyExists for an incompatible change
-        of a task, and WorkflowError for workflows that call each other or that the cluster is too old for.
+        of a task, DeployError for a changed type that would misread stored values, and WorkflowError for workflows
+        that call each other or that the cluster is too old for.
         """
         # Imported late, because it imports gRPC.
         from konik.sdk.client.deployment.registration import register_workflows

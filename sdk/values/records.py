@@ -10,6 +10,7 @@ import sys
 import types
 import typing
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import Annotated, Any, Literal
 from weakref import WeakKeyDictionary
 
@@ -84,6 +85,14 @@ RECORDS = WeakKeyDictionary[type, Record]()
 """The cache of `record_of`."""
 
 
+class UnreadableAnnotation(NameError):
+    """An annotation of the class `kind` cannot be evaluated, usually because of an import under TYPE_CHECKING."""
+
+    def __init__(self, kind: type, cause: Exception) -> None:
+        super().__init__(str(cause))
+        self.kind = kind
+
+
 def record_of(kind: type) -> Record:
     """The fields of a class, in their order. Raises NameError for an annotation that cannot be resolved."""
     if kind not in RECORDS:
@@ -110,11 +119,13 @@ def field_types(annotation: Any) -> dict[str, Any]:
 def hints_of(kind: type) -> dict[str, Any]:
     """The annotations of a class and its ancestors. A class defined inside a function may refer to itself."""
     try:
-        return typing.get_type_hints(kind, include_extras=True)
-    except NameError:
+        with suppress(NameError):
+            return typing.get_type_hints(kind, include_extras=True)
         parameters = [each for base in kind.__mro__ for each in getattr(base, "__type_params__", ())]
         names = {**vars(kind), **{each.__name__: each for each in (*parameters, kind)}}
         return typing.get_type_hints(kind, localns=names, include_extras=True)
+    except (NameError, AttributeError, TypeError, SyntaxError) as error:
+        raise UnreadableAnnotation(kind, error) from error
 
 
 def _in_camel_case(record: Record) -> Record:
@@ -249,6 +260,8 @@ class Validation:
     """For each field that has one, a validator, constraint or setting that programs cannot run."""
     validator: str | None
     """One of those, or one of the whole class."""
+    runs_afterwards: bool
+    """Whether all of them are methods that get what pydantic has already converted and checked."""
 
 
 def validation_of(kind: Any) -> Validation | None:
@@ -264,6 +277,9 @@ def validation_of(kind: Any) -> Validation | None:
         for name, each in (decorators.validators | decorators.field_validators).items():
             if {field.name, "*"} & set(each.info.fields):
                 yield f"the validator {name}"
+        yield from settings(field)
+
+    def settings(field: Field) -> Iterator[str]:
         yield from (f"the constraint {name} of {field.name}" for name in unportable_constraints(field.type))
         yield from _validating_settings(options)
         declared = kind.__pydantic_fields__[field.name]
@@ -275,7 +291,11 @@ def validation_of(kind: Any) -> Validation | None:
     by_field = {name: found for name, field in fields.items() if (found := next(validators(field), None))}
     of_class = [f"the validator {name}" for name in decorators.root_validators | decorators.model_validators]
     validator = next(iter([*by_field.values(), *of_class]), _hook(kind, "__post_init__"))
-    return Validation(fields, bool(options.get("strict")), by_field, validator)
+    methods = [*decorators.field_validators.values(), *decorators.model_validators.values()]
+    others = [decorators.validators, decorators.root_validators, _hook(kind, "__post_init__"), kind in STRUCTS]
+    others += [each for field in fields.values() for each in settings(field)]
+    runs_afterwards = all(each.info.mode == "after" for each in methods) and not any(others)
+    return Validation(fields, bool(options.get("strict")), by_field, validator, runs_afterwards)
 
 
 def _hook(kind: type, *names: str) -> str | None:

@@ -21,9 +21,12 @@ from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException
 from konik.sdk import tracing
 from konik.sdk.errors import TaskException, ValueConversionError, WorkerError
 from konik.sdk.language.checkpoints import Checkpoints
+from konik.sdk.language.class_paths import origins_of
+from konik.sdk.language.rehearsal import running_task
 from konik.sdk.language.task_context import CANCELLED, TaskContext, activate
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import hints_of
+from konik.sdk.values.typedefs import masks_whole_value
 
 T = TypeVar("T")
 
@@ -117,7 +120,7 @@ async def run(
     try:
         arguments = task.arguments(scheduled, context)
         stage = FUNCTION
-        with activate(context), tracing.attempt_span(scheduled):
+        with activate(context), running_task(), tracing.attempt_span(scheduled):
             result = task.function(*arguments)
             if task.is_async:
                 result = await cancellation.guard(result)
@@ -176,6 +179,7 @@ def _failure(task: Runnable, context: TaskContext, stage: Stage, error: BaseExce
         report = _error_report(stage, message)
         if stage is FUNCTION:
             report.error.classes.extend(_classes(error))
+            report.error.origins.CopyFrom(origins_of(type(error)))
             report.error.text = _text(error)
         return report
     except BaseException:  # Formatting an exception calls its own methods, which may raise anything.
@@ -206,7 +210,9 @@ def _business_exception(error: TaskException) -> ReportTaskRun:
         declared = hints_of(type(error)).get("content", object)
     content = _require_size(to_value(error.content, declared))
     exception = LHTaskException(name=error.name, message=error.message, content=content)
+    exception.masked = masks_whole_value(declared)
     exception.classes.extend(_classes(error))
+    exception.origins.CopyFrom(origins_of(type(error)))
     return ReportTaskRun(status=TaskStatus.TASK_EXCEPTION, exception=exception)
 
 

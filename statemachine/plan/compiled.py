@@ -91,23 +91,27 @@ class Semantics:
     """A start that a schedule cannot make is stored as a failed run."""
     has_incarnations: bool
     """A run records what tells it from earlier runs with its id, and the version of the state machine at its start."""
+    follows_masks: bool
+    """What a task makes from masked inputs is masked too."""
 
 
 LITTLEHORSE: Final = Semantics(
-    has_incarnations=False,
     has_separate_threads=False,
     holds_events=False,
     owns_children=False,
     keeps_null=False,
     shows_refused_starts=False,
+    has_incarnations=False,
+    follows_masks=False,
 )
 PYTHON: Final = Semantics(
-    has_incarnations=True,
     has_separate_threads=True,
     holds_events=True,
     owns_children=True,
     keeps_null=True,
     shows_refused_starts=True,
+    has_incarnations=True,
+    follows_masks=True,
 )
 
 

@@ -5,12 +5,14 @@ from typing import Final
 
 from konik.api.pb.enums_pb2 import ERROR, EXCEPTION, LHStatus
 from konik.api.pb.node_run_pb2 import Failure
-from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.values_pb2 import ClassOrigins, VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.programs.class_names import ROOTS, bare
 from konik.statemachine.rejection import Rejection
+from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.values.errors import EvaluationError
 
 
@@ -43,7 +45,6 @@ def as_failure(error: NodeFailure | EvaluationError | Rejection) -> NodeFailure:
     return failure
 
 
-_ROOTS: Final = ("Exception", "BaseException")
 _TIMEOUT: Final = ("TimeoutError", "OSError")
 
 
@@ -89,14 +90,41 @@ def business(
     return failure
 
 
-def of_child(plan: Plan, failure: Failure) -> Failure:
+def reported_classes(plan: Plan, classes: Iterable[str], origins: ClassOrigins) -> tuple[str, ...]:
+    """Returns the WfSpec's names for the classes of a failure from a worker or a child workflow."""
+    names = plan.programs.module.class_names if plan.spec.module else None
+    return tuple(classes) if names is None else names.translate(classes, origins)
+
+
+def keep_origins(plan: Plan, failure: Failure, reported: ClassOrigins) -> None:
+    """Stores what a worker has reported about the failure's classes, for the parent workflow."""
+    if reported.paths:
+        failure.origins.CopyFrom(reported)
+    elif plan.programs.module.class_names is not None:
+        failure.origins.incomplete = True
+
+
+def of_child(plan: Plan, child: Plan, failure: Failure) -> Failure:
     """A child workflow has failed. Its parent may have a class for a business error that the child knew by name."""
     named = Failure()
     named.CopyFrom(failure)
     named.ClearField("raising_thread")  # That is a thread of the child.
+    _translate(plan, child, named)
     if "TaskException" in named.classes:
         named.classes[:] = plan.programs.module.failure_classes(named.failure_name, named.classes)
     return named
+
+
+def _translate(plan: Plan, child: Plan, failure: Failure) -> None:
+    """Replaces the child's names for the classes of the failure and its causes with the parent's."""
+    if (names := child.programs.module.class_names) is not None:
+        names.complete(failure.classes, failure.origins)
+        failure.classes[:] = dict.fromkeys(map(bare, failure.classes))
+    elif plan.programs.module.class_names is not None:
+        failure.origins.incomplete = True
+    failure.classes[:] = reported_classes(plan, failure.classes, failure.origins)
+    if failure.HasField("cause"):
+        _translate(plan, child, failure.cause)
 
 
 def task_timeout(task: str) -> Failure:
@@ -105,7 +133,7 @@ def task_timeout(task: str) -> Failure:
 
 def not_in_time(node: Node) -> Failure:
     """A form that nobody answers is a business outcome, so its name ends the run as EXCEPTION and not as ERROR."""
-    classes = ("NotInTime", "TaskFailed", *_TIMEOUT, *_ROOTS)
+    classes = ("NotInTime", "TaskFailed", *_TIMEOUT, *ROOTS)
     match node.WhichOneof("node"):
         case "user_task":
             return _make("not-answered", f"{node.user_task.user_task_def_name} was not answered in time", classes)
@@ -136,20 +164,22 @@ def limit_exceeded(text: str) -> Failure:
 
 
 def value_error(text: str) -> Failure:
-    return _make("VAR_ERROR", f"ValueError: {text}", ("ValueError", *_ROOTS), text)
+    return _make("VAR_ERROR", f"ValueError: {text}", ("ValueError", *ROOTS), text)
 
 
 def status_of(failure: Failure) -> LHStatus:
     return ERROR if failure.failure_name in TECHNICAL_FAILURES else EXCEPTION
 
 
-def mask(failure: Failure) -> None:
+def mask(state: Readable, failure: Failure) -> None:
     """Marks the failure and its causes as masked.
 
     Programs can still read `text` and `content`, which are hidden when a client reads them. The message is replaced
     now, because it is copied to fields that are never hidden.
     """
     while True:
+        if not failure.masked and "TaskException" in failure.classes and version.MASKED_TASKS.is_active(state):
+            failure.unmasked_message = failure.message
         failure.masked = True
         failure.message = f"{failure.classes[0] if failure.classes else failure.failure_name}: *****"
         if not failure.HasField("cause"):
@@ -175,6 +205,7 @@ def summary(failure: Failure) -> Failure:
     short.CopyFrom(failure)
     short.ClearField("content")
     short.ClearField("cause")
+    short.ClearField("origins")
     _shorten_one(short, limits.FAILURE_SUMMARY_BYTES_MAX, 0)
     return short
 
@@ -186,11 +217,15 @@ def cut(text: str, bytes_max: int) -> str:
 def _shorten_one(failure: Failure, text_max: int, content_max: int) -> None:
     failure.failure_name = cut(failure.failure_name, limits.PLACE_BYTES_MAX)
     failure.message, failure.text = cut(failure.message, text_max), cut(failure.text, text_max)
+    if failure.unmasked_message:
+        failure.unmasked_message = cut(failure.unmasked_message, text_max)
     classes = [cut(name, limits.PROGRAM_NAME_BYTES_MAX) for name in failure.classes]
     if len(classes) > limits.FAILURE_CLASSES_MAX:
         half = limits.FAILURE_CLASSES_MAX // 2
         classes[half:-half] = []
     failure.classes[:] = classes
+    if failure.origins.ByteSize() > limits.FAILURE_ORIGINS_BYTES_MAX:
+        failure.origins.CopyFrom(ClassOrigins(incomplete=True))
     if failure.content.ByteSize() > content_max:
         failure.ClearField("content")
         failure.message += f" (its content was dropped because it exceeds {content_max:,} bytes)"
@@ -202,4 +237,4 @@ def _make(name: str, message: str, classes: Iterable[str], text: str | None = No
 
 def _merged(classes: Iterable[str], *added: str) -> tuple[str, ...]:
     """Returns the classes without duplicates, ending in Exception and BaseException."""
-    return (*dict.fromkeys(name for name in (*classes, *added) if name not in _ROOTS), *_ROOTS)
+    return (*dict.fromkeys(name for name in (*classes, *added) if name not in ROOTS), *ROOTS)

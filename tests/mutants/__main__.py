@@ -22,6 +22,7 @@ import pytest
 from tests.mutants import (
     calls,
     core,
+    deploys,
     events,
     gateway,
     merging,
@@ -34,6 +35,7 @@ from tests.mutants import (
     splits,
     stopping,
     tickets,
+    workflows,
 )
 from tests.mutants.mutant import Mutant
 
@@ -72,6 +74,8 @@ MUTANTS = (
     *messages.MUTANTS,
     *placements.MUTANTS,
     *events.MUTANTS,
+    *workflows.MUTANTS,
+    *deploys.MUTANTS,
 )
 
 

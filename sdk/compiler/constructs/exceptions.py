@@ -13,8 +13,9 @@ from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED, cleanup_af
 from konik.sdk.compiler.constructs.operators import truth
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import content_type
-from konik.sdk.compiler.operands import Computed, Known, Operand
+from konik.sdk.compiler.operands import Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import Translator, expression, statement
+from konik.sdk.compiler.uses import Operation
 from konik.sdk.errors import KonikError
 from konik.sdk.language.primitives import Failure
 
@@ -38,6 +39,8 @@ def construct(kind: type[BaseException], arguments: Arguments, node: ast.AST, to
             to.check_type(each, content_type(kind), node, f"the content of {kind.__name__}")
     elif arguments.keywords:
         raise to.refuse(node, f"{kind.__name__} takes no keyword arguments in a workflow. Pass a message")
+    else:
+        to.use(Operation.TEXT, node, *map(type_of, given))
     return Computed(["exception", to.class_id(kind, node), [to.code(each, node) for each in given]], kind)
 
 
@@ -58,7 +61,6 @@ def _(node: ast.Raise, to: Translator) -> None:
         return
     nodes = [node.exc, *([node.cause] if node.cause else [])]
     error, *cause = (_instance(each, at, to) for each, at in zip(to.operands(nodes), nodes, strict=True))
-    to.masking.on_assignment(to.raised, [error, *cause])
     to.emit(ir.Raise(error, cause))
 
 
@@ -68,7 +70,6 @@ def _(node: ast.Assert, to: Translator) -> None:
     with to.collecting(is_conditional=True) as failing:
         message = [expression(node.msg, to)] if node.msg else []
         error = construct(AssertionError, Arguments(message, {}), node, to).code
-        to.masking.on_assignment(to.raised, error)
         to.emit(ir.Raise(error))
     to.emit(ir.If(["unary", "not", test], failing))
 
@@ -95,7 +96,7 @@ def _(node: ast.Try, to: Translator) -> None:
 def _handler(node: ast.ExceptHandler, to: Translator) -> ir.Handler:
     kinds = [] if node.type is None else classes.classes_in(expression(node.type, to), node.type, to)
     names = [] if node.type is None else class_names(node.type, to)
-    caught = to.bind(to.temporary(kinds[0] if len(kinds) == 1 else None), to.raised)
+    caught = to.temporary(kinds[0] if len(kinds) == 1 else None)
     scope = to.context.scope.owner_of(node.name) if node.name else None
     outer = scope.names.get(node.name) if node.name and scope else None
     with to.collecting(is_conditional=True, handled=caught) as body:
@@ -122,7 +123,7 @@ def class_names(node: ast.expr, to: Translator) -> list[str]:
             raise to.refuse(node, f"{kind.__name__} is not an exception class")
         for each in _with_subclasses(kind):
             to.class_id(each, node)
-    names = [name for each in kinds for name in _STANDS_FOR.get(each, [each.__name__])]
+    names = [name for each in kinds for name in _STANDS_FOR.get(each, [to.exception_name(each, node)])]
     return [] if BaseException in kinds else names or ["nothing"]
 
 

@@ -15,10 +15,12 @@ from konik.sdk.compiler.constructs.names import declare, hints_of
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
-from konik.sdk.compiler.source import Definition, Source, bindings_of, body_of, parameters_of, source_of
+from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
 from konik.sdk.compiler.translator import Activation, Context, NeedsInlining, Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.errors import WorkflowError
+from konik.sdk.language.source_files import Definition
+from konik.sdk.values.typedefs import remarks
 
 
 @dataclass(frozen=True, eq=False)
@@ -72,7 +74,7 @@ def _refuse_recursion(tree: Definition, node: ast.AST, to: Translator) -> None:
 
 def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     source, hints = source_at(function, node, to), hints_of(function)
-    bound = bind(inspect.signature(function), arguments, node, to)
+    bound = bind(signature_of(function), arguments, node, to)
     static = {
         name: each for name, each in bound.items() if isinstance(each, Known) and not to.module.is_data(each.value)
     }
@@ -112,6 +114,8 @@ def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -
         to.context = outer
     id = unique(source.function.__qualname__.rpartition("<locals>.")[2], to.module.functions)
     to.module.functions[id] = {"parameters": list(parameters), "body": body}
+    if remarks(hints.get("return")).masked:
+        to.masking.declared.add(to.masking.result_of(id))
     mutated = {each.variable for each in to.accesses[accesses:] if each.is_mutation}
     to.module.mutated[id] = {name for name, variable in parameters.items() if variable in mutated}
     return id
@@ -128,6 +132,8 @@ def _inline(
 ) -> Operand:
     thread, inlined = to.require_thread(), ir.Inlined()
     result = to.temporary(hints.get("return"))
+    if remarks(result.type).masked:
+        to.masking.declared.add(result)
     scope = new_scope(source, tree, parent, thread, prefix=f"{result.name}.")
     activation = Activation(tree, inlined, result)
     for name, operand in bound.items():

@@ -45,7 +45,7 @@ class Evaluator:
         except LimitExceeded as error:
             raise NodeFailed(failures.limit_exceeded(str(error))) from None
         except ProgramFailed as error:
-            raise _raised(error, masked=masked) from None
+            raise _raised(self._run, error, masked=masked) from None
         finally:
             self._take_logs(masked=masked)
         if edge >= len(node.edges):
@@ -62,7 +62,7 @@ class Evaluator:
                 self._programs.module.statements(json.dumps(preamble.statements, separators=(",", ":"))), self._thread
             )
         except ProgramFailed as error:
-            raise _raised(error, masked=masked) from None
+            raise _raised(self._run, error, masked=masked) from None
         finally:
             self._take_logs(masked=masked)
 
@@ -70,7 +70,7 @@ class Evaluator:
         try:
             value = self._session.evaluate(self._programs.expression(assignment.program), self._thread)
         except ProgramFailed as error:
-            raise _raised(error, masked=self._run.masks(assignment)) from None
+            raise _raised(self._run, error, masked=self._run.masks(assignment)) from None
         finally:
             self._take_logs(masked=self._run.masks(assignment))
         if value.ByteSize() > limits.VALUE_BYTES_MAX:
@@ -132,10 +132,10 @@ class Evaluator:
                     wakeups.wake_all(run, wakeups.watching(key), removes=True)
 
 
-def _raised(error: ProgramFailed, *, masked: bool) -> NodeFailed:
+def _raised(run: Run, error: ProgramFailed, *, masked: bool) -> NodeFailed:
     failure = error.failure
     if masked or error.is_masked:
-        failures.mask(failure)
+        failures.mask(run.context.txn, failure)
     return NodeFailed(failure)
 
 

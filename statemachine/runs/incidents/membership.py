@@ -57,7 +57,7 @@ def _on_task_run_changed(context: Context, id: TaskRunId) -> None:
     if task_run is None or attempt is None or not task_run.source.HasField("task_node"):
         records.leave(context, run.prefix, cause)
         return
-    error, error_class = steps.error_of(attempt, run.wf_run), next(iter(attempt.error.classes), "")
+    error, error_class = steps.error_of(attempt, task_run, run.wf_run), next(iter(attempt.error.classes), "")
     member = IncidentRun(wf_run_id=id.wf_run_id, error=patterns.excerpt(error))
     set_timestamp(member.time, context.now_ms)
     incident = _incident(run, Incident.RETRYING, steps.describe_task(context, task_run), error, error_class)
