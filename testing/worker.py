@@ -200,7 +200,7 @@ def _hidden_event_loop() -> Generator[None]:
     It stays in the test's thread, because objects such as a sqlite3 connection belong to the thread that made them.
     """
     loop = asyncio._get_running_loop()
-    current = loop and asyncio.current_task(loop)
+    current = None if loop is None else asyncio.current_task(loop)
     if loop is None or current is None:
         yield
         return

@@ -49,9 +49,9 @@ class Identities:
         self._held = defaultdict[Hashable, Objects](set, {each: {_ARRIVED} for each in inputs})
         """By variable, and by a tuple for a function's parameter or result."""
         self._contained: Objects = {each for inside in self._inside.values() for each in inside}
-        for function in self._methods:
-            self._contained |= self._mentioned(functions[function].get("defaults"))
-            self._held.update({("parameter", name): {_CONTAINED} for name in functions[function]["parameters"]})
+        for method in self._methods:
+            self._contained |= self._mentioned(functions[method].get("defaults"))
+            self._held.update({("parameter", name): {_CONTAINED} for name in functions[method]["parameters"]})
         self._inserted: Objects = set()
         """What a mutation can have put into an existing object."""
         size = -1

@@ -49,12 +49,12 @@ def in_a_child() -> None:
 
 @workflow
 def in_branches(count: int = 2) -> None:
-    parallel(call_bank(number) for number in range(count))
+    [call_bank(number) for number in parallel(range(count))]
 
 
 @workflow
 def in_children_of_branches() -> None:
-    parallel(in_branches() for _ in range(2))
+    [in_branches() for _ in parallel(range(2))]
 
 
 @workflow
@@ -64,7 +64,7 @@ def reminding() -> None:
 
 @workflow
 def reminding_in_a_branch() -> None:
-    parallel(reminding() for _ in range(1))
+    [reminding() for _ in parallel(range(1))]
 
 
 @workflow

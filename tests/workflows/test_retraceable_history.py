@@ -7,6 +7,7 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import Var, from_value, parallel, sleep, task, workflow
+from konik.sdk.client import machine_version
 from konik.statemachine import limits, version
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES
@@ -69,6 +70,7 @@ def test_the_first_value_of_a_reassigned_input_is_kept():
 def test_a_later_value_is_not_mistaken_for_the_first_in_a_run_of_the_last_release():
     cluster = Cluster()
     cluster.engine.view.put(version.KEY, keys.number(2))
+    machine_version._ACTIVE.clear()  # The client has seen version 3.
     cluster.deploy(count_down)
     cluster.start(count_down, 3, 7, None)
     cluster.skip(SECOND)
@@ -111,7 +113,7 @@ def test_sequence_numbers_give_the_order_in_which_threads_have_run_within_one_mi
     @workflow
     def racing() -> list[int]:
         seen: list[int] = []
-        parallel(branch(seen, number) for number in [2, 0, 1])
+        [branch(seen, number) for number in parallel([2, 0, 1])]
         return seen
 
     cluster = Cluster(racing)
@@ -128,7 +130,7 @@ def test_sequence_numbers_give_the_order_in_which_threads_have_run_within_one_mi
 def test_each_rescue_and_skip_is_recorded_where_it_happened(monkeypatch):
     @workflow
     def failing() -> None:
-        parallel(crash() for _ in range(1))
+        [crash() for _ in parallel(range(1))]
 
     monkeypatch.setattr(limits, "REPAIRS_LISTED_MAX", 2)
     cluster = Cluster(failing)

@@ -22,7 +22,7 @@ def work() -> None: ...
 
 def fan_out(rounds: int) -> None:
     for _ in range(rounds):
-        parallel(work() for _ in range(2))
+        [work() for _ in parallel(range(2))]
         work()
 
 

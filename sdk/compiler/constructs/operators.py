@@ -141,7 +141,8 @@ def _(node: ast.JoinedStr, to: Translator) -> Operand:
             if each not in formatted and stop <= len(found):
                 if may_change and not is_immutable(type_of(found[start])) or not _fits(found[start], each):
                     text = Computed(["fstring", field(each, *found[start:stop])], str)
-                    found[start:stop] = [text, NONE][: stop - start]
+                    parts: list[Operand] = [text, NONE]
+                    found[start:stop] = parts[: stop - start]
                     formatted.add(each)
         return found if len(formatted) > count else None
 

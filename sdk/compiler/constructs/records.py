@@ -67,8 +67,8 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     for name, operand in given.items():
         if library_of(kind) != "pydantic":  # pydantic converts
             to.check_type(operand, record.fields[name].type, node, f"{kind.__name__}.{name}")
-        elif (problem := _conversion_problem(operand, record.fields[name])) is not None:
-            return _built_now(make, kind, to.refuse(node, f"{problem}. Build it first, or in a @task"), node, to)
+        elif (misfit := _conversion_problem(operand, record.fields[name])) is not None:
+            return _built_now(make, kind, to.refuse(node, f"{misfit}. Build it first, or in a @task"), node, to)
     first, codes = _in_field_order(kind, given, node, to)
     id = to.class_id(kind, node)
     for field, described in zip(record.fields.values(), to.module.classes[id]["fields"], strict=True):

@@ -27,7 +27,7 @@ def exception_of_handler_is_raised(t):
         if after.outcome == OK:
             yield f"the run has completed without the exception of {handler.scope}"
         elif not after.is_held and not has_swallowed_cancellation(after):
-            for step in uncancelled(after.free_steps, t.cluster):
+            for step in uncancelled([each for each in after.free_steps if not each.is_in_handler], t.cluster):
                 yield f"{step.site} continues without the exception of {handler.scope}"
 
 

@@ -2,7 +2,7 @@
 A paused run starts no attempt and sends no reminder."""
 
 from tests.explorer import stimuli
-from tests.explorer.constructs import OnRequest
+from tests.explorer.constructs import Deadline, OnRequest
 from tests.explorer.laws.rules import history_rule, rule
 from tests.explorer.ledger import CANCELLATIONS, LEAVES, OK
 from tests.explorer.stimuli import Answer, Interrupt, Pause, Report, Resume, Send, Time
@@ -12,18 +12,26 @@ def _stays_paused(t):
     return t.before.is_paused and t.after.is_paused
 
 
+def _is_overdue(site, ledger):
+    """By law 5, the deadline of a child ends its pause, although its parent stays paused."""
+    deadlines = [each for each in site.inside(Deadline) if ledger.marked("begins", each)]
+    return any(ledger.limit_ms(each) <= ledger.now_ms for each in deadlines)
+
+
 @rule
 def paused_run_starts_no_attempt(t):
     own = {t.after.scope, *(each.scope for each in t.after.handlers)}
     for attempt in t.new_attempts if _stays_paused(t) else ():
-        if attempt.call.partition("/")[0] in own:
+        scope, _, site = attempt.call.partition("/")
+        if scope in own and not _is_overdue(t.after.program.sites[int(site)], t.after):
             yield f"attempt {attempt.number} of {attempt.task}({attempt.call}) has started during a pause"
 
 
 @rule
 def paused_run_runs_no_code(t):
     for mark in t.new_marks if _stays_paused(t) else ():
-        yield f"{mark.site} has run during a pause"
+        if not _is_overdue(mark.site, t.after):
+            yield f"{mark.site} has run during a pause"
 
 
 @history_rule
