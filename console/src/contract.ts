@@ -20,6 +20,7 @@ export type OutputTopicConfig_OutputTopicRecordingLevel = "ALL_ENTITY_EVENTS" | 
 export type Overlap = "OVERLAP_ALLOW" | "OVERLAP_SKIP" | "OVERLAP_QUEUE" | "OVERLAP_REPLACE";
 export type PutCheckpointResponse_FlowControlContinue = "CONTINUE_TASK" | "STOP_TASK";
 export type RebalanceRequest_Action = "SHOW" | "START" | "STOP";
+export type Repair_Kind = "RESCUE" | "SKIP" | "MIGRATION";
 export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
 export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
@@ -184,6 +185,12 @@ export interface Checkpoint {
 export interface CheckpointId {
   taskRun?: TaskRunId;
   checkpointNumber?: number;
+}
+
+export interface ClassOrigins {
+  paths?: string[];
+  namesakes?: string[];
+  incomplete?: boolean;
 }
 
 export interface Compensation {
@@ -391,6 +398,7 @@ export interface ExternalEventDef {
   retentionPolicy?: ExternalEventRetentionPolicy;
   typeInformation?: ReturnType;
   correlatedEventConfig?: CorrelatedEventConfig;
+  hidesContent?: boolean;
 }
 
 export interface ExternalEventDefId {
@@ -455,6 +463,9 @@ export interface Failure {
   cause?: Failure;
   place?: string;
   masked?: boolean;
+  raisingThread?: number;
+  origins?: ClassOrigins;
+  unmaskedMessage?: string;
 }
 
 export interface FailureBeingHandled {
@@ -515,6 +526,7 @@ export interface GroupRun {
   decidingThread?: number;
   stopping?: boolean;
   unrescuable?: boolean;
+  repeatedStops?: number;
 }
 
 export interface HaltedByParentNodeHaltReason {
@@ -669,6 +681,7 @@ export interface LHTaskError {
   message?: string;
   classes?: string[];
   text?: string;
+  origins?: ClassOrigins;
 }
 
 export interface LHTaskException {
@@ -676,6 +689,8 @@ export interface LHTaskException {
   message?: string;
   content?: VariableValue;
   classes?: string[];
+  origins?: ClassOrigins;
+  masked?: boolean;
 }
 
 export interface LegacyEdgeCondition {
@@ -879,6 +894,7 @@ export interface Node {
   deadline?: VariableAssignment;
   shielded?: boolean;
   compensates?: boolean;
+  shieldedIf?: VariableAssignment;
   source?: string;
 }
 
@@ -927,6 +943,9 @@ export interface NodeRun {
   cancellation?: Failure;
   turn?: string;
   hasTurn?: boolean;
+  sequence?: string;
+  repairs?: Repair[];
+  childrenAborted?: boolean;
 }
 
 export interface NodeRunId {
@@ -1061,6 +1080,7 @@ export interface PutExternalEventDefRequest {
   retentionPolicy?: ExternalEventRetentionPolicy;
   contentType?: ReturnType;
   correlatedEventConfig?: CorrelatedEventConfig;
+  hidesContent?: boolean;
 }
 
 export interface PutExternalEventRequest {
@@ -1221,6 +1241,12 @@ export interface RegisterTaskWorkerResponse {
 
 export interface RemoveMemberRequest {
   node?: string;
+}
+
+export interface Repair {
+  kind?: Repair_Kind;
+  time?: string;
+  wfSpecId?: WfSpecId;
 }
 
 export interface ReplicaMove {
@@ -1627,6 +1653,7 @@ export interface Step {
   name?: string;
   place?: string;
   label?: string;
+  isFailedCompensation?: boolean;
 }
 
 export interface StepCount {
@@ -1700,6 +1727,7 @@ export interface TaskAttempt {
   error?: LHTaskError;
   exception?: LHTaskException;
   maskedValue?: boolean;
+  paused?: boolean;
   dueTime?: string;
 }
 
@@ -1804,10 +1832,13 @@ export interface TaskRun {
   totalAttempts?: number;
   exponentialBackoff?: ExponentialBackoffRetryPolicy;
   totalCheckpoints?: number;
+  uncountedAttempts?: number;
   cancelled?: boolean;
   unlimitedRetries?: boolean;
   nonRetryable?: string[];
+  isFailedCompensation?: boolean;
   taskDefRevision?: number;
+  masked?: boolean;
 }
 
 export interface TaskRunId {
@@ -1932,6 +1963,9 @@ export interface ThreadRun {
   abortedByParent?: boolean;
   rescuable?: boolean;
   failedHandler?: number;
+  abortedAgain?: boolean;
+  repeatedStops?: number;
+  isUnraised?: boolean;
   droppedSteps?: number;
 }
 
@@ -1946,6 +1980,7 @@ export interface ThreadSpec {
   interruptDefs?: InterruptDef[];
   retentionPolicy?: ThreadRetentionPolicy;
   temporaries?: string[];
+  deadline?: VariableAssignment;
 }
 
 export interface ThreadSpecMigration {
@@ -2342,6 +2377,11 @@ export interface WfRun {
   handlersDropped?: string;
   traceParent?: string;
   generation?: number;
+  incarnation?: string;
+  machineVersion?: number;
+  threadsKept?: number;
+  publishedBytesKept?: string;
+  handlersFailed?: number;
   scheduledBy?: ScheduledBy;
   concurrentHandlers?: number[];
   hasStoredInterrupts?: boolean;

@@ -12,7 +12,6 @@ has a label, which is JSON in its `logs`, so that any server stores it. A part i
 Releases before 0.3.0 stored no label. Their checkpoints are matched by number.
 """
 
-import asyncio
 import json
 import logging
 import threading
@@ -95,6 +94,8 @@ class Parts:
     def __init__(self, scheduled: ScheduledTask, checkpoints: Checkpoints) -> None:
         self._scheduled, self._checkpoints, self._own_caller = scheduled, checkpoints, _caller()
         self._lock = threading.RLock()
+        import asyncio  # A program that only defines workflows starts faster without it.
+
         self._loading = asyncio.Lock()
         self._saved: dict[tuple[object, ...], _Saved] | None = None if scheduled.total_observed_checkpoints else {}
         """The checkpoints of earlier attempts, under each identity by which `_find` may ask for them."""
@@ -219,6 +220,8 @@ class Parts:
 
 def _caller() -> object:
     """The current asyncio task, or else the current thread."""
+    import asyncio
+
     with suppress(RuntimeError):
         if (task := asyncio.current_task()) is not None:
             return task

@@ -9,6 +9,7 @@ from konik.statemachine import version
 from konik.statemachine.plan.clauses import Clauses
 from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
+from konik.statemachine.programs.class_names import ClassNames
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.module import Expression, Module, Program, link_module
@@ -34,6 +35,11 @@ class Programs:
     @cached_property
     def module(self) -> Module:
         return link_module(self._counted(self._spec.module), self._active)
+
+    @property
+    def class_names(self) -> ClassNames | None:
+        """None also for a WfSpec without a module, which can be the child of one that has it."""
+        return self.module.class_names if self._spec.module else None
 
     @cached_property
     def owned(self) -> dict[str, frozenset[str]]:

@@ -92,7 +92,7 @@ def business(
 
 def reported_classes(plan: Plan, classes: Iterable[str], origins: ClassOrigins) -> tuple[str, ...]:
     """Returns the WfSpec's names for the classes of a failure from a worker or a child workflow."""
-    names = plan.programs.module.class_names if plan.spec.module else None
+    names = plan.programs.class_names
     return tuple(classes) if names is None else names.translate(classes, origins)
 
 
@@ -117,7 +117,7 @@ def of_child(plan: Plan, child: Plan, failure: Failure) -> Failure:
 
 def _translate(plan: Plan, child: Plan, failure: Failure) -> None:
     """Replaces the child's names for the classes of the failure and its causes with the parent's."""
-    if (names := child.programs.module.class_names) is not None:
+    if (names := child.programs.class_names) is not None:
         names.complete(failure.classes, failure.origins)
         failure.classes[:] = dict.fromkeys(map(bare, failure.classes))
     elif plan.programs.module.class_names is not None:

@@ -174,7 +174,7 @@ def test_the_key_of_a_correlated_event_is_not_told() -> None:
     for method in ("PutCorrelatedEvent", "DeleteCorrelatedEvent"):
         record = record_of(method)
         assert record.about == CANARY, "only the ExternalEventDef"
-        assert record.request.count(CANARY.encode()) == (1 if method == "PutCorrelatedEvent" else 0)
+        assert record.request.count(CANARY.encode()) == (2 if method == "PutCorrelatedEvent" else 0), "name and guid"
 
 
 def test_an_event_is_told_with_its_run_and_without_its_content(cluster: Cluster) -> None:

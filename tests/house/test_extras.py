@@ -21,6 +21,7 @@ SERVES = {"": ["konik.sdk"], "metrics": ["konik.sdk.worker"], "testing": ["konik
 """The packages that each extra makes usable. The empty name is the plain installation."""
 
 OPTIONAL = {
+    "annotationlib": ("", "testing", "metrics", "server"),  # Part of Python from 3.14 on, and imported only there.
     "attr": ("", "testing", "metrics", "server"),  # Imported only for a user's class that was made with it.
     "msgspec": ("", "testing", "metrics", "server"),  # Likewise.
     "obstore": ("",),  # Backups in a bucket. The command says what to install.

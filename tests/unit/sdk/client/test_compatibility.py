@@ -120,7 +120,7 @@ def test_parameters_may_be_renamed_and_optional_ones_appended():
     def removed(b: int) -> None: ...
 
     def reasons(function):
-        return problems(Signature.of(task(first)), Signature.of(task(function)))
+        return [each.text for each in problems(Signature.of(task(first)), Signature.of(task(function)))]
 
     assert reasons(renamed) == []
     assert reasons(swapped) == ["the parameter 'b' has moved from position 2 to 1"]
