@@ -180,7 +180,8 @@ class Send(Stimulus):
         finished = {each.scope for each in ledger.handlers if each.outcome is not None}
         after = frozenset(each.content for each in ledger.sent if each.scope == ledger.scope) - finished
         scope = f"run{ledger.generation or 1}" if self.event == "own" else None
-        return _with_sent(ledger, Sent(self.event, content, len(ledger.waiting_for(self.event)), after, scope))
+        waiters = len(ledger.waiting_for(self.event)) + len(ledger.orphans)  # The child of a deleted run may wait too.
+        return _with_sent(ledger, Sent(self.event, content, waiters, after, scope))
 
 
 def _publish(cluster, name, content):
