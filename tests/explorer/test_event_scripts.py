@@ -14,6 +14,9 @@ SCRIPTS = {
     "small-batches": (
         "Script([First([Sleep()], [Child([Wait()])])], [Start(), Pause(), Send('a'), Time()], SmallBatches)"
     ),
+    "held-at-failed-code": (
+        "Script([Beside('calls'), Deadline([Wait('queued')])], [Interrupt('calls'), Start(), Time(), Pause()])"
+    ),
     "stuck": "Script([OnInterrupt('blocks'), Wait()], [Start(), Interrupt('blocks')])",
 }
 

@@ -46,10 +46,10 @@ def _beats_timeout(at: At) -> bool:
 
 def _turn_if_over(at: At) -> bytes:
     """Returns no bytes while the step is waiting. A timer's turn is its due time, even if the thread is woken later."""
-    node_run, step = at.node_run, STEPS[at.plan.kind]
+    node_run = at.node_run
     if node_run.failures or node_run.id.position == 0:
         return b""
-    is_cancelled = node_run.HasField("cancellation")
+    step, is_cancelled = STEPS[at.plan.kind], node_run.HasField("cancellation")
     if at.plan.kind == "external_event":
         if (found := waits.next_event(at)) is not None:
             return found.arrival
