@@ -180,6 +180,7 @@ def test_threads_children_and_who_did_what(page: Page) -> None:
 
 
 @pytest.mark.thorough
+@pytest.mark.alone
 def test_a_run_of_ten_thousand_steps_can_be_used(page: Page) -> None:
     page.goto(f"/#/runs/{begin(page, 'count', days={'int': 50})}")
     expect(page.get_by_role("heading", level=1)).to_contain_text("completed", timeout=60_000)

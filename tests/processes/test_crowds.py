@@ -128,6 +128,7 @@ def test_messages_that_never_end_take_no_more_than_was_sent_of_them(cluster: Clu
 
 
 @pytest.mark.thorough
+@pytest.mark.alone
 def test_thousands_who_search_without_pause_leave_time_for_others_and_the_leader_in_office(cluster: Cluster) -> None:
     leader, nodes = cluster.leader(), [node.client for node in cluster.nodes]
     command = (sys.executable, "-m", "konik.bench.flood", "searches", str(CALLERS), "default", "nothing", *nodes)

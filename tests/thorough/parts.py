@@ -33,13 +33,19 @@ def _make(*arguments: str) -> tuple[str, ...]:
 
 
 def _thorough(*options: str) -> tuple[str, ...]:
-    return (*PYTEST, "-m", "thorough and not soak", *options)
+    return (*PYTEST, "-m", "thorough and not soak and not alone", *options)
 
 
 THOROUGH = (
     Part("gate", "`make test`", Lane.ALONE, _make("test")),
     Part("mutants", "`make mutants`", Lane.ALONE, _make("mutants")),
     Part("chaos", "each kind of fault once", Lane.ALONE, _thorough(), ("tests/chaos",)),
+    Part(
+        "alone",
+        "the tests that need the machine to themselves",
+        Lane.ALONE,
+        (*PYTEST, "-m", "alone", "tests/processes", "tests/console"),
+    ),
     Part("processes", "real nodes", Lane.WAITING, _thorough(*BY_FILE), ("tests/processes",)),
     Part("clients", "`make partitioned`", Lane.WAITING, _make("partitioned")),
     Part("releases", "upgrades from each release", Lane.WAITING, _thorough(*BY_FILE), ("tests/releases",)),

@@ -39,8 +39,8 @@ def test_contributing_names_every_part() -> None:
 
 @pytest.mark.thorough
 def test_the_parts_collect_every_slow_test_once_and_a_hundred_seeds_of_partitions() -> None:
-    commands = [command_line(part, parts) for parts in (THOROUGH, SOAK) for part in parts if part.paths]
-    in_parts = Counter(test for command in commands for test in collected(command))
+    commands = [command_line(part, parts) for parts in (THOROUGH, SOAK) for part in parts]
+    in_parts = Counter(test for command in commands if "pytest" in command for test in collected(command))
     assert in_parts == Counter(collected([*PYTEST, "-m", "thorough or soak"]))
     simulations = collected([*PYTEST, "-m", "not soak", "-k", "nothing_is_lost", "tests/sim/partitions"])
     assert {test.partition("[")[2] for test in simulations} == {f"{seed}]" for seed in range(100)}
