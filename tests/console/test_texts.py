@@ -67,7 +67,7 @@ def asked(request: Any, before: str, after: str) -> Any:
     return request.removeprefix(before).removesuffix(after) if isinstance(request, str) else request
 
 
-@pytest.fixture(params=[pytest.param(name, marks=[pytest.mark.soak] * (name != "an element")) for name in AROUND])
+@pytest.fixture(params=AROUND)
 def put(request: pytest.FixtureRequest, page: Page) -> Iterator[Put]:
     """Puts something around a text, as around each one that the page is told."""
     before, after = AROUND[request.param]
