@@ -50,6 +50,9 @@ def test_large_calls_that_change_nothing_do_not_fill_the_log_for_good(cluster: C
 
 def test_a_node_that_can_answer_nobody_takes_no_more_calls_than_fit(cluster: Cluster) -> None:
     node, other = cluster.nodes
+    with PublishedClient(node.client) as client:
+        client.deploy("small", lambda wf: None)  # Before its first command, a node refuses every call as initializing.
+    cluster.whole()
     other.kill()
     request = RunWfRequest(wf_spec_name="nothing", variables=LARGE).SerializeToString()
     calls: list[Any] = []
