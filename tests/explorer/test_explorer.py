@@ -4,13 +4,13 @@ from itertools import islice
 
 import pytest
 
-from tests.explorer import bounds, campaigns, known, scripts
+from tests.explorer import bounds, campaigns
 
 KINDS_SHOWN_MAX = 5
 
 
 def require_no_violation(parts, processes=1):
-    found = campaigns.run(parts, processes).of_rules(lambda rule: rule not in known.VIOLATIONS)
+    found = campaigns.run(parts, processes)
     assert found.counts["histories"] > found.counts["workflows"] > 0
     if found.failures:
         kinds = islice(found.kinds(), KINDS_SHOWN_MAX)
@@ -32,9 +32,3 @@ def test_the_laws_hold_in_every_small_history(capsys):
 def test_the_laws_hold_in_larger_histories(capsys):
     with capsys.disabled():
         require_no_violation(bounds.SOAK, processes=2)
-
-
-@pytest.mark.parametrize("rule", known.VIOLATIONS)
-def test_a_known_violation_still_occurs(rule):
-    _, found = scripts.parse(known.VIOLATIONS[rule]).replay()
-    assert rule in [each.rule for each in found], "remove this rule from known.py, or give it a script that still fails"
