@@ -40,14 +40,19 @@ THOROUGH = (
     Part("gate", "`make test`", Lane.ALONE, _make("test")),
     Part("mutants", "`make mutants`", Lane.ALONE, _make("mutants")),
     Part("chaos", "each kind of fault once", Lane.ALONE, _thorough(), ("tests/chaos",)),
-    Part("explorer", "the laws of a run in every small history", Lane.ALONE, _thorough(), ("tests/explorer",)),
     Part(
         "alone",
         "the tests that need the machine to themselves",
         Lane.ALONE,
         (*PYTEST, "-m", "alone", "tests/processes", "tests/console"),
     ),
-    Part("processes", "real nodes", Lane.WAITING, _thorough(*BY_FILE), ("tests/processes",)),
+    Part(
+        "processes",
+        "real nodes",
+        Lane.WAITING,
+        _thorough(*BY_FILE),
+        ("tests/processes", "tests/explorer/test_real_cluster.py"),
+    ),
     Part("clients", "`make partitioned`", Lane.WAITING, _make("partitioned")),
     Part("releases", "upgrades from each release", Lane.WAITING, _thorough(*BY_FILE), ("tests/releases",)),
     Part(
@@ -61,6 +66,7 @@ THOROUGH = (
     Part("console", "the console in a browser", Lane.WAITING, _thorough(), ("tests/console",)),
     Part("dependencies", "`make dependencies`", Lane.WAITING, _make("dependencies")),
     Part("other", "the slow tests that no other part has", Lane.WAITING, _thorough(*BY_FILE), ("tests",)),
+    Part("explorer", "the laws of a run in every small history", Lane.COMPUTING, _thorough(), ("tests/explorer",)),
     Part(
         "partitions",
         "100 seeds of the simulation of partitions",
