@@ -1,6 +1,5 @@
 """ReportTask, and the timers for an attempt's timeout and backoff. `runs/tasks/attempts.py` schedules the retries."""
 
-from contextlib import suppress
 from operator import attrgetter
 
 from google.protobuf.empty_pb2 import Empty
@@ -109,10 +108,12 @@ def _status(request: ReportTaskRun) -> TaskStatus:
 def _record(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatus:
     """Stores the result, and returns the attempt's status. An unusable output overrides the reported status."""
     if request.ByteSize() <= limits.OBJECT_BYTES_MAX:
-        with suppress(WorkExceeded):  # A worker would resend a refused report.
+        try:
             status = _copy_result(task, request, status)
             if history.trim(task.task_run):
                 return status
+        except WorkExceeded:
+            pass  # A worker would resend a refused report.
     for field in ("log_output", "output", "error", "exception"):
         task.attempt.ClearField(field)
     message = "RESOURCE_EXHAUSTED: the report is too large to be stored"

@@ -21,8 +21,8 @@ def same(one: Message, other: Message) -> bool:
 
 def set_timestamp(stamp: Timestamp, ms: int) -> None:
     """Sets `stamp` to `ms` milliseconds since the epoch."""
-    stamp.seconds, rest = divmod(ms, 1000)
-    stamp.nanos = rest * 1_000_000
+    stamp.seconds = ms // 1000
+    stamp.nanos = ms % 1000 * 1_000_000
 
 
 def milliseconds(stamp: Timestamp) -> int:

@@ -7,6 +7,7 @@ inside, so no encoded string is a prefix of another.
 from collections.abc import Callable
 from functools import lru_cache, wraps
 from hashlib import blake2b
+from struct import Struct
 from typing import Final, ParamSpec, cast
 
 from konik.api.pb.ids_pb2 import WfRunId
@@ -193,9 +194,8 @@ def descending(value: int) -> bytes:
     return number(0xFFFF_FFFF - value)
 
 
-def long(value: int) -> bytes:
-    """Encodes 0 <= value < 2**64, such as a time in milliseconds or a log index."""
-    return value.to_bytes(8, "big")
+long: Final[Callable[[int], bytes]] = Struct(">Q").pack
+"""Encodes 0 <= value < 2**64, such as a time in milliseconds or a log index. Each task needs a dozen of these."""
 
 
 @lru_cache(maxsize=1024)
