@@ -33,8 +33,12 @@ def exception_of_handler_is_raised(t):
 
 @rule
 def exception_of_handler_is_raised_where_the_body_waits(t):
-    """An event that came after the interrupt must not carry the body out of its `try`."""
-    failed = {each.scope for each in _unraised(t.before, t.after.handlers)} if t.is_same_run else set()
+    """An event that came after the interrupt must not carry the body out of its `try`.
+
+    A concurrent handler holds nothing, so an event that came before its failure is received.
+    """
+    pausing = [each for each in t.after.handlers if each.site.construct.pauses]
+    failed = {each.scope for each in _unraised(t.before, pausing)} if t.is_same_run else set()
     waiting = {each.site for each in t.before.open_steps if not each.is_cleanup and not each.is_in_handler}
     for mark in t.new_marks:
         if mark.word == "received" and mark.site in waiting and not mark.site.inside(Child):
