@@ -85,7 +85,7 @@ RESCUED_CALLS: Final = Change(3)
 UNCOUNTED_ATTEMPTS: Final = Change(3)
 """An attempt that no worker started does not lengthen the backoff."""
 HELD_ATTEMPTS: Final = Change(3)
-"""A paused `@workflow` starts no attempt, and a terminated run starts no reminder."""
+"""A paused `@workflow` starts no attempt, and its closed forms and any terminated run start no reminder."""
 RETRACEABLE_HISTORY: Final = Change(3)
 """A `@workflow` keeps its first inputs, its children's results, the order of its threads' turns, and its repairs."""
 RUN_TOTALS: Final = Change(3)
@@ -111,9 +111,11 @@ MARKED_CLEANUP: Final = Change(3)
 DISCARDED_RESULTS: Final = Change(3)
 """An aborted branch or child workflow that completes anyway runs its compensations."""
 COMPENSATION_INCIDENTS: Final = Change(3)
-"""A failed compensation is an incident of its own, and can be retried."""
+"""A failed compensation is an incident of its own, can be retried, and keeps retention from deleting its run."""
 HANDLER_FAILURES: Final = Change(3)
 """The failure of every interrupt handler is raised, in the `try` where thread 0 stands, and can be rescued."""
+ABORTED_HANDLERS: Final = Change(3)
+"""A handler that would hold up an abort is aborted too, and a rescue resumes the handlers that were aborted."""
 MASKED_TASKS: Final = Change(3)
 """A TaskRun to which a `@workflow` gives masked data is masked, and so is its failure, which keeps its message."""
 EQUAL_SCHEDULE_INPUTS: Final = Change(3)

@@ -1,9 +1,14 @@
 """The `try` statements around the nodes of a thread, as its failure edges show them."""
 
+import re
 from collections.abc import Iterator
 from functools import cached_property
+from typing import Final
 
-from konik.api.pb.wf_spec_pb2 import FailureEdge, ThreadSpec
+from konik.api.pb.wf_spec_pb2 import FailureEdge, Node, ThreadSpec
+
+_UNDO: Final = re.compile(r'\["method",\["var","%undo-[^"]*"\],"append",')
+"""The call that the compiler writes for `undo`."""
 
 
 class Clauses:
@@ -32,6 +37,24 @@ class Clauses:
         """Returns whether the node is in the body of the clause's `try` statement."""
         return any(edge.sink_node_name == clause for edge in self.around(node))
 
+    def following(self, step: str) -> set[str]:
+        """Returns the nodes that can follow a step's success, up to and including the next steps outside `finally`."""
+        found: set[str] = set()
+        pending = [step]
+        while pending:
+            new = {edge.sink_node_name for edge in self._nodes[pending.pop()].outgoing_edges} - found
+            found |= new
+            pending += (name for name in new if _is_passed(self._nodes[name]))
+        return found
+
+    def registers_undo(self, node: str) -> bool:
+        return _UNDO.search(self._nodes[node].nop.program) is not None
+
+    def reacts(self, node: str, classes: frozenset[str]) -> bool:
+        """Returns whether a failure with these classes at the node would run an `except` or `finally` clause."""
+        edges = (edge for edge in self._nodes[node].failure_edges if not edge.only_if)
+        return any(not edge.classes or not classes.isdisjoint(edge.classes) for edge in edges)
+
     @cached_property
     def outside_cleanup(self) -> frozenset[str]:
         """The clauses that guard a step which is never shielded. Their `try` statements are not part of clean-up."""
@@ -55,6 +78,11 @@ class Clauses:
             unreached -= following
             pending += following
         return frozenset(name for name in unreached if not self._nodes[name].HasField("exit"))
+
+
+def _is_passed(node: Node) -> bool:
+    """Returns whether a thread with a pending failure passes the node without raising it."""
+    return node.HasField("nop") or node.shielded
 
 
 def _is_finally(edge: FailureEdge) -> bool:

@@ -93,6 +93,8 @@ class Semantics:
     """A run records what tells it from earlier runs with its id, and the version of the state machine at its start."""
     follows_masks: bool
     """What a task makes from masked inputs is masked too."""
+    ends_reminders: bool
+    """A reminder starts no attempt after its form is closed."""
 
 
 LITTLEHORSE: Final = Semantics(
@@ -103,6 +105,7 @@ LITTLEHORSE: Final = Semantics(
     shows_refused_starts=False,
     has_incarnations=False,
     follows_masks=False,
+    ends_reminders=False,
 )
 PYTHON: Final = Semantics(
     has_separate_threads=True,
@@ -112,6 +115,7 @@ PYTHON: Final = Semantics(
     shows_refused_starts=True,
     has_incarnations=True,
     follows_masks=True,
+    ends_reminders=True,
 )
 
 

@@ -14,7 +14,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import correlation, guids
-from konik.statemachine.runs.incidents import records
+from konik.statemachine.runs.incidents import compensations, records
 from konik.statemachine.runs.tasks import attempts
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.wf_runs import TERMINAL, Run, report_to_schedule, wake_parent, wake_thread
@@ -112,7 +112,7 @@ def _is_awaited(child: Run) -> bool:
     """Whether the parent has yet to read the outcome of its finished child, for example because it is paused."""
     parent, id = wf_runs.awaiting_parent(child), child.wf_run.parent_trigger.waiting_node_run
     waiting = None if parent is None else parent.find_node_run(id.thread_run_number, id.position)
-    return waiting is not None and waiting.status not in TERMINAL
+    return waiting is not None and (waiting.status not in TERMINAL or waiting.keeps_result)
 
 
 @wf_runs.DELETE_WITH_CHILDREN.on_receipt()
@@ -123,8 +123,15 @@ def _on_delete_with_children(context: Context, begin: NodeRunId) -> None:
 
 
 def _delete_with_children(run: Run, begin: NodeRunId) -> None:
-    """Deletes the awaited children of the NodeRuns from `begin` on, in portions, and then the run."""
+    """Deletes the awaited children of the NodeRuns from `begin` on, in portions, and then the run.
+
+    A run with a failed compensation stays, because its incident would go with it. Resolving that resumes the deletion.
+    """
     context = run.context
+    if version.COMPENSATION_INCIDENTS.is_active(context.txn) and compensations.is_owed(run):
+        run.wf_run.is_overdue_for_deletion = True
+        run.save()
+        return
     if run.wf_run.old_wf_spec_versions or any("wait_for_child_wf" in each.kinds for each in run.plan.threads.values()):
         found = context.scan(node_run_key(context.tenant, begin), keys.after(run.prefix + keys.PART_NODE_RUN))
         node_runs = [NODE_RUNS.parse(raw) for _, raw in islice(found, limits.DROPPED_PER_TRANSACTION_MAX + 1)]

@@ -20,6 +20,16 @@ SCRIPTS = {
     "two handlers": (
         "Script([OnInterrupt('raises'), Catch([Wait()])], [Start(), Pause(), Interrupt('raises'), Interrupt('raises')])"
     ),
+    "two concurrent handlers": (
+        "Script([Beside('raises'), Catch([Task()])], [Start(), Interrupt('raises'), Interrupt('raises'), Succeed(0)])"
+    ),
+    "reminder of a finished child": (
+        "Script([Child([Form()]), Task()], [StopWorker(), Start(), Time(), Answer(0), Pause(), StartWorker()])"
+    ),
+    "rescued handler and result": (
+        "Script([OnInterrupt('calls'), Task()],"
+        " [Start(), Interrupt('calls'), Succeed(1), Fail(0), Rescue(), Succeed(0)])"
+    ),
     "rescued handler": "Script([OnInterrupt('calls'), Wait()], [Start(), Interrupt('calls'), Fail(0), Rescue()])",
 }
 

@@ -31,6 +31,6 @@ MUTANTS = (
         "konik.statemachine.engines.python.transitions",
         "handler_failures.make_next_pending(at.run)",
         "pass",
-        SCRIPT + "[two handlers]",
+        SCRIPT + "[two concurrent handlers]",
     ),
 )

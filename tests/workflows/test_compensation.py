@@ -6,6 +6,7 @@ from typing import Annotated
 
 import pytest
 
+from konik.api.pb.node_run_pb2 import Repair
 from konik.sdk import (
     Aborted,
     Event,
@@ -26,6 +27,7 @@ from konik.statemachine.storage import tables
 from konik.testing import Cluster
 from tests.engine import invariants
 from tests.workflows.test_language_versions import activate, cluster_of_version
+from tests.workflows.test_retraceable_history import repairs
 
 SECOND, HOUR, DAY = timedelta(seconds=1), timedelta(hours=1), timedelta(days=1)
 
@@ -281,6 +283,48 @@ def test_a_child_with_a_failed_compensation_outlasts_its_step():
     cluster.start(dispatcher)
     cluster.skip(2 * limits.STEPS_KEPT_MIN * HOUR)
     assert [(each.workflow, each.step) for each in cluster.incidents()] == [("order", "undo refund")]
+
+
+@workflow(retention=HOUR)
+def brief(in_child: bool) -> None:
+    if in_child:
+        order(1)
+    else:
+        undo(refund, "item 0")
+        sleep(DAY)
+
+
+@pytest.mark.parametrize("in_child", [False, True])
+@pytest.mark.parametrize("resolve", [Cluster.rescue_incident, Cluster.abort_incident])
+def test_retention_waits_until_a_failed_compensation_is_resolved(in_child, resolve):
+    cluster = Cluster(brief, retries=True)
+    bank = Bank(cluster)
+    cluster.abort(cluster.start(brief, in_child))
+    cluster.skip(DAY)
+    cluster.rescue_incident(*cluster.incidents())
+    cluster.skip(DAY)
+    assert [each.step for each in cluster.incidents()] == ["undo refund"]
+    bank.error = None
+    resolve(cluster, *cluster.incidents())
+    assert (cluster.incidents(), list(invariants.objects(cluster.engine.view, tables.WF_RUNS))) == ([], [])
+
+
+def test_retention_waits_for_the_retry_of_a_compensation():
+    cluster = Cluster(brief)
+    Bank(cluster)
+    cluster.abort(cluster.start(brief, False))
+    cluster.replace(refund, lambda what: cluster.skip(2 * HOUR) or 1 / 0)
+    cluster.rescue_incident(*cluster.incidents())
+    assert [each.step for each in cluster.incidents()] == ["undo refund"]
+
+
+def test_each_retry_of_a_compensation_is_a_repair_in_the_history():
+    cluster = Cluster(order)
+    Bank(cluster)
+    cluster.abort(run := cluster.start(order, 1))
+    for _ in range(2):
+        cluster.rescue_incident(*cluster.incidents())
+    assert repairs(cluster, run) == [(0, Repair.RESCUE)] * 2
 
 
 @workflow

@@ -116,6 +116,34 @@ def test_a_task_that_succeeds_anyway_is_still_compensated():
     assert (run.read().failure.text, cluster.calls[-1]) == ("caught", ("note", "charged"))
 
 
+@workflow
+def registers_later(shape: str) -> str:
+    @interrupt(cancel)
+    def stop(why: str) -> None:
+        raise Cancelled(why)
+
+    try:
+        try:
+            receipt = charge()
+        except Cancelled:
+            raise ValueError("inner") from None
+        finally:
+            if shape == "finally":
+                note("finally")
+        undo(note, receipt)
+    except Cancelled:
+        raise ValueError("outer") from None
+    return receipt
+
+
+@pytest.mark.parametrize("shape", ["plain", "finally"])
+def test_the_exception_waits_for_an_undo_that_follows_its_try(shape):
+    cluster = Cluster(registers_later)
+    cluster.replace(charge, lambda: cluster.interrupt(task_context().wf_run_id, cancel, "") or "charged")
+    run = cluster.start(registers_later, shape)
+    assert (run.read().failure.text, cluster.calls[-1]) == ("outer", ("note", "charged"))
+
+
 @workflow(keep_steps=limits.STEPS_KEPT_MIN)
 def collects(count: int) -> list[str]:
     @interrupt(cancel)
@@ -261,3 +289,159 @@ def test_each_of_two_failed_handlers_is_rescued():
         cluster.rescue_incident(*cluster.incidents(parcel))
     cluster.send(paid, "o-1", "visa")
     assert run.result == ["Rome", "Oslo"]
+
+
+@workflow(retention=HOUR)
+def pays_briefly() -> str:
+    return paid.wait("o-1")
+
+
+@workflow
+def delivery(step: str) -> str:
+    address = "Athens"
+
+    @interrupt(moved)
+    def change(to: str) -> None:
+        nonlocal address
+        confirmed.wait("o-1")
+        address = look_up(to)
+
+    if step == "form":
+        result = str(ask(Approval, group="sales").approved)
+    elif step == "child":
+        result = pays_briefly()
+    elif step == "first":
+        result = first(charge, lambda: confirmed.wait("nobody"))
+    else:
+        result = charge()
+    label = f"{result} {address}"
+    note(label)
+    return label
+
+
+@pytest.mark.parametrize(
+    ("step", "result"), [("task", "charged"), ("first", "charged"), ("form", "True"), ("child", "visa")]
+)
+def test_the_code_after_a_step_that_has_succeeded_anyway_waits_for_the_rescued_handler(step, result):
+    cluster = Cluster(delivery)
+    service = Service(cluster)
+    cluster.replace(charge, lambda: cluster.interrupt(task_context().wf_run_id, moved, "Rome") or "charged")
+    run = cluster.start(delivery, step)
+    if step in ("form", "child"):
+        cluster.interrupt(run, moved, "Rome")
+        cluster.answer(Approval(True)) if step == "form" else cluster.send(paid, "o-1", "visa")
+    cluster.send(confirmed, "o-1", "")
+    cluster.skip(DAY)
+    cluster.rescue_incident(*cluster.incidents())
+    service.is_down = False
+    cluster.rescue_incident(*cluster.incidents())
+    assert (run.result, cluster.calls[-1]) == (f"{result} Rome", ("note", f"{result} Rome"))
+    assert cluster.calls.count(("charge",)) == (result == "charged")
+
+
+@workflow
+def locks() -> None:
+    @interrupt(moved)
+    def change(to: str) -> None:
+        look_up(to)
+
+    charge()
+    try:
+        sleep(DAY)
+    finally:
+        note("released")
+
+
+def test_the_finally_that_follows_a_step_runs_although_the_handler_could_be_rescued():
+    cluster = Cluster(locks)
+    Service(cluster)
+    cluster.replace(charge, lambda: cluster.interrupt(task_context().wf_run_id, moved, "Rome") or "charged")
+    assert (cluster.start(locks).status, cluster.calls[-1]) == ("ERROR", ("note", "released"))
+
+
+@workflow
+def tracks(shape: str) -> list[str]:
+    addresses: list[str] = []
+
+    @interrupt(moved, pauses=False)
+    def change(to: str) -> None:
+        if shape == "finally":
+            try:
+                sleep(DAY)
+            finally:
+                note("cleaned up")
+        confirmed.wait("o-1")
+        addresses.append(to)
+
+    sleep(HOUR)
+    if shape != "sibling":
+        look_up("body")
+    return addresses
+
+
+@workflow
+def tracks_in_child(shape: str) -> list[str]:
+    def fails() -> list[str]:
+        sleep(SECOND)
+        look_up("sibling")
+        sleep(2 * DAY)
+        return []
+
+    return first(lambda: tracks(shape), fails)
+
+
+@pytest.mark.parametrize(("flow", "shape"), [(tracks, "plain"), (tracks_in_child, "sibling")])
+def test_a_rescue_resumes_the_handlers_that_the_failure_has_aborted(flow, shape):
+    cluster = Cluster(flow)
+    service, run = Service(cluster), cluster.start(flow, shape)
+    cluster.interrupt(*cluster.runs(tracks), moved, "Rome")
+    cluster.skip(HOUR)
+    cluster.rescue_incident(*cluster.incidents(flow))
+    service.is_down = False
+    cluster.rescue_incident(*cluster.incidents(flow))
+    cluster.skip(HOUR)
+    assert run.status == "RUNNING"
+    cluster.send(confirmed, "o-1", "")
+    assert run.result == ["Rome"]
+
+
+def test_a_run_whose_aborted_handler_has_cleaned_up_cannot_be_rescued():
+    cluster = Cluster(tracks)
+    Service(cluster)
+    cluster.interrupt(cluster.start(tracks, "finally"), moved, "Rome")
+    cluster.skip(HOUR)
+    assert [(each.step, each.rescuable) for each in cluster.incidents()] == [("look-up", 0)]
+
+
+# Interrupts that follow an abort
+
+
+@workflow
+def slow_to_stop(in_branch: bool) -> None:
+    @interrupt(moved)
+    def change(to: str) -> None:
+        try:
+            confirmed.wait("nobody")
+        finally:
+            note(to)
+
+    undo(note, "undone")
+    if in_branch:
+        first(charge, lambda: confirmed.wait("nobody"))
+    else:
+        charge()
+    sleep(DAY)
+
+
+@pytest.mark.parametrize("in_branch", [False, True])
+def test_a_handler_that_starts_before_an_abort_is_raised_does_not_hold_the_run(in_branch):
+    cluster = Cluster(slow_to_stop)
+
+    def disturbed():
+        cluster.abort(task_context().wf_run_id)
+        cluster.interrupt(task_context().wf_run_id, moved, "Rome")
+        return "charged"
+
+    cluster.replace(charge, disturbed)
+    run = cluster.start(slow_to_stop, in_branch)
+    assert (run.failure, cluster.calls[1:]) == ("aborted", [("note", "Rome"), ("note", "undone")])

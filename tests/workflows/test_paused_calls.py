@@ -171,6 +171,24 @@ def test_no_reminder_is_sent_for_a_form_that_was_answered_during_the_pause():
     assert (run.status, cluster.calls, open_tasks(cluster.engine)) == ("COMPLETED", [], [])
 
 
+@pytest.mark.parametrize("is_running", [False, True])
+@pytest.mark.parametrize("closing", ["answer", "abort"])
+def test_the_reminder_of_a_closed_form_is_not_retried(closing, is_running):
+    cluster = Cluster(insisting, retries=True)
+    run = cluster.start(insisting)
+
+    def close():
+        cluster.answer(Approval(True)) if closing == "answer" else cluster.abort(run)
+
+    if is_running:
+        cluster.replace(call_bank, lambda number=0: close() or 1 / 0)
+    cluster.skip(SECOND)
+    if not is_running:
+        close()
+    cluster.skip(7 * SECOND)
+    assert (len(cluster.calls), open_tasks(cluster.engine)) == (1, [])
+
+
 @pytest.mark.parametrize("action", ["pause", "terminate"])
 def test_a_reminder_that_has_outlasted_its_form_is_not_retried_any_more(action):
     cluster = Cluster(insisting, retries=True)

@@ -14,7 +14,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import version
-from konik.statemachine.engines.python import node_runs, retracing
+from konik.statemachine.engines.python import node_runs
 from konik.statemachine.engines.python.evaluation import WARNING, evaluator
 from konik.statemachine.engines.python.host import ReadOnlyHost
 from konik.statemachine.engines.python.steps import STEPS
@@ -24,7 +24,7 @@ from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.programs.storage.heap import UNBOUND
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
-from konik.statemachine.runs import indexed_inputs, user_tasks, variables
+from konik.statemachine.runs import indexed_inputs, repairs, user_tasks, variables
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run, destination
 from konik.statemachine.storage.tables import VARIABLES, variable_part, wf_spec_key
@@ -115,7 +115,7 @@ def change_version(run: Run, found: Carryover) -> None:
     given, new, main = _given(run), _new_version(run), run.threads[0]
     with evaluator(run, 0) as programs:
         programs.rename(run.plan.entrypoint.spec.temporaries, found.temporaries)
-    retracing.record_repair(run, run.node_run(main), Repair(kind=Repair.MIGRATION, wf_spec_id=new.spec.id))
+    repairs.record(run, run.node_run(main), Repair(kind=Repair.MIGRATION, wf_spec_id=new.spec.id))
     run.wf_run.old_wf_spec_versions.append(run.wf_run.wf_spec_id)
     run.wf_run.wf_spec_id.CopyFrom(new.spec.id)
     main.wf_spec_id.CopyFrom(new.spec.id)

@@ -20,7 +20,6 @@ from konik.statemachine.programs.failures import RAISED
 from konik.statemachine.programs.session import Session
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import guids
-from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.runs.tasks import attempts, queue, task_runs
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys, tables
@@ -172,16 +171,8 @@ def _drop_node_run(run: Run, node_run: NodeRun) -> Iterator[None]:
         timers.stop(context, milliseconds(node_run.sleep.maturation_time), key)
     else:
         retracing.drop_child_result(run, node_run)
-        if not _child_owes_compensation(context, node_run):
-            wf_runs.delete_awaited_child(context, node_run)
+        wf_runs.delete_awaited_child(context, node_run)
     context.remove(tables.NODE_RUNS, key)
-
-
-def _child_owes_compensation(context: Context, node_run: NodeRun) -> bool:
-    """A child workflow with a failed compensation outlasts its step, so that an operator can retry that."""
-    if not node_run.wait_for_child_wf.HasField("child_wf_run_id"):
-        return False
-    return compensations.is_owed(context, node_run.wait_for_child_wf.child_wf_run_id)
 
 
 def _members(run: Run, group: NodeRun) -> Iterator[ThreadRun]:

@@ -11,12 +11,12 @@ from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import version
-from konik.statemachine.engines.python import pruning, retracing, threads, transitions, wakeups
+from konik.statemachine.engines.python import pruning, threads, transitions, wakeups
 from konik.statemachine.engines.python.control import abort, deadline, handler_failures, interrupts
 from konik.statemachine.engines.python.steps import child_wf, group, task
 from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.rejection import Rejection, failed_precondition
-from konik.statemachine.runs import node_type, wf_runs
+from konik.statemachine.runs import node_type, repairs, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import FAILED, Run
@@ -40,6 +40,10 @@ def _obstacle(at: At) -> str | None:
         return "an interrupt handler failed"
     if handler is not None and not handler.rescuable:
         return "an interrupt handler raised the failure, or has already handled it"
+    if at.thread.number == 0 and not all(each.rescuable for each in _aborted_handlers(at.run)):
+        return "an interrupt handler was aborted, and has already handled that or cleaned up"
+    if at.node_run.keeps_result:
+        return None
     if at.node_run.start_multiple_threads.group.unrescuable:
         return "a thread of its group raised a failure, or has already handled or compensated one"
     if at.node_run.wait_for_child_wf.HasField("child_wf_run_id"):
@@ -120,6 +124,12 @@ def _rescued_handler(at: At) -> ThreadRun | None:
     return handler_failures.origin_of(at) if version.HANDLER_FAILURES.is_active(at.run.context.txn) else None
 
 
+def _aborted_handlers(run: Run) -> list[ThreadRun]:
+    """Returns the handlers that were aborted along with thread 0, and have not completed anyway."""
+    found = (each for each in map(run.active_thread, run.wf_run.aborted_handlers) if each is not None)
+    return [each for each in found if each.status in FAILED and each.wf_spec_id == run.wf_run.wf_spec_id]
+
+
 def _waiting_for(at: At) -> At | None:
     """Returns the node of a Python run that has failed because of this thread. Raises if one has moved on instead."""
     run, thread = at.run, at.thread
@@ -152,7 +162,7 @@ def _revive(at: At, *, skip: bool) -> None:
     run, thread, node_run = at.run, at.thread, at.node_run
     if (handler := _rescued_handler(at)) is not None:
         revive(run, handler)
-    retracing.record_repair(run, node_run, Repair(kind=Repair.SKIP if skip else Repair.RESCUE))
+    repairs.record(run, node_run, Repair(kind=Repair.SKIP if skip else Repair.RESCUE))
     threads.reopen(run, thread)
     wakeups.wake(run, thread.number)
     if thread.type == INTERRUPT:
@@ -165,6 +175,8 @@ def _revive(at: At, *, skip: bool) -> None:
         run.save_node_run(group_node)
     if skip:
         _skip(at)
+    elif node_run.keeps_result:
+        _reopen(at, "keeps_result")
     elif node_run.start_multiple_threads.HasField("group") or node_run.HasField("wait_for_child_wf"):
         _wait_again(at)
     elif node_run.task.HasField("task_run_id"):
@@ -173,6 +185,9 @@ def _revive(at: At, *, skip: bool) -> None:
         transitions.arrive(run, thread, at.plan)
     if thread.number == 0:
         handler_failures.make_next_pending(run)
+        for each in _aborted_handlers(run):
+            revive(run, each)
+        run.wf_run.ClearField("aborted_handlers")
 
 
 def _skip(at: At) -> None:
@@ -182,12 +197,17 @@ def _skip(at: At) -> None:
     transitions.leave(at, None)
 
 
+def _reopen(at: At, *cleared: str) -> None:
+    at.node_run.status = RUNNING
+    for field in ("failures", "error_message", "end_time", *cleared):
+        at.node_run.ClearField(field)
+    at.run.save_node_run(at.node_run)
+
+
 def _wait_again(at: At) -> None:
     """Reopens the NodeRun of a group or a child workflow, because the children refer to it by its position."""
     run, node_run = at.run, at.node_run
-    node_run.status = RUNNING
-    for field in ("failures", "error_message", "end_time", "cancellation", "children_aborted", "timeout", "deadline"):
-        node_run.ClearField(field)
+    _reopen(at, "cancellation", "children_aborted", "timeout", "deadline")
     transitions.admit(at)
     run.save_node_run(node_run)
     if node_run.HasField("start_multiple_threads"):

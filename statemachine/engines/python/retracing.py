@@ -7,13 +7,12 @@ thread that only calls tasks, and assigns none of its inputs, stores nothing mor
 from typing import Final
 
 from konik.api.pb.internal_pb2 import KeptValue
-from konik.api.pb.node_run_pb2 import NodeRun, Repair
+from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine import limits, version
+from konik.statemachine import version
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run
-from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import KEPT_VALUES, child_result_part, first_input_part
 
 _COUNTER_BITS: Final = 24
@@ -47,12 +46,3 @@ def set_sequence(run: Run, node_run: NodeRun) -> None:
     context = run.context
     if version.RETRACEABLE_HISTORY.is_active(context.txn):
         node_run.sequence = (context.index << _COUNTER_BITS) + context.next_number()
-
-
-def record_repair(run: Run, node_run: NodeRun, repair: Repair) -> None:
-    """Adds a repair to the NodeRun at which its thread stands."""
-    if version.RETRACEABLE_HISTORY.is_active(run.context.txn):
-        set_timestamp(repair.time, run.now_ms)
-        node_run.repairs.append(repair)
-        del node_run.repairs[: -limits.REPAIRS_LISTED_MAX]
-        run.save_node_run(node_run)

@@ -5,6 +5,7 @@ pause, interrupt), and then passes nodes until it waits, ends or runs out of fue
 """
 
 from collections import deque
+from collections.abc import Iterable
 
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.values_pb2 import VariableValue
@@ -81,8 +82,11 @@ def _turn(run: Run, thread: ThreadRun) -> list[int]:
     elif is_paused and thread.number == 0:
         deadline.watch(run)
     if is_paused or interrupts.hold_back(run, thread):
-        holds.on_held(node_type.current_node(run, thread))
-        return handlers
+        holds.on_held(at := node_type.current_node(run, thread))
+        if is_paused or not abort.is_held_up(at):
+            return handlers
+        # A handler that starts after an abort runs until it waits. It is then aborted, like the earlier ones.
+        return [*handlers, 0] if handlers else _stop_handlers(run, interrupts.holding(run), "the run was aborted")
     return [*handlers, 0] if handlers else _move(run, thread)
 
 
@@ -155,7 +159,7 @@ def _end(at: At) -> list[int]:
     """Ends the thread with the outcome of its NodeRun. Returns its parent, which may be waiting for that."""
     run, thread = at.run, at.thread
     if thread.number == 0 and run.wf_run.concurrent_handlers:
-        return _stop_handlers(run)
+        return _stop_handlers(run, run.wf_run.concurrent_handlers, "the workflow has failed")
     failure = at.node_run.failures[-1] if at.node_run.failures else None
     threads.end(run, thread, failure, rescuable=failure is not None and rescue.is_possible(at))
     if thread.number == 0:
@@ -170,9 +174,9 @@ def _end(at: At) -> list[int]:
     return [thread.parent_thread_id]
 
 
-def _stop_handlers(run: Run) -> list[int]:
-    """Aborts the concurrent handlers of a body that has failed. The last one to end wakes it again."""
-    running = [handler for handler in map(run.thread, run.wf_run.concurrent_handlers) if not handler.aborted]
+def _stop_handlers(run: Run, numbers: Iterable[int], reason: str) -> list[int]:
+    """Aborts handlers for which thread 0 must not wait, and returns them. The last one to end wakes it again."""
+    running = [handler for handler in map(run.thread, numbers) if not handler.aborted]
     for handler in running:
-        abort.abort_thread(run, handler, "the workflow has failed", by_parent=True)
+        abort.abort_handler(run, handler, reason)
     return [handler.number for handler in running]

@@ -23,6 +23,11 @@ def leave(at: At, output: VariableValue | None) -> None:
     """Continues after a step that has succeeded."""
     clause = None
     if at.thread.HasField("pending_failure") and handler_failures.is_pending(at.run, at.thread):
+        failure = at.thread.pending_failure
+        if handler_failures.may_keep_result(at) and _failure_sink(at.run, at.thread, at.plan, failure) is None:
+            at.node_run.keeps_result = True
+            fail(at, failure)
+            return
         clause = handler_failures.clause_for(at, is_cleanup=abort.is_cleanup(at))
     _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause)
 
@@ -41,7 +46,11 @@ def _catch(at: At, sink: str) -> None:
     failure, caught = at.node_run.failures[-1], Failure()
     caught.CopyFrom(failure)
     failure.was_properly_handled = True
+    at.node_run.keeps_result = False
     at.run.save_node_run(at.node_run)
+    if at.thread.number == 0 and at.run.wf_run.aborted_handlers:
+        at.run.wf_run.ClearField("aborted_handlers")
+        at.run.save()
     _continue_at(at.run, at.thread, sink, None, caught)
 
 

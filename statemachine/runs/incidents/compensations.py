@@ -2,20 +2,21 @@
 
 The thread has continued with its other compensations, and usually the run has ended. A retry therefore moves no thread:
 it adds attempts to the same TaskRun, which keeps its idempotency key and checkpoints. `TaskRun.is_failed_compensation`
-marks such a TaskRun, and keeps `steps_kept` from dropping it.
+marks such a TaskRun, and keeps `steps_kept` from dropping it. Retention waits until the run has no such TaskRun
+and no such incident.
 """
 
 from itertools import islice
 from typing import Final
 
 from konik.api.pb.enums_pb2 import COMPLETED, TASK_SUCCESS
-from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
+from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest, Step
 from konik.api.pb.internal_pb2 import IncidentAction
-from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.node_run_pb2 import Failure, Repair
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import repairs, wf_runs
 from konik.statemachine.runs.incidents import patterns, records, steps
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.tasks import attempts, task_runs
@@ -39,13 +40,23 @@ def on_failed(at: At, failure: Failure) -> None:
     elif (task := task_runs.find(run.context, id)) is not None and _has_failed(task):
         task.task_run.is_failed_compensation = True
         task.save()
+        run.wf_run.compensations_unresolved += 1
+        run.save()
         review(run, task)
 
 
-def is_owed(context: Context, id: WfRunId) -> bool:
-    """Returns whether a compensation of the run has failed, and has not succeeded since."""
-    run = wf_runs.find(context, id) if version.COMPENSATION_INCIDENTS.is_active(context.txn) else None
-    return run is not None and run.wf_run.compensations_failed > 0
+def is_owed(run: Run) -> bool:
+    """Returns whether a compensation of the run has failed, and has neither succeeded nor been dismissed since."""
+    if not run.wf_run.compensations_failed:
+        return False
+    causes = run.prefix + keys.PART_INCIDENT_CAUSE + _CAUSE
+    return run.wf_run.compensations_unresolved > 0 or run.context.txn.first(causes, keys.after(causes)) is not None
+
+
+def _delete_if_overdue(run: Run) -> None:
+    """The deletion checks again whether a compensation is owed."""
+    if run.wf_run.is_overdue_for_deletion:
+        run.context.send(wf_runs.DELETE_WITH_CHILDREN, NodeRunId(wf_run_id=run.wf_run.id))
 
 
 def _has_failed(task: Task) -> bool:
@@ -100,6 +111,9 @@ def _resolve(run: Run, task: Task) -> None:
     id = task.task_run.source.task_node.node_run_id
     if run.find_node_run(id.thread_run_number, id.position) is None:
         run.context.send(task_runs.DROP, task.task_run.id)
+    run.wf_run.compensations_unresolved -= 1
+    run.save()
+    _delete_if_overdue(run)
 
 
 @messages.on("ActOnFailedCompensations", IncidentAction)
@@ -126,6 +140,8 @@ def _on_retry(context: Context, id: TaskRunId) -> None:
         attempts.reopen(task)
         task.save()
         task_runs.review_incident(context, id)
+        if (node_run := run.find_node_run(task.node_run_id.thread_run_number, task.node_run_id.position)) is not None:
+            repairs.record(run, node_run, Repair(kind=Repair.RESCUE))
 
 
 @messages.on("DismissFailedCompensation", TaskRunId)
@@ -135,3 +151,5 @@ def _on_dismissed(context: Context, id: TaskRunId) -> None:
         records.leave(context, run.prefix, _CAUSE + keys.rare_text(id.task_guid))
         if task is not None and task.task_run.is_failed_compensation and _has_failed(task):
             _resolve(run, task)
+        else:
+            _delete_if_overdue(run)

@@ -30,7 +30,7 @@ def hold(task: Task) -> bool:
     # A task can outlast its thread, which `steps_kept` may then have dropped.
     thread = run.active_thread(task.node_run_id.thread_run_number) or run.threads[0]
     holder = engine_of(run.plan).holder_of_attempts(run, thread)
-    if (holder is not None or is_terminated(run)) and is_obsolete(run, task):
+    if (run.plan.semantics.ends_reminders or is_terminated(run)) and is_obsolete(run, task):
         task.task_run.cancelled = True
         task.drop()
         return True

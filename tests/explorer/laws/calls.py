@@ -4,8 +4,9 @@ share a key, and a report reaches only the call that it answers."""
 from collections import Counter
 
 from konik.api.pb.enums_pb2 import ERROR
-from tests.explorer.constructs import Form, RetriedTask, Task
+from tests.explorer.constructs import Catch, Finally, Form, RetriedTask, Task, Undo
 from tests.explorer.laws.rules import rule
+from tests.explorer.ledger import MAIN
 from tests.explorer.library import compensate
 from tests.explorer.stimuli import Rescue, checkpointed_result
 
@@ -51,12 +52,22 @@ def step_returns_its_own_result(t):
                 yield f"{mark.call} has returned {mark.value}"
 
 
+def _keeps_result(step, ledger):
+    """If a handler's failed call ends the run here, and no `undo` is next, the rescue delivers the step's result."""
+    following = ledger.program.sites.get(step.site.number + 1)
+    is_of_handler = any(each.outcome == step.outcome for each in ledger.handlers)
+    is_of_code = any(each.call == step.outcome.text for each in ledger.marked("raises"))
+    if step.thread != MAIN or not is_of_handler or is_of_code:
+        return False
+    return not step.site.inside(Catch | Finally) and not (following and following.is_a(Undo))
+
+
 @rule
 def result_reaches_its_call(t):
     """Even a cancelled task delivers its result, so that the workflow can register its compensation."""
     returned = {each.call for each in t.after.marked("returned")}
     for step in () if t.after.is_terminated else t.ended_steps:
-        if step.kind == "task" and step.call not in returned:
+        if step.kind == "task" and step.call not in returned and not _keeps_result(step, t.after):
             if any(each.has_succeeded for each in t.after.attempts_of(step.call)):
                 yield f"{step.call} has succeeded, and its step has raised {step.outcome.exception}"
 

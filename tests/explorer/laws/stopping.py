@@ -8,7 +8,7 @@ from tests.explorer.ledger import CANCELLATIONS, LEAVES, MAIN, OK
 
 @rule
 def abort_is_raised(t):
-    """The handlers stop first. A pause or an interrupt that comes after the abort holds the run again."""
+    """The handlers stop first. A pause that comes after the abort holds the run again."""
     after = t.after
     for step in uncancelled([each for each in after.free_steps if each.thread in after.aborted], t.cluster):
         yield f"{step.site} continues after abort {after.aborts}"

@@ -6,7 +6,7 @@ can catch an abort, or lose it to an exception in its clean-up.
 
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine import version
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python import threads, wakeups
 from konik.statemachine.engines.python.control import interrupts, pause
 from konik.statemachine.runs import failures, node_type
@@ -32,8 +32,25 @@ def abort_handlers(run: Run, reason: str) -> None:
     """Aborts the running interrupt handlers, after the caller has dropped the queued ones."""
     run.wake_callers()  # Requests that were queued get no reply.
     for number in interrupts.handlers(run):
-        abort_thread(run, run.thread(number), reason, by_parent=True)
+        abort_handler(run, run.thread(number), reason)
         wakeups.wake(run, number)
+
+
+def abort_handler(run: Run, handler: ThreadRun, reason: str) -> None:
+    """Aborts a handler, and notes it for a rescue. A request is not resumed, because its caller gets the error."""
+    noted = run.wf_run.aborted_handlers
+    if version.ABORTED_HANDLERS.is_active(run.context.txn) and not handler.aborted:
+        if not interrupts.replies(run, handler):
+            noted.append(handler.number)
+            del noted[: -limits.INTERRUPT_HANDLERS_MAX]
+            run.save()
+    abort_thread(run, handler, reason, by_parent=True)
+
+
+def is_held_up(at: At) -> bool:
+    """Returns whether the thread, which handlers are holding, is thread 0 and would otherwise raise an abort."""
+    is_aborted = at.thread.number == 0 and is_pending(at.thread) and not is_cleanup(at)
+    return is_aborted and version.ABORTED_HANDLERS.is_active(at.run.context.txn)
 
 
 def follow_group(run: Run, member: ThreadRun, group_node: NodeRun) -> None:

@@ -4,12 +4,18 @@ They wait in the set `wakeups.UNRAISED`. Its first one is thread 0's pending fai
 set only when it is raised, so neither an abort nor a failure of thread 0 that is rescued later can displace it.
 """
 
+from typing import Final
+
+from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import version
 from konik.statemachine.engines.python import pruning, threads, wakeups
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
+
+_KEEPING: Final = frozenset(("task", "user_task", "start_multiple_threads", "wait_for_child_wf"))
+"""The steps whose result can be read again."""
 
 
 def add(run: Run, handler: ThreadRun) -> None:
@@ -69,11 +75,30 @@ def clause_for(at: At, *, is_cleanup: bool) -> str | None:
 
     The step delivers its result, so that the code after it can register a compensation. The failure is then raised at
     the next step, or at the end of the `try` body if that comes first. A `try` inside clean-up does not get it.
+    Neither does one that `undo` follows before the next step, because the clause would skip that registration.
     """
     clauses = at.run.plan.programs.clauses[at.thread.thread_spec_name]
     classes = frozenset(at.thread.pending_failure.classes)
+    undos = [] if at.plan.kind == "user_task" else list(filter(clauses.registers_undo, clauses.following(at.plan.name)))
     for edge in clauses.around(at.plan.name):
         is_match = not edge.classes or not classes.isdisjoint(edge.classes)
         if is_match and (not is_cleanup or edge.sink_node_name in clauses.outside_cleanup):
-            return edge.sink_node_name
+            if all(clauses.guards(edge.sink_node_name, each) for each in undos):
+                return edge.sink_node_name
     return None
+
+
+def may_keep_result(at: At) -> bool:
+    """Returns whether a step that has succeeded may raise the pending failure, and keep its result for a rescue.
+
+    The code after the step must see what the rescued handler assigns. It still has to run now if it could register a
+    compensation, or enter a `try` that reacts to the failure.
+    """
+    handler = first(at.run)
+    if handler is None or not handler.rescuable or handler.status != ERROR or at.plan.kind not in _KEEPING:
+        return False
+    if at.plan.node.shielded or at.plan.node.HasField("shielded_if"):  # Another exception may be on its way.
+        return False
+    clauses, classes = at.run.plan.programs.clauses[at.thread.thread_spec_name], frozenset(handler.failure.classes)
+    nodes = {at.plan.name, *clauses.following(at.plan.name)}
+    return not any(clauses.registers_undo(each) or clauses.reacts(each, classes) for each in nodes)

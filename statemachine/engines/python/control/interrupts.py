@@ -71,7 +71,7 @@ def start_handlers(run: Run) -> list[int]:
             break
         handler = threads.start(run, queue[0].handler_spec_name, INTERRUPT, main)
         handler.interrupt_trigger_id.CopyFrom(queue[0].external_event_id)
-        if _replies(run, handler):
+        if replies(run, handler):
             _link_request(run, handler)
         _register(run, handler)
         started.append(handler.number)
@@ -84,7 +84,7 @@ def has_capacity(run: Run) -> bool:
     return len(handlers(run)) < limits.INTERRUPT_HANDLERS_MAX
 
 
-def _replies(run: Run, handler: ThreadRun) -> bool:
+def replies(run: Run, handler: ThreadRun) -> bool:
     """Returns whether the handler answers a request."""
     interrupts = run.plan_of(handler).entrypoint.spec.interrupt_defs
     return any(each.replies and each.handler_spec_name == handler.thread_spec_name for each in interrupts)
@@ -128,7 +128,7 @@ def on_handler_end(run: Run, handler: ThreadRun) -> None:
         run.wf_run.concurrent_handlers.remove(handler.number)
     else:
         run.threads[0].halt_reasons.remove(_reason(handler))
-    if handler.HasField("failure") and not handler.aborted and not _replies(run, handler):
+    if handler.HasField("failure") and not handler.aborted and not replies(run, handler):
         handler_failures.add(run, handler)
     run.save()
     if not holding(run):

@@ -36,13 +36,21 @@ def _return(at: At) -> None:
 
 
 def _may_end(at: At) -> bool:
-    """Thread 0 waits at its EXIT for concurrent and rescued handlers. It raises what has become pending meanwhile."""
-    if at.thread.number == 0 and at.run.wf_run.concurrent_handlers:
+    """Thread 0 waits at its EXIT for concurrent and rescued handlers. It raises what has become pending meanwhile.
+
+    The handlers may have changed the object that it returns, so it encodes that again.
+    """
+    run, thread = at.run, at.thread
+    if thread.number == 0 and run.wf_run.concurrent_handlers:
         return False
-    if not at.thread.HasField("pending_failure") or not version.HANDLER_FAILURES.is_active(at.run.context.txn):
-        return True
-    discarding.check_exit(at)
-    return abort.due_at(at) is None
+    if thread.HasField("pending_failure") and version.HANDLER_FAILURES.is_active(run.context.txn):
+        discarding.check_exit(at)
+        if abort.due_at(at) is not None:
+            return False
+    if thread.number == 0 and (run.wf_run.handlers_failed or run.plan.concurrent_handlers):
+        thread.ClearField("output")
+        _return(at)
+    return True
 
 
 def _throw(at: At) -> None:

@@ -2,7 +2,8 @@
 
 from datetime import timedelta
 
-from konik.api.pb.user_task_pb2 import CANCELLED
+from konik.api.pb.enums_pb2 import TASK_RUNNING
+from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python import external_events, node_runs, races, turns, wakeups
@@ -17,6 +18,7 @@ from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
 from konik.statemachine.runs.nodes.sleep import SLEEP_NODE
 from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
+from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.values.errors import EvaluationError
@@ -123,6 +125,7 @@ def _open_form(at: At) -> None:
 
 def _is_answered(at: At) -> bool:
     form = user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id)
+    _drop_reminders(at, form)
     if form.status == CANCELLED and at.node_run.HasField("cancellation"):
         return False
     return USER_TASK_NODE.proceed(at)
@@ -147,7 +150,20 @@ def _as_json(result: VariableValue) -> Json:
 
 
 def _cancel_form(at: At) -> bool:
-    return USER_TASK_NODE.can_halt(at)
+    has_stopped = USER_TASK_NODE.can_halt(at)
+    _drop_reminders(at, user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id))
+    return has_stopped
+
+
+def _drop_reminders(at: At, form: UserTaskRun) -> None:
+    """Drops the waiting attempts of a closed form's reminders. A running one finishes, since it may have closed it."""
+    context = at.run.context
+    if form.status in user_tasks.OPEN or not version.HELD_ATTEMPTS.is_active(context.txn):
+        return
+    for event in form.events:
+        task = task_runs.find(context, event.task_executed.task_run) if event.HasField("task_executed") else None
+        if task is not None and task.task_run.status != TASK_RUNNING:
+            attempts.cancel(task)
 
 
 def _holds(at: At) -> bool:
