@@ -946,6 +946,7 @@ export interface NodeRun {
   sequence?: string;
   repairs?: Repair[];
   childrenAborted?: boolean;
+  keepsResult?: boolean;
 }
 
 export interface NodeRunId {
@@ -2386,6 +2387,9 @@ export interface WfRun {
   concurrentHandlers?: number[];
   hasStoredInterrupts?: boolean;
   mayHaveSuccessor?: boolean;
+  abortedHandlers?: number[];
+  compensationsUnresolved?: number;
+  isOverdueForDeletion?: boolean;
 }
 
 export interface WfRunId {
