@@ -150,7 +150,8 @@ class Bill(BaseModel):
     total: TYPE
 
 @task
-def pay(bill: Bill) -> None: ...
+def pay(bill: Bill) -> str:
+    return str(bill.total)
 
 @workflow
 def buy(bill: Bill) -> None:
