@@ -78,11 +78,11 @@ def called_signatures(spec: Spec) -> dict[str, Signature]:
     for thread in spec.thread_specs.values() if spec.module else ():
         for node in thread.nodes.values():
             for call in task_calls(node):
-                name, result = call.task_def_id.name, _output(node, thread) if node.HasField("task") else UNKNOWN
-                if name not in found or result != UNKNOWN:
+                name, output = call.task_def_id.name, _output(node, thread) if node.HasField("task") else UNKNOWN
+                if name not in found or output != UNKNOWN:
                     given = (types.describe(_encoded(each)) for each in call.variables)
                     parameters = [Member(name="", type=each, has_default=False) for each in given]
-                    found[name] = Signature(parameters, types.describe(result), types.classes)
+                    found[name] = Signature(parameters, types.describe(output), types.classes)
     return found
 
 

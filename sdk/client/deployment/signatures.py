@@ -19,13 +19,13 @@ class Signature:
     classes: Classes
     is_forced: bool = False
     """It was deployed although it is incompatible. Later signatures are not compared with those before it."""
-    details: "Signature | None" = None
+    detailed: "Signature | None" = None
     """The same signature by a `DetailedDescriber`. None if release 0.2.0 has stored it."""
 
     @classmethod
     def of(cls, task: Task[Any]) -> Self:
-        details = cls.by(task, DetailedDescriber(with_subclasses=False))
-        return cls.parse(replace(cls.by(task, Describer()), details=details).text())
+        detailed = cls.by(task, DetailedDescriber(with_subclasses=False))
+        return cls.parse(replace(cls.by(task, Describer()), detailed=detailed).text())
 
     @classmethod
     def by(cls, task: Task[Any], describer: Describer) -> Self:
@@ -42,8 +42,8 @@ class Signature:
 
     @classmethod
     def _from_json(cls, parts: dict[str, Any]) -> Self:
-        details = cls._from_json(parts["details"]) if parts.get("details") else None
-        return cls(parts["parameters"], parts["result"], parts["classes"], parts["is_forced"], details)
+        detailed = cls._from_json(parts["detailed"]) if parts.get("detailed") else None
+        return cls(parts["parameters"], parts["result"], parts["classes"], parts["is_forced"], detailed)
 
     def text(self) -> str:
         return json.dumps(asdict(self), separators=(",", ":"), default=repr)
@@ -56,7 +56,7 @@ class Signature:
     @property
     def detailed_fingerprint(self) -> str:
         """For a signature whose `fingerprint` is taken by one with other details."""
-        return digest(self.fingerprint.encode(), (self.details or self).fingerprint.encode())
+        return digest(self.fingerprint.encode(), (self.detailed or self).fingerprint.encode())
 
     def source(self, name: str) -> list[str]:
         """The signature and its classes as lines of Python."""
@@ -69,7 +69,7 @@ class Signature:
 
 def comparable(old: Signature, new: Signature) -> tuple[Signature, Signature]:
     """Returns both signatures with as much detail as both have."""
-    return (old.details, new.details) if old.details and new.details else (old, new)
+    return (old.detailed, new.detailed) if old.detailed and new.detailed else (old, new)
 
 
 def digest(*parts: bytes) -> str:

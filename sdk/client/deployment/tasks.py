@@ -131,7 +131,7 @@ def _revision_of(stored: TaskDef, signature: Signature) -> int:
         if revision.fingerprint == signature.detailed_fingerprint:
             return number
         if revision.fingerprint == signature.fingerprint:
-            if Signature.parse(revision.signature).details in (None, signature.details):
+            if Signature.parse(revision.signature).detailed in (None, signature.detailed):
                 return number
     return 0
 
@@ -154,7 +154,7 @@ async def _change(client: ApiClient, task: Task[Any], signature: Signature, stor
     before, after = list[str](), signature.source(task.name)
     if revisions[-1].signature:
         latest = Signature.parse(revisions[-1].signature)
-        if latest.details is None and fits:
+        if latest.detailed is None and fits:
             problems += await _misread_calls(client, task)
         before, after = (each.source(task.name) for each in comparable(latest, signature))
     texts = list(dict.fromkeys(each.text for each in problems))

@@ -120,7 +120,7 @@ def cluster_of_0_2(*workflows):
     describe = Signature.of
     with (
         patch.object(Contract, "added_to", lambda self, module: module),
-        patch.object(Signature, "of", lambda task: replace(describe(task), details=None)),
+        patch.object(Signature, "of", lambda task: replace(describe(task), detailed=None)),
     ):
         return Cluster(*workflows)
 
