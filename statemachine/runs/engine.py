@@ -6,6 +6,7 @@ uses this interface to act on another run.
 """
 
 from abc import ABC, abstractmethod
+from collections.abc import Mapping
 from typing import ClassVar
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
@@ -14,7 +15,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine.context import Reader
+from konik.statemachine.context import Context, Reader
 from konik.statemachine.plan.compiled import Plan, Semantics
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import wf_spec_key
@@ -114,6 +115,12 @@ class Engine(ABC):
     @abstractmethod
     def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
         """Returns the Variable with its current value. The stored one is not changed."""
+
+    @abstractmethod
+    def reads_alike(
+        self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]
+    ) -> bool:
+        """Returns whether a run would get the same value from both encodings of each input, whose bytes differ."""
 
     @abstractmethod
     def on_assigned(self, run: Run, name: str, by: Run) -> None:

@@ -1,5 +1,7 @@
 """The operations of `runs/engine.py` with LittleHorse's semantics."""
 
+from collections.abc import Mapping
+
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEvent
@@ -7,7 +9,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine.context import Reader
+from konik.statemachine.context import Context, Reader
 from konik.statemachine.engines.littlehorse import advance, failure_handlers, halts, interrupts, rescue
 from konik.statemachine.plan.compiled import LITTLEHORSE, Plan
 from konik.statemachine.runs import failures, termination, wf_runs
@@ -88,6 +90,11 @@ class LittleHorseEngine(Engine):
 
     def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
         return stored
+
+    def reads_alike(
+        self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]
+    ) -> bool:
+        return False
 
     def on_assigned(self, run: Run, name: str, by: Run) -> None:
         if by is run:

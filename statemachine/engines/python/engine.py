@@ -1,5 +1,7 @@
 """The operations of `runs/engine.py` with Python's semantics."""
 
+from collections.abc import Mapping
+
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import NodeRunId
@@ -7,8 +9,8 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine.context import Reader
-from konik.statemachine.engines.python import migration, mirror, rescue, scheduler, timeouts
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.engines.python import inputs, migration, mirror, rescue, scheduler, timeouts
 from konik.statemachine.engines.python.control import abort, pause, termination
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.plan.compiled import PYTHON, Plan
@@ -70,6 +72,11 @@ class PythonEngine(Engine):
 
     def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
         return mirror.current(reader, plan, stored)
+
+    def reads_alike(
+        self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]
+    ) -> bool:
+        return inputs.reads_alike(context, plan, pairs)
 
     def on_assigned(self, run: Run, name: str, by: Run) -> None:
         with evaluator(run, 0) as programs:
