@@ -24,6 +24,21 @@ def cluster_id(source):
     return "tests" if source == "directory" else "restored"
 
 
+def corrected(commit, outcomes):
+    """Returns the recorded outcomes with the corrections that the changelog lists. Both arise after the upgrade."""
+    if commit != "298013d8":
+        return outcomes
+    heap, incident = outcomes["a-heap"], outcomes["a-incident"]
+    failed, succeeded = ["TASK_FAILED", None], ["TASK_SUCCESS", {"str": "bill(a-incident)"}]
+    # A task that gets a masked input no longer shows it in its result.
+    assert heap["tasks"] == {"0-3": ["weigh", ["TASK_SUCCESS", {"str": "weigh(1234)"}]]}
+    heap = heap | {"tasks": {"0-3": ["weigh", ["TASK_SUCCESS", {"str": "*****"}]]}}
+    # A rescue adds an attempt to the failed TaskRun, so the call keeps its idempotency key.
+    assert incident["tasks"] == {"0-1": ["bill", failed], "0-2": ["bill", succeeded]}
+    incident = incident | {"tasks": {"0-1": ["bill", failed, succeeded]}}
+    return outcomes | {"a-heap": heap, "a-incident": incident}
+
+
 @pytest.mark.parametrize("source", SOURCES)
 @pytest.mark.parametrize("commit", RELEASES)
 def test_stored_data_gives_the_same_answers_and_its_runs_finish(commit, source, tmp_path):
@@ -34,7 +49,7 @@ def test_stored_data_gives_the_same_answers_and_its_runs_finish(commit, source, 
         if commit not in SINCE_0_2:
             assert_counts_match_the_objects(api, expected["answers"])
     with stored.serving(config, finishing.LATER) as api:
-        assert finishing.finish(api) == expected["outcomes"]
+        assert finishing.finish(api) == corrected(commit, expected["outcomes"])
 
 
 @pytest.mark.thorough
@@ -48,7 +63,7 @@ def test_so_does_the_data_of_two_partitions(commit, source, tmp_path):
             assert len(cluster.leaders()) == 2
             stored.assert_same_answers(api, commit, expected["answers"])
         with nodes.serving(cluster, finishing.LATER) as api:
-            assert finishing.finish(api) == expected["outcomes"]
+            assert finishing.finish(api) == corrected(commit, expected["outcomes"])
 
 
 @pytest.mark.parametrize("source", SOURCES)
