@@ -27,6 +27,7 @@ from konik.sdk.worker.attempts import Cancellation
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.testing.engine import Engine, Refused
+from konik.testing.releases import Releases
 
 T = TypeVar("T")
 
@@ -48,6 +49,7 @@ class InProcessWorker:
         self._checkpoints = _Checkpoints(engine)
         self._defined: dict[str, object] = {}
         """The function of each task before any `replace`."""
+        self._releases = Releases()
         self._polled: set[str] = set()
         self._done = 0
         self._working = 0
@@ -58,6 +60,7 @@ class InProcessWorker:
     def serve(self, task: Task[Any]) -> None:
         """Serves the task from now on. A replacement stays unless the task has a new function."""
         if self._defined.get(task.name) is not task.function:
+            self._releases.on_redefined(self._defined.get(task.name, task.function), task.function)
             self.tasks[task.name], self._defined[task.name] = task, task.function
 
     def replace(self, task: Task[Any], by: Callable[..., Any]) -> None:
@@ -134,7 +137,10 @@ class InProcessWorker:
     def _run_attempt(self, scheduled: ScheduledTask, cancellation: Cancellation) -> ReportTaskRun:
         task = self.tasks[scheduled.task_def_id.name]
         attempt = attempts.run(_Recorded(task, self._on_call), scheduled, self._checkpoints, cancellation)
-        return _await_report(attempt, task.is_async)
+        report = _await_report(attempt, task.is_async)
+        self._releases.merge(report.exception.origins)
+        self._releases.merge(report.error.origins)
+        return report
 
 
 class _Recorded:

@@ -273,6 +273,16 @@ def test_a_failure_that_a_live_run_catches_keeps_its_name_and_its_content(load, 
         cluster.deploy(load(TAKE, *pairs).order)
 
 
+def test_a_live_run_catches_the_failure_of_a_later_release_in_the_test_kit(load):
+    first = load(TAKE)
+    cluster = Cluster(first.order)
+    run = cluster.start(first.order)
+    for _ in range(2):
+        cluster.deploy(load(TAKE).order)
+    cluster.send(first.go, "o-1", "")
+    assert run.result == "REFUND"
+
+
 # Events
 
 DECIDE = """
