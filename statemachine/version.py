@@ -121,7 +121,7 @@ MASKED_TASKS: Final = Change(3)
 EQUAL_SCHEDULE_INPUTS: Final = Change(3)
 """A schedule's masked inputs count as unchanged if the workflow reads the same values from other bytes."""
 MIGRATED_INPUTS: Final = Change(3)
-"""A run does not migrate to a version that would misread an input which the run has not read yet."""
+"""A run does not migrate to a version that would misread one of its inputs, or whose type it does not fit."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

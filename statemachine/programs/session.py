@@ -153,15 +153,21 @@ class Session:
 
         self._guarded(assign, 0, thread, ())
 
-    def unread(self, thread: int, name: str) -> Value:
-        """Decodes the Variable of a name that no program has used yet, and gives UNBOUND for any other name.
+    def as_declared(self, thread: int, name: str, *, is_strict: bool) -> Value:
+        """Returns an input as its declared type reads it, or UNBOUND. Raises ProgramFailed if it does not fit.
 
-        Raises ProgramFailed if it does not fit the name's type.
+        An input that programs have used is in the heap, and is encoded first, as for a task's argument.
         """
 
         def decode(frame: Frame) -> Value:
-            runtime, slot = frame.runtime, frame.runtime.slot(thread, name)
-            return runtime.read(slot) if runtime.heap.read_name(slot.thread, name) is UNREAD else UNBOUND
+            runtime, definitions = frame.runtime, frame.runtime.definitions
+            declared, held = definitions.variables.get(name, definitions.any_type), runtime.heap.read_name(thread, name)
+            if held is UNBOUND:
+                return UNBOUND
+            value = runtime.host.variable(thread, name) if held is UNREAD else declared.encode(held, runtime)
+            if value is None:
+                return UNBOUND
+            return declared.decode_strictly(value, runtime) if is_strict else declared.decode(value, runtime)
 
         return self._guarded(decode, 0, thread, ())
 

@@ -425,6 +425,9 @@ def place(*names, name="Place"):
         (Enum("Old", "KEEP REFUND"), Enum("New", "KEEP DELETE REFUND"), lambda kind: kind.REFUND, "would arrive as"),
         (list[timedelta], list[float], lambda kind: [HOUR], "would arrive as another value"),
         (list[str], list[int], lambda kind: ["many"], "does not fit its new type"),
+        (int | None, int, lambda kind: None, "does not fit its new type"),
+        (list[int | None], list[int], lambda kind: [None], "does not fit its new type"),
+        (int | None, float | None, lambda kind: None, None),
         (place("lat", "lon"), place("lat", "lon", name="Spot"), lambda kind: kind(52.0, 21.0), None),
         (Enum("Old", "KEEP REFUND"), Enum("New", "KEEP REFUND DELETE"), lambda kind: kind.REFUND, None),
         (list[int], list[float], lambda kind: [1], None),
@@ -437,6 +440,23 @@ def test_a_run_stays_if_the_new_version_would_misread_an_input_that_it_has_not_r
     assert upgrade.run.status == "COMPLETED" and upgrade.has_migrated == (problem is None)
     if problem is not None:
         assert upgrade.run.result == repr(value(old)) and f"the input given {problem}" in upgrade.run.logs[0][1]
+
+
+@pytest.mark.parametrize(("new", "migrates"), [(list[int], False), (list[str | None], True)])
+def test_a_run_stays_if_an_input_that_it_has_read_does_not_fit_its_new_type(new, migrates):
+    def reading(kind):
+        def order(given: kind) -> str:
+            note(str(len(given)))
+            sleep(HOUR)
+            return repr(given)
+
+        return order
+
+    upgrade = Upgrade(reading(list[str]), reading(new), ["many"])
+    upgrade.migrate_all("sleep")
+    upgrade.cluster.skip(HOUR)
+    assert upgrade.run.result == "['many']" and upgrade.has_migrated == migrates
+    assert migrates or "the input given does not fit its new type" in upgrade.run.logs[0][1]
 
 
 def test_a_named_tuple_that_was_read_keeps_its_fields_in_another_order():

@@ -23,6 +23,7 @@ from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.programs.storage.heap import UNBOUND
+from konik.statemachine.programs.values.classes import Classes
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import indexed_inputs, repairs, user_tasks, variables
 from konik.statemachine.runs.node_type import At
@@ -181,21 +182,29 @@ def _carryover(run: Run, source: str) -> Carryover:
 
 
 def _check_inputs(run: Run, names: list[str]) -> None:
-    """An input stays in the bytes that arrived until it is read, so the new version's type would decode it."""
+    """The new version's type would decode an input that is still unread, and its code relies on that type."""
     module, host = _new_version(run).programs.module, ReadOnlyHost(run.context, run.prefix)
     before, after = Session(run.plan.programs.module, host), Session(module, host)
     for name in names:
+        if (problem := _input_problem(before, after, name, module.definitions.classes)) is not None:
+            raise failed_precondition(f"the input {name} {problem}; pass it in migration_vars_by_thread")
+
+
+def _input_problem(before: Session, after: Session, name: str, classes: Classes) -> str | None:
+    """Holds the new type to what the old one has met. The migration may be meant to fix a value that did not fit."""
+    for is_strict in (True, False):
         try:
-            old = before.unread(0, name)
-        except ProgramFailed:  # The migration may be meant to fix that.
+            old = before.as_declared(0, name, is_strict=is_strict)
+        except ProgramFailed:
             continue
+        if old is UNBOUND:
+            return None
         try:
-            if old is UNBOUND or class_changes.means_the_same(old, after.unread(0, name), module.definitions.classes):
-                continue
-            problem = "would arrive as another value"
+            new = after.as_declared(0, name, is_strict=is_strict)
         except ProgramFailed:  # Its text may quote a masked value.
-            problem = "does not fit its new type"
-        raise failed_precondition(f"the input {name} {problem}; pass it in migration_vars_by_thread")
+            return "does not fit its new type"
+        return None if class_changes.means_the_same(old, new, classes) else "would arrive as another value"
+    return None
 
 
 def _check_values(run: Run, has_record_keys: bool = False) -> None:

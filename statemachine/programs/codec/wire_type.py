@@ -78,6 +78,10 @@ class WireType(ABC):
         document = document_of(value, meter)
         return None if document is None else self.read_whole(document, meter, VARIABLE, tolerance)
 
+    def decode_strictly(self, value: VariableValue, meter: Meter) -> Value:
+        """Like `decode`, but accepts None only where the type has it, as a worker does."""
+        return self.read(document_of(value, meter), meter, VARIABLE, LAX)
+
     def read_whole(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance = NULLABLE) -> Value:
         """Like `read`, but a document that fits its type does not pay for the tolerance."""
         if not version.UNCHECKED_ANNOTATIONS.is_in(meter.language):

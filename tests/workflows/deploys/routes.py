@@ -5,6 +5,7 @@ one's values are stored. The script returns a `Crossing` for each direction. Onl
 that both releases share, so that the check of another route cannot refuse the deploy in its place.
 """
 
+import re
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import timedelta
@@ -356,6 +357,10 @@ def outcome(cluster, old, new):
     return [Crossing(old, new, [cluster.run(new.flow, run.id.id).result for run in runs])]
 
 
+UNCHECKED = re.compile(r"deque\[|OrderedDict\[|    M\w+ = Decimal|multiple_of")
+"""The types that the cluster only passes on, and a constraint that it does not check. The manual names both limits."""
+
+
 def _migrated(cluster, old, new):
     """A run that the cluster leaves in its old version has lost nothing either."""
     runs = start_all(cluster, old)
@@ -377,7 +382,9 @@ def _migrated(cluster, old, new):
         new.SEEN.clear()
         cluster.send(old.go, key, "")
         failure = run.read().failure
-        assert run.status == "COMPLETED" or "Unsupported" in failure.classes, failure  # Its class was renamed.
+        is_renamed = "Unsupported" in failure.classes
+        is_left_to_the_worker = UNCHECKED.search(new.DEFINITIONS) and failure.text.startswith("seen-new(value): ")
+        assert run.status == "COMPLETED" or is_renamed or is_left_to_the_worker, failure
         writer = SimpleNamespace(DEFINITIONS=old.DEFINITIONS, VALUES=[value])
         crossings.append(Crossing(writer, new, list(new.SEEN), may_convert=True, may_fail=True))
     return crossings
