@@ -353,6 +353,27 @@ def test_a_rollback_does_not_misread_the_events_that_wait(load):
         cluster.rollback(new.decide)
 
 
+@pytest.mark.parametrize("sent_by", ["first", "second"])
+def test_an_event_that_has_waited_through_two_deploys_keeps_its_meaning(load, sent_by):
+    def with_field(line):
+        return load(AUDIT, ('", Action)', '", Scope)'), (".name", ".region"), ("region: str\n", f"region: str\n{line}"))
+
+    first, second, third = map(with_field, ["    days: int = 0\n", "", "    days: timedelta = timedelta(0)\n"])
+    cluster = Cluster(first.audit)
+    if sent_by == "first":
+        cluster.send(first.decided, "other", first.Scope("north", 5))
+    cluster.skip(timedelta(minutes=1))
+    cluster.deploy(second.audit)
+    cluster.skip(timedelta(minutes=1))
+    if sent_by == "first":
+        with pytest.raises(DeployError, match=r"the events that wait for a run: Scope\.days has changed from int to"):
+            cluster.deploy(third.audit)
+    else:
+        cluster.send(second.decided, "other", second.Scope("north"))
+        cluster.deploy(third.audit)
+    assert cluster.start(second.audit).result == "north"
+
+
 def retention(cluster):
     stored = cluster.engine.get("GetExternalEventDef", ExternalEventDefId(name="decided"), ExternalEventDef)
     return stored.correlated_event_config.queue_limit, stored.correlated_event_config.ttl_seconds

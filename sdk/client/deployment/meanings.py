@@ -6,10 +6,12 @@ error is a problem even if nothing is in use, because old and new clients overla
 """
 
 import inspect
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
+
+from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.ids_pb2 import ExternalEventDefId
@@ -69,7 +71,8 @@ async def refusals(client: ApiClient, candidates: Sequence[Candidate], replaced:
             continue
         in_use = await specs.in_use(client, replaced) if in_use is None else in_use
         pairs = [pair for version in in_use for pair in change.against(version)]
-        pairs += change.against_current([key for key in change.keys if await _has_stored_events(client, key)])
+        pairs += [pair async for pair in change.against_stored_events(client)]
+        pairs += change.against_current()
         for key, refusal in pairs:
             if key not in found or refusal.misreads_runs > found[key].misreads_runs:
                 found[key] = refusal
@@ -138,7 +141,19 @@ class _Change:
     def _had(self, key: Key, described: Described) -> bool:
         return key in self._before.types and not _both_ways(self._before.types[key], described, "")
 
-    def against_current(self, stored_events: Collection[Key]) -> Iterator[tuple[Key, Refusal]]:
+    async def against_stored_events(self, client: ApiClient) -> AsyncIterator[tuple[Key, Refusal]]:
+        """Compares with each version that was current when a waiting event was sent.
+
+        The current one does not suffice: a field may be removed in one deploy, and return with another type later.
+        """
+        for key in (key for key in self.keys if key[0] == "event" and self.candidate.current is not None):
+            async for writer in _writers(client, self.candidate.name, key[1]):
+                if (old := Contract.of(writer).types.get(key)) is not None:
+                    found = forward(old, self._types[key], _place(key))
+                    for pair in self._refusal(key, "the events that wait for a run", found, is_stored=True):
+                        yield pair
+
+    def against_current(self) -> Iterator[tuple[Key, Refusal]]:
         """Compares with the code that clients and workers have until they are deployed too."""
         if (current := self.candidate.current) is None:
             return
@@ -146,10 +161,6 @@ class _Change:
         called = called_signatures(current)
         for key in (key for key in self.keys if key in self._before.types):
             old, new, place = self._before.types[key], self._types[key], _place(key)
-            if key in stored_events:
-                yield from self._refusal(
-                    key, "the events that wait for a run", forward(old, new, place), is_stored=True
-                )
             if key[0] == "failure" and any(task.name in called for task in self.candidate.tasks):
                 yield from self._refusal(key, subject, forward(old, new, place))
             if key[0] != "failure" and not (self.candidate.is_child and key[0] in ("input", "result")):
@@ -223,15 +234,25 @@ async def stored_event(client: ApiClient, name: str) -> ExternalEventDef | None:
     return None
 
 
-async def _has_stored_events(client: ApiClient, key: Key) -> bool:
+async def _writers(client: ApiClient, workflow: str, event: str) -> AsyncIterator[WfSpec]:
+    """Yields the workflow's versions, latest first, back to the one under which the oldest waiting event was sent."""
+    replaced_at = None
+    with suppress(PermissionDenied):
+        for id in reversed(await specs.versions(client, workflow)):
+            if not await _has_stored_events(client, event, replaced_at):
+                return
+            if (spec := await specs.readable(client, id)) is not None:
+                yield spec
+                replaced_at = spec.created_at
+
+
+async def _has_stored_events(client: ApiClient, name: str, until: Timestamp | None) -> bool:
     """Whether an event of this name was sent that no run has taken yet."""
-    if key[0] != "event":
-        return False
-    id = ExternalEventDefId(name=key[1])
+    id = ExternalEventDefId(name=name)
     with suppress(InvalidArgument, PermissionDenied):  # The first stands for an event without a definition.
-        by_key = SearchCorrelatedEventRequest(external_event_def_id=id, limit=1)
+        by_key = SearchCorrelatedEventRequest(external_event_def_id=id, latest_start=until, limit=1)
         if (await client.call("SearchCorrelatedEvent", by_key, CorrelatedEventIdList)).results:
             return True
-        by_run = SearchExternalEventRequest(external_event_def_id=id, is_claimed=False, limit=1)
+        by_run = SearchExternalEventRequest(external_event_def_id=id, is_claimed=False, latest_start=until, limit=1)
         return bool((await client.call("SearchExternalEvent", by_run, ExternalEventIdList)).results)
     return False
