@@ -22,7 +22,7 @@ from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied, TaskSi
 from konik.sdk.names import dashed
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, walk
-from konik.sdk.values.conversion import to_value
+from konik.sdk.values.conversion import to_value, within_json
 from konik.sdk.values.records import library_of, record_of
 from konik.sdk.values.schema import require_sendable
 from konik.sdk.values.typedefs import type_definition
@@ -69,6 +69,8 @@ def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, 
         value, key = getattr(answer, name), field.written
         if key in types if types is not None else value is not None or field.default is not None:
             results[key] = to_value(value, field.type)
+            if results[key].HasField("struct"):  # The fields of a form have only primitive types.
+                results[key] = within_json(value, field.type)
             if types is not None and types[key] == DOUBLE and results[key].HasField("int"):
                 results[key].double = results[key].int
     return results

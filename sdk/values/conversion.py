@@ -34,6 +34,11 @@ def within_struct(value: object) -> VariableValue:
     return _encode(value, object, Dialect.STRUCT)
 
 
+def within_json(value: object, declared: Any) -> VariableValue:
+    """The VariableValue of a part of a JSON document. A struct is a JSON object there."""
+    return _encode(value, declared, Dialect.JSON)
+
+
 def _encode(value: object, declared: Any, dialect: Dialect) -> VariableValue:
     try:
         return _message(shape_of(declared, dialect).write(value), is_in_struct=dialect is Dialect.STRUCT)

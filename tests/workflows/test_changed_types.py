@@ -447,6 +447,14 @@ def test_an_int_answers_a_field_of_floats(load):
     assert run.result == "True 2.0"
 
 
+def test_a_struct_answers_a_field_of_a_form(load):
+    program = load(REFUND, STRUCT, ("int | None = 5", "Scope"), ("answer.limit", "answer.limit.region"))
+    cluster = Cluster(program.refund)
+    run = cluster.start(program.refund)
+    cluster.answer(program.Approval(True, program.Scope("north")))
+    assert run.result == "True north"
+
+
 def test_the_class_of_an_open_form_keeps_its_name(load):
     old = load(REFUND)
     cluster = Cluster(old.refund)
