@@ -8,7 +8,8 @@ import pytest
 from tests.workflows.deploys.pairs import check, pair_of
 from tests.workflows.deploys.routes import ROUTES
 
-THOROUGH_TIMES = 25
+THOROUGH_TIMES = 6
+SOAK_TIMES = 16
 
 by_route = pytest.mark.parametrize("route", ROUTES, ids=[each.name for each in ROUTES])
 
@@ -30,8 +31,14 @@ def test_an_accepted_deploy_keeps_the_meaning_of_every_value(route, tmp_path):
     accepted(route, range(quick_seeds(route)), tmp_path)
 
 
-@pytest.mark.thorough
+@pytest.mark.parametrize(
+    ("start", "stop"),
+    [
+        pytest.param(1, THOROUGH_TIMES, marks=pytest.mark.thorough, id="thorough"),
+        pytest.param(THOROUGH_TIMES, SOAK_TIMES, marks=pytest.mark.soak, id="soak"),
+    ],
+)
 @by_route
-def test_so_it_does_for_many_more_pairs(route, tmp_path):
-    seeds = range(quick_seeds(route), THOROUGH_TIMES * quick_seeds(route))
+def test_so_it_does_for_many_more_pairs(route, start, stop, tmp_path):
+    seeds = range(start * quick_seeds(route), stop * quick_seeds(route))
     assert accepted(route, seeds, tmp_path) > len(seeds) // 10, "a deploy that refuses everything proves nothing"

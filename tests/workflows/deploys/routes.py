@@ -11,10 +11,12 @@ from contextlib import suppress
 from datetime import timedelta
 from types import ModuleType, SimpleNamespace
 from typing import NamedTuple
+from unittest.mock import patch
 
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, MigrateWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import DeployError, InvalidArgument, KonikError, from_value, to_value
+from konik.sdk.client.deployment import tasks
 from konik.sdk.client.deployment.compatibility import problems
 from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.client.deployment.signatures import Signature
@@ -127,14 +129,21 @@ def argument(cluster, old, new):
 
 @route(FORWARD, ARGUMENT)
 def worker_before_the_deploy(cluster, old, new):
+    """A worker that only warns of a change may fail a call or convert a value, but it must misread none."""
     start_all(cluster, old)
     try:
-        run_blocking(register_served(EngineClient(cluster.engine), [new.take]))
+        with patch.object(tasks.log, "warning") as warning:
+            run_blocking(register_served(EngineClient(cluster.engine), [new.take]))
     except InvalidArgument as refusal:  # The cluster refuses a changed struct itself.
         raise DeployError(refusal.message) from None
     cluster._worker.serve(new.take)
-    resume_all(cluster, old)
-    return [Crossing(old, new, new.SEEN)]
+    crossings = []
+    for key, value in zip(keys(old), old.VALUES, strict=True):
+        new.SEEN.clear()
+        cluster.send(old.go, key, "")
+        writer = SimpleNamespace(DEFINITIONS=old.DEFINITIONS, VALUES=[value])
+        crossings.append(Crossing(writer, new, list(new.SEEN), may_convert=warning.called, may_fail=warning.called))
+    return crossings
 
 
 @route(
