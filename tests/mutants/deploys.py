@@ -20,10 +20,17 @@ MUTANTS = (
         RANDOM + "[event]",
     ),
     Mutant(
+        "a deploy compares a waiting event with the version that it was sent to",
+        "konik.sdk.client.deployment.meanings",
+        "replaced_at = spec.created_at",
+        "return",
+        "workflows/test_changed_types.py::test_an_event_that_has_waited_through_two_deploys_keeps_its_meaning",
+    ),
+    Mutant(
         "a migration keeps the meaning of an input that the run has not read",
         "konik.statemachine.engines.python.migration",
-        "if old is UNBOUND or class_changes",
-        "if True or class_changes",
+        "return None if class_changes.means_the_same",
+        "return None if True or class_changes.means_the_same",
         "workflows/test_migration.py::test_a_run_stays_if_the_new_version_would_misread_an_input_that_it_has_not_read",
     ),
 )
