@@ -104,27 +104,23 @@ def test_the_result_of_a_child_is_dropped_with_its_step():
 
 
 def test_sequence_numbers_give_the_order_in_which_threads_have_run_within_one_millisecond():
-    def branch(seen: list[int], number: int) -> None:
+    def branch(number: int) -> None:
         for _ in range(number):
             note("wait")
-        seen.append(number)
-        note("seen")
+        note(str(number))
 
     @workflow
-    def racing() -> list[int]:
-        seen: list[int] = []
-        [branch(seen, number) for number in parallel([2, 0, 1])]
-        return seen
+    def racing() -> None:
+        [branch(number) for number in parallel([2, 0, 1])]
 
     cluster = Cluster(racing)
     run = cluster.start(racing)
     numbers = {1: 2, 2: 0, 3: 1}
     steps = [each for each in history(cluster, run) if each.id.thread_run_number]
-    appending = [each for each in steps if each.id.position == 1 + numbers[each.id.thread_run_number]]
+    last = [each for each in steps if each.id.position == 1 + numbers[each.id.thread_run_number]]
     assert len({each.arrival_time.ToMilliseconds() for each in steps}) == 1
-    assert [
-        numbers[each.id.thread_run_number] for each in sorted(appending, key=lambda each: each.sequence)
-    ] == run.result
+    recorded = [numbers[each.id.thread_run_number] for each in sorted(last, key=lambda each: each.sequence)]
+    assert recorded == [int(text) for _, text in cluster.calls if text != "wait"] == [0, 1, 2]
 
 
 def test_each_rescue_and_skip_is_recorded_where_it_happened(monkeypatch):
