@@ -7,6 +7,7 @@ therefore counts only if it compiles to the function's own code object.
 import __future__
 
 import ast
+import inspect
 import linecache
 import os
 import time
@@ -146,4 +147,5 @@ def _compiled(lines: tuple[str, ...], flags: int) -> dict[tuple[int, str], list[
 def _without_positions(code: CodeType) -> CodeType:
     """Cached bytecode may come from another patch release of Python, which records other positions."""
     constants = tuple(_without_positions(each) if isinstance(each, CodeType) else each for each in code.co_consts)
-    return code.replace(co_consts=constants, co_firstlineno=1, co_linetable=b"")
+    flags = code.co_flags & ~inspect.CO_ITERABLE_COROUTINE  # `types.coroutine` sets it on the loaded code.
+    return code.replace(co_consts=constants, co_flags=flags, co_firstlineno=1, co_linetable=b"")

@@ -10,6 +10,7 @@ import pytest
 
 from konik.sdk import WorkflowError, WorkflowSyntaxError, workflow
 from konik.sdk.client.deployment.tasks import is_stub
+from konik.sdk.language.source_files import definitions_of
 from konik.testing import Cluster
 
 PRICE = "from konik.sdk import workflow\n@workflow\ndef price(n: int) -> int:\n    return n * {}\n"
@@ -96,6 +97,11 @@ def test_a_change_of_another_function_does_not_matter(folder):
     prices = imported(folder, "prices", CALLER.format("rates.rate(n)"))
     (folder / "rates.py").write_text(RATES.format(2, 30))
     assert result_of(prices.price) == 200
+
+
+def test_a_generator_that_was_made_awaitable_has_not_changed(folder):
+    rates = imported(folder, "rates", "import types\n@types.coroutine\ndef pause():\n    yield\n")
+    assert [each.name for each in definitions_of(rates.pause)[1]] == ["pause"]
 
 
 def test_a_special_method_whose_source_is_lost_is_not_skipped(folder):
