@@ -118,6 +118,8 @@ ABORTED_HANDLERS: Final = Change(3)
 """A handler that would hold up an abort is aborted too, and a rescue resumes the handlers that were aborted."""
 MASKED_TASKS: Final = Change(3)
 """A TaskRun to which a `@workflow` gives masked data is masked, and so is its failure, which keeps its message."""
+MASKED_RESULT_FIELDS: Final = Change(3)
+"""A struct that a `@workflow` returns has the masks of its StructDef's fields."""
 EQUAL_SCHEDULE_INPUTS: Final = Change(3)
 """A schedule's masked inputs count as unchanged if the workflow reads the same values from other bytes."""
 MIGRATED_INPUTS: Final = Change(3)

@@ -15,6 +15,7 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, StopWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
 from konik.sdk.client.failures import Namespace, run_failed
@@ -114,7 +115,7 @@ class Run(Generic[R]):
         try:
             return cast(R, from_value(run.thread_runs[0].output, self._returns))
         except ValueConversionError:
-            if not run.thread_runs[0].output_masked:
+            if not (run.thread_runs[0].output_masked or _has_masked_field(run.thread_runs[0].output)):
                 raise
             raise ValueConversionError(
                 f"the result of run {self.id} is masked, so clients cannot read it. Wait with ended() instead"
@@ -278,3 +279,9 @@ class Run(Generic[R]):
             message = (task.attempts[-1].error.message if task.attempts else "") or message
         content = from_value(step.failures[-1].content) if step.failures else None
         return RunFailed(self.id, name, message, content=content)
+
+
+def _has_masked_field(value: VariableValue) -> bool:
+    fields = value.struct.struct.fields.values()
+    parts = [*(each.value for each in (*fields, *value.map.entries)), *value.array.items]
+    return any(each.masked for each in fields) or any(map(_has_masked_field, parts))

@@ -37,8 +37,8 @@ from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowE
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.tasks import Task
+from konik.sdk.values import schema
 from konik.sdk.values.conversion import to_value
-from konik.sdk.values.schema import round_trip_problem
 from konik.sdk.values.typedefs import masks_whole_value, structs_in, type_definition
 
 ENTRYPOINT = "entrypoint"
@@ -212,6 +212,8 @@ def _translate(source: Source, deadline: timedelta | None, module: Module) -> Tr
         to.check_round_trip(returns, getattr(tree, "returns", tree))
         described = to.describe(returns, getattr(tree, "returns", tree))
         is_masked = returns is not None and masks_whole_value(returns)  # Any other result is meant to be read.
+        if returns is not None and not is_masked and schema.is_masked(returns):
+            to.definitions.annotations.append(returns)  # Its StructDef says which fields are masked.
         code = ir.Sensitivity(result, True) if is_masked else result
         to.argument(exit, exit.node.exit.return_content, code, described, maskable=is_masked)
     compensation.guard(thread, exit, to)
@@ -242,6 +244,8 @@ def _annotations(source: Source) -> dict[str, Any]:
     for each in (*arguments.posonlyargs, *arguments.args, *arguments.kwonlyargs):
         if each.annotation is None:
             raise source.error(each, f"the parameter {each.arg!r} needs an annotation")
+    if getattr(source.function, "__no_type_check__", False) and inspect.signature(source.function).parameters:
+        raise source.error(source.tree, "a workflow needs its annotations to read its inputs. Remove @no_type_check")
     try:
         return typing.get_type_hints(source.function, include_extras=True)
     except Exception as error:  # An annotation can be any expression.
@@ -310,7 +314,7 @@ class Assembler:
         definition.name = variable.name
         if parameter is None:
             with suppress(TaskSignatureError):  # the type of a local is only a hint for readers
-                if round_trip_problem(hint := unwrapped(variable.type) or dict) is None:
+                if schema.round_trip_problem(hint := unwrapped(variable.type) or dict) is None:
                     definition.type_def.primitive_type = type_definition(hint).primitive_type
         else:
             declared.required = parameter.default is parameter.empty

@@ -181,7 +181,7 @@ class Masking:
     def _add_calls(self, parts: list[Code], module: Module) -> None:
         """A function that changes the object of a parameter may store any of its arguments there."""
         pending: list[tuple[Variable, Code, list[Code]]] = []
-        for call in (each for each in parts if _arguments(each)):
+        for call in filter(_arguments, map(_as_call, parts)):
             for function in (module.functions[id] for id in self._called(call) if id in module.functions):
                 positional = [call[1], *call[3]] if call[0] == "method" else call[2]
                 given = dict(zip(function["parameters"], positional, strict=False)) | call[-1]
@@ -267,6 +267,15 @@ def _arguments(code: Code) -> list[Code]:
             return [receiver, *positional, *keywords.values()]
         case _:
             return []
+
+
+def _as_call(code: Code) -> Code:
+    """Reading an attribute may call a property."""
+    match code:
+        case ["attribute", owner, str(name)]:
+            return ["method", owner, name, [], {}]
+        case _:
+            return code
 
 
 def _owner_of(code: Code) -> Code:

@@ -9,7 +9,7 @@ from konik.statemachine.values import types, work
 from konik.statemachine.values.casts import coerce
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.struct_defs import StructDefs, name_of, required
-from konik.statemachine.values.value import identity, is_null, kind, kind_name
+from konik.statemachine.values.value import identity, is_null, kind, kind_name, parts
 
 
 def conform(value: VariableValue, declared: TypeDefinition, struct_defs: StructDefs) -> VariableValue:
@@ -49,6 +49,16 @@ def assign(value: VariableValue, target: TypeDefinition | None, struct_defs: Str
         if not types.compatible(target, own):
             raise _mismatch(value, target)
     return conform(value, target, struct_defs)
+
+
+def flag_masked_fields(value: VariableValue, struct_defs: StructDefs) -> None:
+    """Flags the masked fields of each struct in a value that is stored without being converted to a type."""
+    if value.HasField("struct") and (struct_def := struct_defs.struct_def(value.struct.struct_def_id)) is not None:
+        fields, known = value.struct.struct.fields, struct_def.struct_def.fields
+        for name in fields.keys() & known.keys():
+            fields[name].masked = known[name].field_type.masked
+    for part in parts(value):
+        flag_masked_fields(part, struct_defs)
 
 
 def _mismatch(value: VariableValue, declared: TypeDefinition) -> EvaluationError:

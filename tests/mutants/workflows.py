@@ -20,6 +20,13 @@ MUTANTS = (
         SECRETS + "[caught]",
     ),
     Mutant(
+        "masked stays masked: in a struct that a workflow returns",
+        "konik.statemachine.engines.python.steps.simple",
+        "flag_masked_fields(output, at.run.context)",
+        "pass",
+        "workflows/test_masking.py::test_a_struct_in_a_result_hides_only_its_masked_fields",
+    ),
+    Mutant(
         "the test kit and a cluster agree: an argument that does not fit fails the run",
         "konik.testing.worker",
         "        task = self.tasks[scheduled.task_def_id.name]\n",

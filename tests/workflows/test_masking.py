@@ -17,6 +17,7 @@ from konik.sdk import (
     Var,
     interrupt,
     parallel,
+    struct,
     task,
     task_context,
     undo,
@@ -96,7 +97,15 @@ def test_readers_see_no_masked_value(finished, method, request_class, answer):
         assert found.results and VALUE not in f"{found} {run.read()}"
 
 
-@pytest.mark.parametrize(("annotation", "value"), [(Annotated[int, Var(masked=True)], 5), (Login, Login("ada", VALUE))])
+@struct
+@dataclass
+class Lock:
+    code: Annotated[int, Var(masked=True)]
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value"), [(Annotated[int, Var(masked=True)], 5), (Login, Login("ada", VALUE)), (Lock, Lock(5))]
+)
 def test_a_masked_result_reaches_a_parent_but_no_client(annotation, value):
     @workflow
     def issues() -> annotation:
@@ -110,6 +119,28 @@ def test_a_masked_result_reaches_a_parent_but_no_client(annotation, value):
     assert cluster.start(compares).result is True
     with pytest.raises(ValueConversionError, match="is masked, so clients cannot read it"):
         _ = cluster.start(issues).result
+
+
+@struct
+@dataclass
+class Key:
+    label: str
+    secret: Secret
+
+
+@struct
+@dataclass
+class Keyring:
+    keys: list[Key]
+    main: Key
+
+
+def test_a_struct_in_a_result_hides_only_its_masked_fields():
+    @workflow
+    def issues() -> Keyring:
+        return Keyring([Key("spare", issue())], Key("main", issue()))
+
+    assert Cluster(issues).start(issues).result == Keyring([Key("spare", "*****")], Key("main", "*****"))
 
 
 def test_a_reply_with_a_masked_annotation_is_masked():

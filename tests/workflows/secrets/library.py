@@ -57,6 +57,11 @@ class Box:
     def get(self, into: list[str]) -> None:
         into.append(self.text)
 
+    @property
+    def filed(self) -> bool:
+        self.items.append(self.text)
+        return True
+
 
 class Declined(Failure):
     content: str
@@ -183,6 +188,11 @@ def crashes_on_its_own() -> None:
 @workflow
 def delegates() -> None:
     crashes_on_its_own()
+
+
+@workflow
+def issues_card() -> Card:
+    return Card("ada", issue())
 
 
 @workflow

@@ -8,6 +8,7 @@ from konik.statemachine.engines.python.steps.step import StepType, value_of
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.throw_event import THROW_EVENT_NODE
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WORKFLOW_EVENTS, external_event_key, workflow_event_key
+from konik.statemachine.values.conform import flag_masked_fields
 from konik.statemachine.values.value import MASK
 
 
@@ -30,6 +31,8 @@ def _return(at: At) -> None:
     if at.plan.node.exit.HasField("return_content"):
         content = at.plan.node.exit.return_content
         output = value_of(at, content)
+        if output.HasField("struct") and version.MASKED_RESULT_FIELDS.is_active(at.run.context.txn):
+            flag_masked_fields(output, at.run.context)
         at.run.require_capacity(output.ByteSize() + limits.THREAD_MARGIN_BYTES * (at.thread.number != 0))
         at.thread.output.CopyFrom(output)
         at.thread.output_masked = at.run.masks(content)
