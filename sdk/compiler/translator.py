@@ -223,7 +223,7 @@ class Translator:
                 raise self.refuse(node, _TOO_DEEP) from None
             except UnreadableAnnotation as error:
                 message = f"an annotation of {error.kind.__name__} cannot be read: {error}. {IMPORT_IT}"
-                raise self.refuse(node, message) from None
+                raise self.refuse(node, f"{message}, or use the class only in a @task") from None
             except TaskSignatureError as error:
                 raise self.refuse(node, str(error)) from None
             except (WorkflowError, NeedsInlining, Crash):

@@ -60,7 +60,10 @@ class Record:
 
 
 def library_of(kind: type[object]) -> str | None:
-    """The class's library: `dataclasses`, `namedtuple`, `attrs`, `msgspec` or `pydantic`. None if it is no record."""
+    """The class's library: `dataclasses`, `namedtuple`, `attrs`, `msgspec` or `pydantic`. None if it is no record.
+
+    `BaseModel` itself is none, because it lacks the attributes that pydantic gives its subclasses.
+    """
     if hasattr(kind, "__attrs_attrs__"):
         return "attrs"
     if dataclasses.is_dataclass(kind):
@@ -69,7 +72,7 @@ def library_of(kind: type[object]) -> str | None:
         return "namedtuple"
     for library, base in (("pydantic", "BaseModel"), ("msgspec", "Struct")):
         if library in sys.modules and issubclass(kind, getattr(sys.modules[library], base)):
-            return library
+            return None if kind is getattr(sys.modules.get("pydantic"), "BaseModel", None) else library
     return None
 
 

@@ -132,13 +132,13 @@ def describe_class(kind: type, class_id: ClassId) -> dict[str, Any]:
     """
     if not is_describable(kind):
         raise TaskSignatureError(f"a workflow can pass a {kind.__name__} on, but cannot look inside it or make one")
-    bases = [class_id(base) for base in kind.__mro__[1:] if _is_own_class(base)]
+    bases = [class_id(base) for base in kind.__mro__[1:] if is_own_class(base)]
     with _reading(kind):
         details = _enum(kind) if issubclass(kind, enum.Enum) else _record(kind, _Describer(class_id))
     return {"name": kind.__name__, "bases": bases, **details}
 
 
-def _is_own_class(kind: type) -> bool:
+def is_own_class(kind: type) -> bool:
     """Whether this ancestor belongs in the class table. The base classes of the libraries do not."""
     is_library_class = kind.__module__.partition(".")[0] in ("enum", "pydantic", "msgspec")
     return not is_library_class and (is_record(kind) or issubclass(kind, enum.Enum)) and is_describable(kind)

@@ -3,6 +3,7 @@
 import sys
 from itertools import islice
 
+import pydantic
 import pytest
 
 from konik.sdk import WorkflowSyntaxError
@@ -92,6 +93,19 @@ def test_a_child_with_an_unreadable_annotation_is_refused_itself():
     with pytest.raises(WorkflowSyntaxError, match="TYPE_CHECKING") as refusal:
         Cluster(flow_of("child(n)"))
     assert "def child" in refusal.value.text
+
+
+def test_inputs_whose_annotations_are_switched_off_are_refused():
+    source = "import typing\nfrom konik.sdk import workflow\n@workflow\n@typing.no_type_check\ndef flow(n: int): ..."
+    with pytest.raises(WorkflowSyntaxError, match="Remove @no_type_check"):
+        load(source, "any_source").flow.compile()
+
+
+def test_the_base_class_of_all_models_can_be_an_annotation():
+    def name_of(model: pydantic.BaseModel) -> str:
+        return model.name
+
+    assert not corpus.survey([name_of])[1]
 
 
 def test_a_type_whose_description_explodes_is_refused():

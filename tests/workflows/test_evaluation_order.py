@@ -134,6 +134,10 @@ def test_operands_that_change_an_object_keep_their_places(operands):
     compare(*(filled(form, *operands) for form in FORMS))
 
 
+def test_an_argument_that_logging_ignores_still_raises():
+    compare('logging.info("a", extra={"b": xs[99]})')
+
+
 @pytest.mark.thorough
 @pytest.mark.parametrize("form", FORMS)
 def test_every_pair_of_operands_is_evaluated_in_pythons_order(form):

@@ -10,7 +10,7 @@ from functools import cache
 from typing import Any
 from uuid import UUID
 
-from konik.sdk.compiler import catalog, ir
+from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.constructs import comprehensions
 from konik.sdk.compiler.constructs.arguments import arguments_of, keywords_of, saved
 from konik.sdk.compiler.constructs.names import iterable_code
@@ -274,11 +274,18 @@ def log_level_of(called: Any) -> int | None:
     return _LEVELS.get(name) if is_method or called is getattr(logging, name, None) else None
 
 
+def _looks_up_or_computes(operand: Operand) -> bool:
+    """Whether the operand has a subscript or an operator, which raise for ordinary data."""
+    nodes = effects.nodes_of([operand.code]) if isinstance(operand, Computed) else ()
+    return any(isinstance(each, list) and each[:1] in (["item"], ["binary"]) for each in nodes)
+
+
 def log(level: int, node: ast.Call, to: Translator) -> Operand:
     arguments = arguments_of(node, to)
     for keyword in arguments.keywords.keys() - _KEYWORDS:
         raise to.refuse(node, f"logging takes no argument {keyword!r}")
-    if to.has_effects(*arguments.keywords.values()):  # A run has no use for their values.
+    unused = arguments.keywords.values()
+    if to.has_effects(*unused) or any(map(_looks_up_or_computes, unused)):
         arguments = saved(arguments, to)
     to.use(Operation.TEXT, node, *map(type_of, arguments.positional), is_logged=True)
     if level == _FROM_ARGUMENT and arguments.positional:

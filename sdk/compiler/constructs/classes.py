@@ -13,6 +13,7 @@ from konik.sdk.compiler.ir import Code, call
 from konik.sdk.compiler.operands import Computed, Known, Operand
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.values.records import is_record
+from konik.sdk.values.schema import is_own_class
 
 _SAMPLES: dict[type, Code] = {
     int: 0,
@@ -71,7 +72,7 @@ def is_instance(code: Code, classes: list[type], node: ast.AST, to: Translator) 
 def _class_name(kind: type[object], node: ast.AST, to: Translator) -> str:
     if issubclass(kind, BaseException):
         return f"exception:{to.exception_name(kind, node)}"
-    if is_users_class(kind):
+    if is_users_class(kind) and is_own_class(kind):  # The class table lists no library's class as a base.
         refuse_metaclass(kind, "__instancecheck__", node, to)
         return to.class_id(kind, node)
     if kind not in _built_in_classes():

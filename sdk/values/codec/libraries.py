@@ -55,7 +55,7 @@ def library_shape(kind: Any, dialect: Dialect, compile: Compiler) -> Shape | Non
     for secret, carried in ((pydantic.SecretStr, str), (pydantic.SecretBytes, bytes)):
         if issubclass(kind, secret):
             return Converted(kind, compile(carried, dialect), secret.get_secret_value, kind, is_masked=True)
-    if not issubclass(kind, pydantic.BaseModel):
+    if not issubclass(kind, pydantic.BaseModel) or kind is pydantic.BaseModel:
         return Unsupported(kind, dialect, compile) if dialect is Dialect.PYDANTIC else None
     if kind.__pydantic_decorators__.model_serializers:
         return Converted(
