@@ -283,5 +283,5 @@ class Run(Generic[R]):
 
 def _has_masked_field(value: VariableValue) -> bool:
     fields = value.struct.struct.fields.values()
-    parts = [*(each.value for each in (*fields, *value.map.entries)), *value.array.items]
+    parts = [*(each.value for each in fields), *(each.value for each in value.map.entries), *value.array.items]
     return any(each.masked for each in fields) or any(map(_has_masked_field, parts))

@@ -12,7 +12,7 @@ from konik.testing import Cluster
 from tests.workflows import corpus
 from tests.workflows.generated.comparison import load
 
-PACKAGES = ["asyncio", "email", "pydantic", "rich", "httpx2"]
+PACKAGES = ["asyncio", "email", "rich", "httpx2", pytest.param("pydantic", marks=pytest.mark.soak)]
 
 # Before Python 3.14, such annotations need the import from `__future__`.
 PROGRAM = (
