@@ -30,6 +30,13 @@ SCRIPTS = {
         "Script([OnInterrupt('calls'), Task()],"
         " [Start(), Interrupt('calls'), Succeed(1), Fail(0), Rescue(), Succeed(0)])"
     ),
+    "abort reaches a child while a handler's task runs": (
+        "Script([OnInterrupt('calls'), Child([Wait()])], [Start(), Interrupt('calls'), Abort(), Send('a')])"
+    ),
+    "abort reaches the child of a branch while a handler's task runs": (
+        "Script([OnInterrupt('calls'), Parallel([Child([Wait()])], [Task()])],"
+        " [Start(), Interrupt('calls'), Abort(), Send('a')])"
+    ),
     "rescued handler": "Script([OnInterrupt('calls'), Wait()], [Start(), Interrupt('calls'), Fail(0), Rescue()])",
 }
 

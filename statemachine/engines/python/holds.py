@@ -1,6 +1,6 @@
 """What a thread does while a pause or a handler holds it, and when it may move again.
 
-Every arrival still wakes a held thread. The thread changes nothing, except that it records when its step was over.
+Every arrival still wakes a held thread. The thread only records when its step was over, and passes an abort on.
 """
 
 from konik.statemachine import version
@@ -20,6 +20,18 @@ def on_held(at: At) -> None:
             turns.record(at, turn)
         offers.hold(at.run, at.node_run)
     external_events.pass_on(at)
+
+
+def pass_abort_on(at: At) -> None:
+    """Aborts the branches or the child workflow of a step that handlers hold. A handler does not hold a child."""
+    step, node_run = STEPS[at.plan.kind], at.node_run
+    if not step.has_children or not abort.is_pending(at.thread) or (pending := abort.due_at(at)) is None:
+        return
+    if version.ABORTED_HANDLERS.is_active(at.run.context.txn) and not node_run.failures and not _has_outcome(at):
+        if not node_run.HasField("cancellation"):
+            node_run.cancellation.CopyFrom(pending)
+            at.run.save_node_run(node_run)
+        step.cancel(at)
 
 
 def may_move(at: At) -> bool:

@@ -83,7 +83,10 @@ def _turn(run: Run, thread: ThreadRun) -> list[int]:
         deadline.watch(run)
     if is_paused or interrupts.hold_back(run, thread):
         holds.on_held(at := node_type.current_node(run, thread))
-        if is_paused or not abort.is_held_up(at):
+        if is_paused:
+            return handlers
+        holds.pass_abort_on(at)
+        if not abort.is_held_up(at):
             return handlers
         # A handler that starts after an abort runs until it waits. It is then aborted, like the earlier ones.
         return [*handlers, 0] if handlers else _stop_handlers(run, interrupts.holding(run), "the run was aborted")
