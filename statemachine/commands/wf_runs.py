@@ -29,6 +29,7 @@ from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.runs import deletion, ids, starts, termination, variables, wf_runs
 from konik.statemachine.runs.events import successors
+from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.topology import routing, slots
@@ -71,13 +72,23 @@ def _start(context: Context, request: RunWfRequest, plan: Plan, wf_run: WfRun, e
     inputs = variables.check_inputs(plan.entrypoint, request.variables, context)
     if existing is not None:
         if request.if_exists == IF_EXISTS_USE_RUNNING:
-            inherited = successors.left_by(wf_runs.require(context, id))
+            _require_nothing_owed(finished := wf_runs.require(context, id))
+            inherited = successors.left_by(finished)
         wf_run.generation = existing.generation + 1
         termination.replace(wf_runs.require(context, id))
     starts.start_wf_run(context, plan, wf_run, inputs, is_id_generated=existing is None and not request.HasField("id"))
     if inherited:
         successors.inherit(wf_runs.require(context, id), request, inherited)
     return len(inherited)
+
+
+def _require_nothing_owed(run: wf_runs.Run) -> None:
+    """The incident of a failed compensation would be deleted with the run, and no operator has asked for that."""
+    if version.COMPENSATION_INCIDENTS.is_active(run.context.txn) and compensations.is_owed(run):
+        raise failed_precondition(
+            f"WfRun {keys.wf_run_text(run.wf_run.id)} has a failed compensation, so a new run cannot take its place. "
+            f"Rescue or dismiss that first: see `konik incidents {run.wf_run.wf_spec_id.name}`"
+        )
 
 
 @wf_runs.START_SUCCESSOR.on_receipt(otherwise=lambda context, id, reason: None)

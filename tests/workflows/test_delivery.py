@@ -5,9 +5,11 @@ from datetime import timedelta
 
 import pytest
 
-from konik.sdk import Event, WorkflowError, interrupt, sleep, task, workflow
+from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest
+from konik.sdk import Event, FailedPrecondition, WorkflowError, interrupt, sleep, task, undo, workflow
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
+from konik.testing.engine import Refused
 
 HOUR = timedelta(hours=1)
 
@@ -125,6 +127,31 @@ def test_a_run_that_takes_no_event_has_only_as_many_successors_as_it_has_events(
         add(cluster, content, size=0)
     cluster.skip(HOUR)
     assert recorded(cluster) == ["end", "end"]
+
+
+@task(retries=0)
+def refund(item: str) -> None:
+    raise ConnectionError
+
+
+@workflow
+def owing() -> None:
+    undo(refund, queued.wait("no-such-key"))
+    sleep(HOUR)
+
+
+def test_a_run_with_a_failed_compensation_is_not_replaced_until_that_is_resolved():
+    cluster = Cluster(owing)
+    start = owing.options(id="o", if_exists="use-running")
+    cluster.abort(cluster.start(start.with_event(queued, "pen")))
+    with pytest.raises(FailedPrecondition, match="has a failed compensation.*konik incidents owing"):
+        cluster.start(start.with_event(queued, "ink"))
+    with pytest.raises(Refused, match="is rescued through its incident"):
+        cluster.engine.call("RescueThreadRun", RescueThreadRunRequest(wf_run_id={"id": "o"}))
+    (incident,) = cluster.incidents()
+    cluster.replace(refund, lambda item: None)
+    cluster.rescue_incident(incident)
+    assert cluster.start(start.with_event(queued, "ink")).status == "RUNNING"
 
 
 def test_a_failed_run_stays_and_passes_its_events_on_when_it_is_replaced():

@@ -18,6 +18,7 @@ from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.runs import node_type, repairs, wf_runs
 from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
@@ -60,6 +61,11 @@ def rescue(run: Run, number: int, *, skip: bool) -> None:
     """Rescues a thread with all that failed because of it. `skip` skips the step at which the failure began."""
     if (thread := run.active_thread(number)) is None:
         raise failed_precondition(f"thread {number} has ended and was dropped from the history")
+    if thread.status != ERROR and compensations.is_owed(run):
+        workflow = run.wf_run.wf_spec_id.name
+        raise failed_precondition(
+            f"a failed compensation is rescued through its incident: `konik incidents {workflow}`"
+        )
     if thread.status != ERROR:
         raise failed_precondition(f"thread {thread.number} did not end with ERROR: there is nothing to rescue")
     if thread.wf_spec_id != run.wf_run.wf_spec_id:
