@@ -109,6 +109,8 @@ class TaskContext:
                     "checkpoint() takes a function after the key, as in checkpoint('page-1', download, url)"
                 )
             key, step, args = step, args[0], args[1:]
+        elif not callable(step):
+            raise TypeError(f"checkpoint() takes a function, or a string as its key, but got {type(step).__name__}")
         assert not isinstance(step, str)
         if self._parts is None:
             return step(*args, **kwargs)

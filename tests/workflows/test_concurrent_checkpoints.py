@@ -176,6 +176,7 @@ def test_a_part_with_a_key_can_be_left_out_or_move():
             "two checkpoints of this task have the key 'page'",
         ),
         (lambda save, _: save("page"), "takes a function after the key"),
+        (lambda save, _: save(17, post, "a"), "or a string as its key, but got int"),
     ],
 )
 def test_a_key_that_is_misused_is_an_error(body, message):

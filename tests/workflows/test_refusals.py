@@ -77,6 +77,11 @@ async def fetch(url: str) -> str:
     return url
 
 
+@workflow
+def reverse(amount: int) -> None:
+    refund(amount)
+
+
 def forever(n: int) -> int:
     return forever(n + 1)
 
@@ -139,6 +144,8 @@ REFUSED = [
     ("import json", "import json", "Import at the top of the module"),
     ('fetch("x")', 'fetch("x")', "Write `await fetch(…)`, and `async def` for the workflow"),
     ("undo(refund(1))", "undo(refund(1))", "without calling it"),
+    ("undo(reverse, 1)", "undo(reverse, 1)", "a compensation must be a task"),
+    ("wait_until(len(order.notes) > 1)", "len(order.notes) > 1", "Write `lambda:` before the condition"),
     ("first(voted.wait(1))", "first(voted.wait(1))", "first(lambda:"),
     ("wait_until(lambda: charge(order) > 1)", "lambda: charge(order) > 1", "write a loop with sleep()"),
     ("ask(Order, user='a', reminders=[reminder(timedelta(1))])", "reminder(timedelta(1))", "a timedelta, a task"),

@@ -110,6 +110,8 @@ def rescue(
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     if yes or confirmed(f"{'skip' if skip else 'retry'} {incident.step} in {_runs_of(incident)}?"):
         _follow("rescued", lambda client, show: incidents.rescue(client, incident, skip, show), server, certificates)
+        if not skip and incident.step.startswith("undo "):
+            typer.echo(f"The retries have started. `konik incidents {incident.workflow}` lists those that fail again.")
 
 
 @app.command()

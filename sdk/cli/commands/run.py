@@ -139,6 +139,7 @@ def send(
         typer.echo(f"the event is number {sent.events_ahead + 1} in the queue of {event} with the key {key}")
     elif not sent.external_events:
         typer.echo(f"no run waits for {event} with the key {key} yet; the event is stored")
+        typer.echo("Only a `wait` receives it. To reach an @interrupt handler, use `konik interrupt`.", err=True)
 
 
 def interrupt(

@@ -134,8 +134,16 @@ def _advice(page: Page) -> list[str]:
     if run.status == HALTED:
         return [escape(f"It is paused. `konik resume {id}` continues it.")]
     if any(reason.HasField("interrupted") for reason in main.halt_reasons):
-        return ["An interrupt handler is running. The rest of the run continues after it."]
+        return [escape(_while_interrupted(page))]
     return ["It was aborted, and is still running."] if main.aborted else []
+
+
+def _while_interrupted(page: Page) -> str:
+    said = "An interrupt handler is running. The rest of the run continues after it."
+    if any(each.node_run.id.thread_run_number and each.node_run.HasField("wait_for_condition") for each in page.waits):
+        listing = f"`konik incidents {page.run.wf_spec_id.name}`"
+        return f"{said} A handler that waits for the workflow needs `pauses=False`; {listing} lists stuck runs."
+    return said
 
 
 def _after_failure(page: Page, id: str) -> str:

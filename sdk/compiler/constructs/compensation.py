@@ -18,6 +18,7 @@ from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import NONE, Known, Operand
 from konik.sdk.compiler.translator import Translator
+from konik.sdk.language.primitives import Callee
 
 _FIRST_ARGUMENT = 3
 
@@ -39,6 +40,8 @@ def undo(node: ast.Call, to: Translator) -> Operand:
     thread = _owner(to.require_thread())
     arguments = tasks.task_arguments(node, to)
     called = arguments.positional.pop(0) if arguments.positional else NONE
+    if isinstance(called, Known) and isinstance(called.value, Callee) and not tasks.is_task(called.value):
+        raise to.refuse(node, "a compensation must be a task. To run a workflow on failure, call it in `except`")
     if not isinstance(called, Known) or not tasks.is_task(called.value):
         raise to.refuse(node, "undo() takes a task and its arguments, without calling it: undo(release, reservation)")
     call = tasks.task_call(called.value, arguments, node, to)

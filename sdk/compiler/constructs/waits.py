@@ -78,6 +78,8 @@ def _sleep(time: Operand, node: ast.AST, to: Translator) -> None:
 def wait_until(node: ast.Call, to: Translator) -> Operand:
     given = bind_syntax(inspect.signature(primitives.wait_until), node, to)
     time = to.save(expression(given["timeout"], to)) if "timeout" in given else NONE
+    if isinstance(given["condition"], ast.Compare | ast.BoolOp | ast.UnaryOp):
+        raise to.refuse(given["condition"], "wait_until() takes a function. Write `lambda:` before the condition")
     called = ast.copy_location(ast.Call(given["condition"], [], []), given["condition"])
     message = "the cluster evaluates this condition repeatedly, so it must be one expression without steps"
     accesses = len(to.accesses)

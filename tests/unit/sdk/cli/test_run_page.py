@@ -7,8 +7,9 @@ from datetime import timedelta
 import pytest
 from rich.console import Console
 
-from konik.sdk import task, workflow
+from konik.sdk import Event, interrupt, sleep, task, wait_until, workflow
 from konik.sdk.cli.run_page.page import read_page
+from konik.sdk.cli.run_page.sections import sections
 from konik.sdk.cli.run_page.table import steps_view
 from konik.sdk.cli.run_page.waits import explanation
 from konik.testing import Cluster
@@ -54,3 +55,25 @@ def test_a_held_attempt_says_what_it_waits_for():
     assert (
         explanation(page.waits[0], page.run)[0] == "The run is paused: attempt 2 of 4 of charge starts when it resumes."
     )
+
+
+asked = Event("asked", str)
+
+
+@workflow
+def blocked() -> None:
+    is_done = False
+
+    @interrupt(asked)
+    def answer(question: str) -> None:
+        wait_until(lambda: is_done)
+
+    sleep(timedelta(hours=1))
+    is_done = True
+
+
+def test_a_handler_that_waits_for_its_paused_workflow_is_explained():
+    cluster = Cluster(blocked)
+    cluster.interrupt(run := cluster.start(blocked), asked, "")
+    (advice,) = sections(page_of(cluster, run))[-1]
+    assert "needs `pauses=False`; `konik incidents blocked` lists stuck runs" in advice
