@@ -25,7 +25,7 @@ TYPES = """\
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import Enum, auto
-from typing import Annotated, NamedTuple
+from typing import Annotated, NamedTuple, TypedDict
 
 from konik.sdk import Event, Failure, Var, ask, struct, task, workflow
 
@@ -510,6 +510,13 @@ def test_a_masked_input_with_another_value_is_still_refused(load):
     cluster.deploy(new.report)
     with pytest.raises(AlreadyExists, match="differs from this one in its masked inputs"):
         cluster.start(new.report.every(DAILY), new.Scope("north", True))
+
+
+def test_an_input_keeps_the_required_keys_of_its_typed_dict(load):
+    as_dict = ("@dataclass\nclass Scope", "class Scope(TypedDict)"), ("scope.region", "str(scope.get('region'))")
+    cluster = Cluster(load(REPORT, *as_dict).report)
+    with pytest.raises(DeployError, match=r"the input scope of report .* dict\.region was replaced by the dict\.area"):
+        cluster.deploy(load(REPORT, *as_dict, ("region", "area")).report)
 
 
 def test_a_masked_input_must_fit_by_its_type(load):

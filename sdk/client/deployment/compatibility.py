@@ -334,7 +334,8 @@ class _Comparison:
         absent = [wanted[key] for key in wanted if key not in given]
         if dropped and absent and (self._by_meaning or name != _TYPED_DICT):
             old, new = self._in_order(dropped[0], absent[0]["name"])
-            is_silent = all(each["has_default"] for each in absent)
+            # Only the keys of a TypedDict have `is_optional`, and no reader checks that the required ones are present.
+            is_silent = all(each["has_default"] or "is_optional" in each for each in absent)
             yield Problem(f"{name}.{old} was replaced by {name}.{new}, so its values would be lost", is_silent)
             return
         optional = [wanted[key] for key in wanted if key in given and given[key].get("is_optional")]
