@@ -79,7 +79,8 @@ class Meanings:
 
 
 def _members(value):
-    return {number(each.name) for each in (value if isinstance(value, Flag) else [value])}
+    is_combination = isinstance(value, Flag) and value.name not in type(value).__members__
+    return {number(each.name) for each in (value if is_combination else [value])}
 
 
 def _spelling(value):
