@@ -27,7 +27,8 @@ from konik.sdk.client.deployment.compatibility import Problem, backward, call_pr
 from konik.sdk.client.deployment.contracts import Contract, Key, called_signatures
 from konik.sdk.client.deployment.descriptions import Described, DetailedDescriber
 from konik.sdk.client.deployment.signatures import Signature
-from konik.sdk.client.deployment.specs import InUse, nodes_of, version_text
+from konik.sdk.client.deployment.specs import InUse, nodes_of, task_calls, version_text
+from konik.sdk.client.deployment.tasks import stored_revision
 from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
@@ -67,6 +68,7 @@ async def refusals(client: ApiClient, candidates: Sequence[Candidate], replaced:
     found, in_use = dict[Key, Refusal](), None
     for candidate in candidates:
         change = _Change(candidate)
+        await change.read_revisions(client)
         if not await change.concerns_others(client):
             continue
         in_use = await specs.in_use(client, replaced) if in_use is None else in_use
@@ -95,6 +97,17 @@ class _Change:
             for name, signature in signatures.items()
             if name in called and call_problems(called[name], signature)
         }
+        self._revisions: dict[str, int] = {}
+
+    async def read_revisions(self, client: ApiClient) -> None:
+        for task in (task for task in self.candidate.tasks if task.name in self._calls):
+            self._revisions[task.name] = await stored_revision(client, task)
+
+    def _served_calls(self, spec: WfSpec) -> list[str]:
+        """The changed tasks whose calls new code can get. Code that returns to a revision gets none of a later one."""
+        calls = (call for node in nodes_of(spec) for call in task_calls(node) if call.task_def_id.name in self._calls)
+        served = (call for call in calls if not 0 < self._revisions[call.task_def_id.name] < call.task_def_revision)
+        return sorted({call.task_def_id.name for call in served})
 
     def _is_unchanged(self, key: Key) -> bool:
         old, new = self._before.types.get(key), self._types[key]
@@ -132,7 +145,7 @@ class _Change:
                     found = []
             # A live run reads its inputs with its own code.
             yield from self._refusal(key, version.subject, found, is_stored=not version.is_idle and key[0] != "input")
-        for name in (name for name in self._calls if name in called):
+        for name in (name for name in self._served_calls(version.spec) if name in called):
             found = call_problems(called[name], self._calls[name])
             yield from self._refusal(("task", name), version.subject, found, is_stored=not version.is_idle)
         if is_own:
@@ -166,8 +179,8 @@ class _Change:
             if key[0] != "failure" and not (self.candidate.is_child and key[0] in ("input", "result")):
                 found = forward(old, new, place) if key[0] == "input" else _both_ways(old, new, place)
                 yield from self._refusal(key, subject, _silent(found))
-        for name, signature in self._calls.items():
-            yield from self._refusal(("task", name), subject, _silent(call_problems(called[name], signature)))
+        for name in self._served_calls(current):
+            yield from self._refusal(("task", name), subject, _silent(call_problems(called[name], self._calls[name])))
 
     def _renames(
         self, version: InUse, theirs: Mapping[Key, Described], shares_task: bool

@@ -119,6 +119,12 @@ async def task_change(client: ApiClient, task: Task[Any]) -> TaskChange | None:
     return await _change(client, task, signature, stored)
 
 
+async def stored_revision(client: ApiClient, task: Task[Any]) -> int:
+    """Returns the revision that already has the task's signature, or 0."""
+    stored = await _stored(client, task)
+    return 0 if stored is None else _revision_of(stored, Signature.of(task))
+
+
 async def _stored(client: ApiClient, task: Task[Any]) -> TaskDef | None:
     """A caller may be allowed to register tasks but not to read them. PutTaskDef then decides alone."""
     with suppress(NotFound, PermissionDenied):
