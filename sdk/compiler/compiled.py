@@ -39,7 +39,7 @@ from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema
 from konik.sdk.values.conversion import to_value
-from konik.sdk.values.typedefs import masks_whole_value, structs_in, type_definition
+from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_in, type_definition
 
 ENTRYPOINT = "entrypoint"
 
@@ -211,8 +211,8 @@ def _translate(source: Source, deadline: timedelta | None, module: Module) -> Tr
     if result is not None:
         to.check_round_trip(returns, getattr(tree, "returns", tree))
         described = to.describe(returns, getattr(tree, "returns", tree))
-        is_masked = returns is not None and masks_whole_value(returns)  # Any other result is meant to be read.
-        if returns is not None and not is_masked and schema.is_masked(returns):
+        is_masked = returns is not None and masks_result(returns)  # Any other result is meant to be read.
+        if returns is not None and not is_masked and schema.is_masked(returns) and not masks_whole_value(returns):
             to.definitions.annotations.append(returns)  # Its StructDef says which fields are masked.
         code = ir.Sensitivity(result, True) if is_masked else result
         to.argument(exit, exit.node.exit.return_content, code, described, maskable=is_masked)

@@ -104,7 +104,13 @@ class Lock:
 
 
 @pytest.mark.parametrize(
-    ("annotation", "value"), [(Annotated[int, Var(masked=True)], 5), (Login, Login("ada", VALUE)), (Lock, Lock(5))]
+    ("annotation", "value"),
+    [
+        (Annotated[int, Var(masked=True)], 5),
+        (list[Secret], [VALUE]),
+        (Annotated[Login, Var(masked=True)], Login("ada", VALUE)),
+        (Lock, Lock(5)),
+    ],
 )
 def test_a_masked_result_reaches_a_parent_but_no_client(annotation, value):
     @workflow
@@ -119,6 +125,14 @@ def test_a_masked_result_reaches_a_parent_but_no_client(annotation, value):
     assert cluster.start(compares).result is True
     with pytest.raises(ValueConversionError, match="is masked, so clients cannot read it"):
         _ = cluster.start(issues).result
+
+
+def test_a_result_is_readable_if_only_a_field_of_its_class_is_masked():
+    @workflow
+    def issues() -> Login:
+        return Login("ada", VALUE)
+
+    assert Cluster(issues).start(issues).result == Login("ada", VALUE)
 
 
 @struct

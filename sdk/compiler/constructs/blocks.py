@@ -18,7 +18,7 @@ from konik.sdk.compiler.source import body_of, parameters_of
 from konik.sdk.compiler.translator import Activation, Translator, expression, statement
 from konik.sdk.language import primitives
 from konik.sdk.language.primitives import Event, Request
-from konik.sdk.values.typedefs import masks_whole_value
+from konik.sdk.values.typedefs import masks_result
 
 
 @statement.register
@@ -108,7 +108,7 @@ def _interrupt(
             to.check_round_trip(reply, event_node)
             to.definitions.annotations.append(reply)
             thread.result = ir.Variable(f"%reply-{thread.name}", thread), to.describe(reply, event_node)
-            if masks_whole_value(reply):
+            if masks_result(reply):
                 to.masking.declared.add(thread.result[0])
         result = thread.result and thread.result[0]
         calls = (*context.calls, Activation(node, body, result, reply if result else None))
