@@ -29,6 +29,7 @@ from konik.statemachine.engines.littlehorse import advance, halts
 from konik.statemachine.indexing import index_entries, indexes
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.incidents import membership, records
+from konik.statemachine.runs.tasks import history
 from konik.statemachine.runs.user_tasks import OPEN
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import counts, keys, tables
@@ -288,6 +289,7 @@ def check_incidents(view: MemoryView) -> None:
         and task.source.HasField("task_node")
         and not task.cancelled
         and any(each.status == TASK_FAILED or not each.HasField("error") for each in task.attempts[:-1])
+        and history.latest_number(task) > task.uncounted_attempts  # Failures before a rescue do not count.
     }
     live = [key[:-1] for key, run in objects(view, WF_RUNS) if run.status == RUNNING]
     may_be_stuck = {run + keys.PART_INCIDENT_CAUSE + membership.STALL for run in live}

@@ -37,6 +37,8 @@ def _obstacle(at: At) -> str | None:
     is_code = at.plan.kind == "nop" or (at.plan.kind == "exit" and not is_handler_rescued)
     if is_code or failure.failure_name == "VAR_ERROR":
         return "the workflow's own code raised the failure, or has already handled or compensated it"
+    if at.plan.node.compensates and version.COMPENSATION_INCIDENTS.is_active(at.run.context.txn):
+        return "a failed compensation is rescued through its incident"
     if handler is not None and not is_handler_rescued:
         return "an interrupt handler failed"
     if handler is not None and not handler.rescuable:

@@ -80,3 +80,11 @@ def test_a_thread_is_not_rescued_after_its_parent_has_handled_the_failure(engine
     engine.crash(engine.take())
     with pytest.raises(Refused, match="has handled or compensated the failure"):
         engine.rescue_run(thread_run_number=1)
+
+
+def test_a_compensation_that_has_failed_its_thread_is_retried_only_through_its_incident(engine):
+    engine.launch(task("undo", shielded=True, compensates=True))
+    engine.crash(engine.take("undo"))
+    assert (engine.state(), engine.read().rescuable) == ("ERROR", False)
+    with pytest.raises(Refused, match="a failed compensation is rescued through its incident"):
+        engine.rescue_run()
