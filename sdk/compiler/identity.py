@@ -18,6 +18,7 @@ from konik.sdk.compiler.ir import Code, Constant, Variable
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, is_immutable
 from konik.sdk.compiler.uses import COMPARISON, Operation, Reach, Use, classes_in
+from konik.sdk.values.narrowing import is_dict
 from konik.sdk.values.records import is_record, library_of, record_of
 
 Objects = set[int | str]
@@ -74,7 +75,7 @@ class Identities:
                 self._store(target, self._objects(value))
             case ir.For(target=target, iterable=iterable):
                 self._store(target, self._parts(self._objects(iterable)))
-            case ["comprehension", str(kind), element, list(clauses)]:
+            case ["comprehension", str(kind), element, [*clauses]]:
                 kept = element if kind == "dict" else [element]
                 for target, iterable, _ in clauses:
                     self._store(target, self._parts(self._objects(iterable)))
@@ -82,15 +83,15 @@ class Identities:
                 kept = items
             case ["dict", *entries]:
                 kept = [part for entry in entries for part in ir.parts_of(entry)]
-            case ["new" | "restore" | "validate", str(), dict(fields), *_]:
+            case ["new" | "restore" | "validate", str(), fields, *_] if is_dict(fields):
                 kept = list(fields.values())
-            case ["call", str(name), list(arguments), dict(keywords)]:
+            case ["call", str(name), [*arguments], keywords] if is_dict(keywords):
                 kept = [*(arguments if name in _PICKING_FUNCTIONS else ()), *keywords.values()]
-            case ["method", receiver, str(name), list(arguments), dict(keywords)]:
+            case ["method", receiver, str(name), [*arguments], keywords] if is_dict(keywords):
                 kept = [*arguments, *keywords.values(), *([] if name in catalog.METHODS else [receiver])]
                 for each in kept if name in effects.MUTATORS else ():
                     self._inserted |= (objects := self._objects(each)) | self._parts(objects)
-            case ["function", str(), list(), dict(keywords)]:
+            case ["function", str(), list(), keywords] if is_dict(keywords):
                 for name, each in keywords.items():
                     self._held["parameter", name] |= self._objects(each)
             case ["return", value]:
@@ -135,7 +136,7 @@ class Identities:
                 return {_MADE}
             case ["item" | "attribute", owner, _]:
                 return self._parts(self._objects(owner))
-            case ["method", owner, str(name), list(arguments), _] if name in _PICKING_METHODS:
+            case ["method", owner, str(name), [*arguments], _] if name in _PICKING_METHODS:
                 return self._parts(self._objects(owner)) | self._objects(["or", *arguments[1:]])
             case ["method", _, str(name), _, _] if name not in catalog.METHODS:
                 return {_CONTAINED}
@@ -158,9 +159,8 @@ class Identities:
         return {each for id in ids for each in self._held["result", id]}
 
     def _of_module(self, objects: Objects) -> set[int]:
-        return {
-            each for each in objects | (self._contained if _CONTAINED in objects else set()) if isinstance(each, int)
-        }
+        reached = objects | self._contained if _CONTAINED in objects else objects
+        return {each for each in reached if isinstance(each, int)}
 
     # What the workflow can notice
 
@@ -262,7 +262,7 @@ def _is_scalar(variable: Variable) -> bool:
 def _can_change(value: object, member: str) -> bool:
     if is_record(kind := type(value)):
         return member in record_of(kind).fields and not record_of(kind).is_frozen
-    return isinstance(value, list | dict | set) and hasattr(value, member)
+    return issubclass(kind, list | dict | set) and hasattr(value, member)
 
 
 def _has(annotation: Annotation, kind: type) -> bool:

@@ -88,7 +88,7 @@ class Masking:
                 case Variable():
                     if each in self.declared or each in self._derived:
                         return True
-                case ir.Constant(may_change=True) if ir.MODULE in self._derived:
+                case ir.Constant() if each.may_change and ir.MODULE in self._derived:
                     return True
                 case Sensitivity(is_masked=True):
                     return True
@@ -225,7 +225,9 @@ class Masking:
 def holds_mask(kind: type) -> bool:
     """Whether the class is a record with a masked field, or a business error with masked content."""
     try:
-        annotation = content_type(kind) if issubclass(kind, Failure) else kind if is_record(kind) else None
+        annotation = kind if is_record(kind) else None
+        if issubclass(kind, Failure):
+            annotation = content_type(kind)
         return annotation is not None and schema.is_masked(annotation)
     except (NameError, TaskSignatureError):  # No value of it can be sent.
         return False

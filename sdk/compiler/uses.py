@@ -15,6 +15,7 @@ from konik.sdk.compiler.module import own_members
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.values.annotations import is_union, resolved
+from konik.sdk.values.narrowing import is_subclass
 from konik.sdk.values.records import Field, field_types, is_record, record_of
 
 
@@ -96,7 +97,7 @@ def classes_in(annotation: Annotation, operation: Operation) -> Iterator[type]:
             yield object
         else:
             yield kind
-            if operation not in _SHALLOW and not issubclass(kind, IMMUTABLE):
+            if operation not in _SHALLOW and not is_subclass(kind, IMMUTABLE):
                 pending += _parts(each, kind, operation)
 
 

@@ -35,6 +35,7 @@ from konik.sdk.errors import ValueConversionError, WorkerError
 from konik.sdk.values import inference
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.narrowing import class_of, is_subclass
 from konik.sdk.values.records import is_record, record_of
 
 T = TypeVar("T")
@@ -259,15 +260,15 @@ def _contents(root: object) -> Iterator[str]:
     pending = deque[Any]([root])
     while pending:
         value = pending.popleft()
-        kind, text, inner = type(value), "", cast(Any, ())
+        kind, text, inner = class_of(value), "", cast(Any, ())
         with suppress(Exception):  # A value that cannot be described counts as any other object.
             if isinstance(value, (*SCALARS, Enum, PurePath)):
                 text = repr(value)
             elif is_record(kind):
                 inner = [getattr(value, name) for name in record_of(kind).fields]
-            elif isinstance(value, Mapping | list | tuple):
-                text, inner = str(len(value)), value.items() if isinstance(value, Mapping) else value
-            elif isinstance(value, set | frozenset):
+            elif is_subclass(kind, (Mapping, list, tuple)):
+                text, inner = str(len(value)), value.items() if is_subclass(kind, Mapping) else value
+            elif is_subclass(kind, (set, frozenset)):
                 text = repr(sorted(repr(each) for each in value if type(each) in SCALARS))
         pending.extend(islice(inner, DIGESTED_VALUES_MAX))
         yield f"{kind.__qualname__} {text}"

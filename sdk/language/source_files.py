@@ -1,7 +1,7 @@
 """Finds the text of a file from which Python has compiled a function.
 
-A workflow is compiled on first use. By then its files may have been edited, replaced by a deploy, or reloaded. A text
-therefore counts only if it compiles to the function's own code object.
+A workflow is compiled on first use. By then its files may have been edited, replaced by a deploy, or reloaded. Source
+code therefore counts only if it compiles to the function's own code object.
 """
 
 import __future__
@@ -129,7 +129,7 @@ def _defines(lines: tuple[str, ...], code: CodeType) -> bool:
 
 @lru_cache(maxsize=64)
 def _compiled(lines: tuple[str, ...], flags: int) -> dict[tuple[int, str], list[CodeType]]:
-    """The code objects of a text by first line and name. None at all if the text is not Python."""
+    """The code objects of source code by first line and name. Empty if the source is not Python."""
     found = defaultdict[tuple[int, str], list[CodeType]](list)
     try:
         with warnings.catch_warnings(action="ignore"):  # The import has shown them.

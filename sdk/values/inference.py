@@ -11,6 +11,7 @@ from types import NoneType
 from typing import Any, Final
 
 from konik.sdk.values.codec.scalars import SCALARS
+from konik.sdk.values.narrowing import is_subclass
 from konik.sdk.values.records import is_record
 from konik.sdk.values.registry import converter_of
 
@@ -39,7 +40,8 @@ def _common(values: Sequence[Any]) -> Description:
     if len(present) < len(values):
         return ["optional", _common(present)]
     if kind is dict:
-        return ["dict", *(_common([part for each in values for part in of(each)]) for of in (dict.keys, dict.values))]
+        keys = [key for each in values for key in each]
+        return ["dict", _common(keys), _common([item for each in values for item in each.values()])]
     if kind is tuple and len(set(map(len, values))) == 1 and 0 < len(values[0]) <= TUPLE_ITEMS_MAX:
         return ["tuple", *map(_common, zip(*values, strict=True))]
     if kind in _GENERICS.values():
@@ -69,6 +71,6 @@ def _class(name: str) -> type | None:
     found: Any = sys.modules.get(module)
     for part in path.split("."):
         found = getattr(found, "__dict__", {}).get(part)
-    if isinstance(found, type) and (is_record(found) or issubclass(found, Enum) or converter_of(found) is not None):
+    if isinstance(found, type) and (is_record(found) or is_subclass(found, Enum) or converter_of(found) is not None):
         return found
     return None

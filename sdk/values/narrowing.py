@@ -24,7 +24,7 @@ def is_plain_list(value: object) -> TypeGuard[list[Any]]:
     return type(value) is list
 
 
-def is_subclass(kind: type, base: type) -> bool:
+def is_subclass(kind: type, base: type | tuple[type, ...]) -> bool:
     """`issubclass` without narrowing."""
     return issubclass(kind, base)
 

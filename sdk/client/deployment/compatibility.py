@@ -309,7 +309,9 @@ class _Comparison:
         return self._classes[written, read]
 
     def _subclass_problems(self, written: Record, read: Record) -> Iterator[Problem]:
-        for tag, id in written.get("subclasses", {}).items() if "subclasses" in read else ():
+        if "subclasses" not in read:
+            return
+        for tag, id in written.get("subclasses", {}).items():
             if tag in read["subclasses"]:
                 yield from self.problems(["record", id], ["record", read["subclasses"][tag]], tag)
             elif self._is_reader_new:

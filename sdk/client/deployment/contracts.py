@@ -20,7 +20,7 @@ from konik.sdk.client.deployment.program_types import ProgramTypes
 from konik.sdk.client.deployment.signatures import Signature
 from konik.sdk.client.deployment.specs import Spec, task_calls
 from konik.sdk.values.codec.shape import TypeJson
-from konik.sdk.values.narrowing import is_list
+from konik.sdk.values.narrowing import is_dict, is_list
 
 Key = tuple[str, str]
 """A kind of value and its name. The kinds are input, result, event, reply, workflow event, form and failure."""
@@ -145,14 +145,14 @@ def _programs(message: Message) -> Iterator[str]:
                 yield from _programs(part) if isinstance(part, Message) else ()
 
 
-def _outputs(code: object) -> Iterator[TypeJson]:
+def _outputs(code: Any) -> Iterator[TypeJson]:
     match code:
         case ["output", described]:
             yield described
         case ["dict", *entries]:  # An entry is a pair, whose key may be the string "output".
             yield from _outputs([part for entry in entries if is_list(entry) for part in entry[::-1]])
-        case {**named}:
-            yield from _outputs(list(named.values()))
+        case _ if is_dict(code):
+            yield from _outputs(list(code.values()))
         case [*parts]:
             for part in parts:
                 yield from _outputs(part)

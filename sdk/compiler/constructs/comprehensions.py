@@ -14,6 +14,7 @@ from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import generic
 from konik.sdk.compiler.uses import Operation
+from konik.sdk.values.narrowing import is_list
 
 Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
 _CLASSES: dict[type, Any] = {ast.ListComp: list, ast.SetComp: set, ast.DictComp: dict, ast.GeneratorExp: list}
@@ -171,7 +172,7 @@ def feed(block: Block, collected: Code, receiver: Code, method: str) -> bool:
     """Makes the loop that collects a generator call the method with each item instead. False if it has no loop."""
     for node in effects.nodes_of(block):
         match node:
-            case ["do", ["method", target, "append", [item], _]] if target is collected:
+            case ["do", ["method", target, "append", [item], _]] if target is collected and is_list(node):
                 node[1] = ir.method(receiver, method, ["list", item])
                 return True
             case _:

@@ -161,7 +161,8 @@ def _fits(value: Operand, field: ast.FormattedValue) -> bool:
             return True
         case ast.JoinedStr(values=[ast.Constant(value=str(spec))]) if kind in (int, float, str, Decimal):
             with suppress(ValueError):
-                return format(kind(), spec) is not None
+                format(kind(), spec)
+                return True
             return False
         case _:
             return kind is not None and issubclass(kind, date)

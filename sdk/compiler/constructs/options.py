@@ -210,7 +210,8 @@ def _enum_texts(kind: type[enum.Enum], instance: Variable) -> Iterator[tuple[str
 def _record_texts(kind: Any, instance: Variable, to: Translator) -> Iterator[tuple[str, Code]]:
     """The methods for a class whose text is not its name and its fields, each by its `repr`."""
     library, owner = library_of(kind), owner_of(kind, "__repr__")
-    name, shown = kind.__name__, dict[str, Any]()
+    name = kind.__name__
+    shown: dict[str, Any] = {}
     if library == "pydantic":
         shown = {each: info.wrapped_property for each, info in kind.model_computed_fields.items() if info.repr}
     elif library not in ("dataclasses", "attrs") or "__repr__" in dict(own_members(kind)):

@@ -11,6 +11,7 @@ from konik.sdk.compiler.operands import Computed, Operand, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import Translator, expression, statement
 from konik.sdk.compiler.types import element_of, item_of
+from konik.sdk.values.narrowing import is_list
 
 _MATCH_THEMSELVES = (bool, bytes, dict, float, frozenset, int, list, set, str, tuple)
 """In `case int(n):`, the positional pattern stands for the whole subject."""
@@ -39,7 +40,7 @@ def _as_operand(subject: Computed, pattern: ast.pattern, to: Translator) -> Oper
     late: dict[ir.Variable, ir.Variable] = {}
     for node in effects.nodes_of([] if is_one_name else [test]):
         match node:
-            case ["let", ir.Variable() as variable, value] if _is_read_elsewhere(variable, to):
+            case ["let", ir.Variable() as variable, value] if is_list(node) and _is_read_elsewhere(variable, to):
                 node[1] = to.bind(late.setdefault(variable, to.local()), value)
             case _:
                 pass
