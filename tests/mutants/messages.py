@@ -115,8 +115,8 @@ _MESSAGES = (
     ),
     Mutant(
         "an event from another partition goes only to a wait for its key",
-        "konik.statemachine.runs.events.correlation",
-        " and offers.accepts(run, node_run, offer)",
+        "konik.statemachine.runs.events.offers",
+        " or not accepts(run, node_run, offer)",
         "",
         WORKFLOWS + "test_an_event_on_its_way_does_not_reach_a_later_run_that_waits_for_another_key",
     ),
