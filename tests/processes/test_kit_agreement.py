@@ -1,6 +1,7 @@
 """An application gets the same results, error classes and types from the test kit as from a cluster."""
 
 import asyncio
+import re
 from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal
@@ -91,6 +92,11 @@ def outcome(call):
     return type(result), repr(result)
 
 
+def trouble(client, how):
+    """The size of a report differs by a few bytes with the length of its run's id and of its timestamp."""
+    return re.sub(r"has 3,000,\d{3} bytes", "has 3 MB", repr(outcome_of(client.start(troubled, how, {}).result)))
+
+
 def scenario(client):
     """Uses a SyncClient, and through it the async Client. Returns the outcome of each call by name."""
 
@@ -146,7 +152,7 @@ def scenario(client):
         "schedules": lambda: [each.id for each in client.schedules()],
         "end": schedule.end,
         "ended": lambda: schedule.status,
-        **{how: lambda how=how: outcome_of(client.start(troubled, how, {}).result) for how in OUTCOMES},
+        **{how: lambda how=how: trouble(client, how) for how in OUTCOMES},
         "close": client.close,
         "closed": lambda: run.status,
     }
