@@ -7,6 +7,8 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -18,6 +20,7 @@ def test_the_reference_is_what_the_code_says() -> None:
     assert (ran.stdout, ran.returncode) == ("\n", 0), f"`make docs` writes anew: {ran.stdout}{ran.stderr}"
 
 
+@pytest.mark.thorough
 def test_the_site_can_be_built(tmp_path: Path) -> None:
     build = [sys.executable, "-m", "sphinx", "-q", "-W", "--keep-going", "-c", "docs", ".", str(tmp_path)]
     ran = subprocess.run(build, cwd=ROOT, capture_output=True, text=True)

@@ -111,6 +111,7 @@ def test_the_wheel_alone_is_a_client_that_says_how_to_get_a_server(wheel: Path, 
         assert "pip install '.[server]'" in refused.stderr
 
 
+@pytest.mark.thorough
 def test_the_wheel_and_the_published_client_share_an_environment(wheel: Path, tmp_path: Path) -> None:
     programs = installed(wheel, tmp_path / "environment", beside="littlehorse-client")
     check = [sys.executable, "-m", "pip", "--python", f"{programs}/python", "check"]

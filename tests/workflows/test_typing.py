@@ -82,6 +82,7 @@ def places(lines: str) -> set[tuple[str, int]]:
     return {(name, int(line)) for name, line in re.findall(r"^(\w+)\.py:(\d+): error", lines, re.MULTILINE)}
 
 
+@pytest.mark.thorough
 def test_mypy_finds_each_mistake_and_no_other(program: Path) -> None:
     command = [sys.executable, "-m", "mypy", "--config-file", f"{ROOT}/pyproject.toml", *sorted(os.listdir(program))]
     environment = os.environ | {"MYPYPATH": f"{ROOT / '.mypy'}:{program}", "MYPY_FORCE_COLOR": "0"}
