@@ -59,7 +59,7 @@ def event_for(cluster: "Nodes", wf_run: str) -> "Call":
 
 
 def abort_for(cluster: "Nodes", wf_run: str) -> "Call":
-    """Returns the call that aborts a run of ABORTED. It is idempotent, so it needs no request id."""
+    """Returns the call that aborts a run of ABORTED. It has no request id, so some runs get it several times."""
     return Call(cluster, "AbortWfRun", AbortWfRunRequest(wf_run_id=WfRunId(id=wf_run)), lambda _: None)
 
 

@@ -18,7 +18,7 @@ def wf_run(machine: Machine, id: str) -> WfRun | None:
 
 
 def send_events_again(cluster: Nodes, machine: Machine) -> None:
-    """Repeats each event and abort that a WfRun waits for, since it may have been lost. It takes effect only once."""
+    """Repeats each event and abort that a WfRun waits for, since it may have been lost. A second one is harmless."""
     for id in cluster.guarantees.started:
         run = wf_run(machine, id)
         if run is not None and run.wf_spec_id.name == WAITING and run.status != COMPLETED:

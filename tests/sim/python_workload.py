@@ -1,5 +1,6 @@
 """The simulation's workflows with Python's semantics: programs, thread groups, a child workflow and an abort."""
 
+from contextlib import suppress
 from datetime import timedelta
 from uuid import uuid4
 
@@ -40,6 +41,8 @@ def aborted(n: int) -> None:
     except Aborted:
         ones = [add(zero) for zero in parallel([0, 0])]
         n = add(n) + sum(ones)
+    with suppress(Aborted):  # A repeated abort is raised at the first step after the clean-up.
+        sleep(timedelta(0))
 
 
 def requests():
