@@ -18,6 +18,7 @@ from structlog.testing import capture_logs
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.routing_pb2 import InitialisePartition
 from konik.cluster import courier
+from konik.cluster.clock import MARGIN_MS
 from konik.statemachine import limits
 from konik.statemachine.entry import ClientId, Result
 from konik.statemachine.partitions import definitions, outbox
@@ -155,7 +156,23 @@ class Partitioned:
     def server_for(self, call: Call) -> Gateway | None:
         """A caller cannot make a request id before a gateway has told it the cluster time."""
         gateway = self._any_gateway()
-        return None if gateway is None or (call.once and call.client_id is None and not gateway.now_ms) else gateway
+        if gateway is not None and call.once and call.client_id is None:
+            return gateway if gateway.now_ms and not self._is_misled(gateway) else None
+        return gateway
+
+    def _is_misled(self, gateway: Gateway) -> bool:
+        """Whether the gateway guesses a partition's time, and the partitions' times differ by more than the margin.
+
+        docs/reliability.md allows a request id to be refused then.
+        """
+        if not (unheard := gateway.unheard):
+            return False
+        times = {
+            group.number: time_ms
+            for group in self.groups
+            if (time_ms := max((group.time_at(node) for node in group.nodes if node.serves), default=0))
+        }
+        return any(times[number] < max(times.values()) - MARGIN_MS for number in unheard if number in times)
 
     def time_at(self, gateway: Gateway) -> int:
         return gateway.now_ms

@@ -71,6 +71,13 @@ class Gateway:
         with self.loop.running():
             return self._router.now_ms
 
+    @property
+    def unheard(self) -> list[int]:
+        """The partitions whose time the gateway has to guess."""
+        partitions = self._router.partitions
+        with self.loop.running():
+            return [number for number in partitions.routing.partitions if not partitions.time_of(number)]
+
     def submit(
         self, call: Call, request: bytes, done: Callable[[Result], None], seconds: float
     ) -> Callable[[], object]:
