@@ -31,6 +31,7 @@ class ACLAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     RUN: _ClassVar[ACLAction]
     WRITE_METADATA: _ClassVar[ACLAction]
     ALL_ACTIONS: _ClassVar[ACLAction]
+    REPAIR: _ClassVar[ACLAction]
 ACL_WORKFLOW: ACLResource
 ACL_TASK: ACLResource
 ACL_EXTERNAL_EVENT: ACLResource
@@ -46,6 +47,7 @@ READ: ACLAction
 RUN: ACLAction
 WRITE_METADATA: ACLAction
 ALL_ACTIONS: ACLAction
+REPAIR: ACLAction
 
 class Principal(_message.Message):
     __slots__ = ("id", "created_at", "per_tenant_acls", "global_acls")
