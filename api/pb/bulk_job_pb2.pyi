@@ -1,6 +1,7 @@
 import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import bulk_migration_pb2 as _bulk_migration_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
@@ -23,7 +24,7 @@ BULK_JOB_COMPLETED: BulkJobStatus
 BULK_JOB_FAILED: BulkJobStatus
 
 class BulkJob(_message.Message):
-    __slots__ = ("id", "created_at", "status", "bulk_delete_wf_run", "incident_resolution", "subprocesses", "total_subprocesses")
+    __slots__ = ("id", "created_at", "status", "bulk_delete_wf_run", "incident_resolution", "bulk_migration", "subprocesses", "total_subprocesses")
     class Subprocess(_message.Message):
         __slots__ = ("id", "status", "last_seen_key")
         ID_FIELD_NUMBER: _ClassVar[int]
@@ -38,6 +39,7 @@ class BulkJob(_message.Message):
     STATUS_FIELD_NUMBER: _ClassVar[int]
     BULK_DELETE_WF_RUN_FIELD_NUMBER: _ClassVar[int]
     INCIDENT_RESOLUTION_FIELD_NUMBER: _ClassVar[int]
+    BULK_MIGRATION_FIELD_NUMBER: _ClassVar[int]
     SUBPROCESSES_FIELD_NUMBER: _ClassVar[int]
     TOTAL_SUBPROCESSES_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.BulkJobId
@@ -45,9 +47,10 @@ class BulkJob(_message.Message):
     status: BulkJobStatus
     bulk_delete_wf_run: BulkDeleteWfRun
     incident_resolution: _incidents_pb2.IncidentResolution
+    bulk_migration: _bulk_migration_pb2.BulkMigration
     subprocesses: _containers.RepeatedCompositeFieldContainer[BulkJob.Subprocess]
     total_subprocesses: int
-    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., incident_resolution: _Optional[_Union[_incidents_pb2.IncidentResolution, _Mapping]] = ..., subprocesses: _Optional[_Iterable[_Union[BulkJob.Subprocess, _Mapping]]] = ..., total_subprocesses: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., incident_resolution: _Optional[_Union[_incidents_pb2.IncidentResolution, _Mapping]] = ..., bulk_migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., subprocesses: _Optional[_Iterable[_Union[BulkJob.Subprocess, _Mapping]]] = ..., total_subprocesses: _Optional[int] = ...) -> None: ...
 
 class BulkDeleteWfRun(_message.Message):
     __slots__ = ("wf_spec_name", "earliest_start", "latest_start", "wf_run_status")

@@ -1,6 +1,6 @@
 // Written by scripts/console_contract.py from the contract of the API.
 
-export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS";
+export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REPAIR";
 export type ACLResource = "ACL_WORKFLOW" | "ACL_TASK" | "ACL_EXTERNAL_EVENT" | "ACL_USER_TASK" | "ACL_PRINCIPAL" | "ACL_TENANT" | "ACL_ALL_RESOURCES" | "ACL_TASK_WORKER_GROUP" | "ACL_WORKFLOW_EVENT" | "ACL_STRUCT" | "ACL_QUOTA";
 export type AllowedUpdateType = "ALL_UPDATES" | "MINOR_REVISION_UPDATES" | "NO_UPDATES";
 export type BulkJobStatus = "BULK_JOB_RUNNING" | "BULK_JOB_COMPLETED" | "BULK_JOB_FAILED";
@@ -34,6 +34,7 @@ export type UTActionTrigger_UTHook = "ON_ARRIVAL" | "ON_TASK_ASSIGNED";
 export type UserTaskRunStatus = "UNASSIGNED" | "ASSIGNED" | "DONE" | "CANCELLED";
 export type VariableMutationType = "ASSIGN" | "ADD" | "EXTEND" | "SUBTRACT" | "MULTIPLY" | "DIVIDE" | "REMOVE_IF_PRESENT" | "REMOVE_INDEX" | "REMOVE_KEY" | "AND" | "OR" | "POW";
 export type VariableType = "JSON_OBJ" | "JSON_ARR" | "DOUBLE" | "BOOL" | "STR" | "INT" | "BYTES" | "WF_RUN_ID" | "TIMESTAMP";
+export type Verdict_Kind = "SAME" | "RECOMPUTED" | "DIFFERS" | "STAYS";
 export type WaitForThreadsRun_WaitingThreadStatus = "THREAD_IN_PROGRESS" | "THREAD_HANDLING_FAILURE" | "THREAD_COMPLETED_OR_FAILURE_HANDLED" | "THREAD_UNSUCCESSFUL" | "THREAD_STOPPED";
 export type WaitForThreadsStrategy = "WAIT_FOR_ALL" | "WAIT_FOR_FIRST" | "WAIT_FOR_ANY";
 export type WfRunVariableAccessLevel = "PUBLIC_VAR" | "PRIVATE_VAR" | "INHERITED_VAR";
@@ -148,6 +149,7 @@ export interface BulkJob {
   status?: BulkJobStatus;
   bulkDeleteWfRun?: BulkDeleteWfRun;
   incidentResolution?: IncidentResolution;
+  bulkMigration?: BulkMigration;
   subprocesses?: BulkJob_Subprocess[];
   totalSubprocesses?: number;
 }
@@ -165,6 +167,11 @@ export interface BulkJob_Subprocess {
   id?: number;
   status?: BulkJobStatus;
   lastSeenKey?: string;
+}
+
+export interface BulkMigration {
+  migrate?: RepairAction_Migrate;
+  report?: MigrationReport;
 }
 
 export interface CancelUserTaskRunRequest {
@@ -490,6 +497,13 @@ export interface FailureHandlerDef {
   handlerSpecName?: string;
   specificFailure?: string;
   anyFailureOfType?: FailureHandlerDef_LHFailureType;
+}
+
+export interface Finding {
+  kind?: Verdict_Kind;
+  text?: string;
+  place?: string;
+  consent?: string;
 }
 
 export interface Firing {
@@ -865,6 +879,16 @@ export interface MetricsList {
 export interface MigrateWfSpecRequest {
   oldWfSpec?: WfSpecId;
   migration?: WfSpecVersionMigration;
+}
+
+export interface MigrationReport {
+  lines?: MigrationReport_Line[];
+}
+
+export interface MigrationReport_Line {
+  verdict?: Verdict;
+  wfRuns?: string;
+  samples?: WfRunId[];
 }
 
 export interface MigrationVars {
@@ -1248,6 +1272,12 @@ export interface Repair {
   kind?: Repair_Kind;
   time?: string;
   wfSpecId?: WfSpecId;
+}
+
+export interface RepairAction_Migrate {
+  wfSpecId?: WfSpecId;
+  accept?: string[];
+  failed?: boolean;
 }
 
 export interface ReplicaMove {
@@ -2296,6 +2326,12 @@ export interface VariableValue {
   array?: Array;
   map?: Map;
   timeZone?: string;
+}
+
+export interface Verdict {
+  kind?: Verdict_Kind;
+  findings?: Finding[];
+  moves?: boolean;
 }
 
 export interface WaitForChildWfNode {
