@@ -12,8 +12,8 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadVarDef
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
-from konik.statemachine.engines.python import retracing
 from konik.statemachine.engines.python.host import ReadOnlyHost
+from konik.statemachine.engines.python.retracing import kept
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.session import Rebinding, Session
 from konik.statemachine.runs import variable_waiters
@@ -54,7 +54,7 @@ def _store(run: Run, thread: int, name: str, value: VariableValue) -> Variable:
     if variable is None:
         raise AssertionError(f"thread {thread} has no variable {name}")
     if thread == 0 and name in run.plan.programs.module.definitions.inputs:
-        retracing.keep_first_input(run, variable)
+        kept.keep_first_input(run, variable)
     variable.value.CopyFrom(value if size <= limits.MIRRORED_BYTES_MAX else VariableValue())
     run.context.save(VARIABLES, key, variable)
     return variable

@@ -14,8 +14,9 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python import retracing, threads, totals, wakeups
+from konik.statemachine.engines.python import threads, totals, wakeups
 from konik.statemachine.engines.python.host import RunHost
+from konik.statemachine.engines.python.retracing import kept
 from konik.statemachine.programs.failures import RAISED
 from konik.statemachine.programs.session import Session
 from konik.statemachine.runs import wf_runs
@@ -170,7 +171,7 @@ def _drop_node_run(run: Run, node_run: NodeRun) -> Iterator[None]:
     elif node_run.sleep.HasField("maturation_time") and not node_run.sleep.matured:
         timers.stop(context, milliseconds(node_run.sleep.maturation_time), key)
     else:
-        retracing.drop_child_result(run, node_run)
+        kept.drop_child_result(run, node_run)
         wf_runs.delete_awaited_child(context, node_run)
     context.remove(tables.NODE_RUNS, key)
 

@@ -6,9 +6,10 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python import backlog, migration, node_runs, pruning, retracing, threads, timeouts
+from konik.statemachine.engines.python import backlog, migration, node_runs, pruning, threads, timeouts
 from konik.statemachine.engines.python.control import abort, discarding, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator, evaluator
+from konik.statemachine.engines.python.retracing import kept
 from konik.statemachine.engines.python.steps import STEPS
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
@@ -174,7 +175,7 @@ def _enter(run: Run, thread: ThreadRun, node: NodePlan) -> At:
         pruning.on_step(run, thread)
     node_run = new_node_run(run, thread, node)
     if run.wf_run.greatest_threadrun_number:
-        retracing.set_sequence(run, node_run)
+        kept.set_sequence(run, node_run)
     return At(run, thread, node_run, node)
 
 

@@ -2,8 +2,9 @@
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python import retracing, wakeups
+from konik.statemachine.engines.python import wakeups
 from konik.statemachine.engines.python.control import abort, discarding
+from konik.statemachine.engines.python.retracing import kept
 from konik.statemachine.engines.python.steps.step import StepType
 from konik.statemachine.runs import indexed_inputs, wf_runs
 from konik.statemachine.runs.engine import engine_of
@@ -76,7 +77,7 @@ def _has_completed(at: At) -> bool:
 
 
 def _result(at: At) -> VariableValue | None:
-    retracing.keep_child_result(at, at.work)
+    kept.keep_child_result(at, at.work)
     return WAIT_FOR_CHILD_WF_NODE.output(at)
 
 
