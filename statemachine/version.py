@@ -124,6 +124,8 @@ EQUAL_SCHEDULE_INPUTS: Final = Change(3)
 """A schedule's masked inputs count as unchanged if the workflow reads the same values from other bytes."""
 MIGRATED_INPUTS: Final = Change(3)
 """A run does not migrate to a version that would misread one of its inputs, or whose type it does not fit."""
+FAITHFUL_HANDOVER: Final = Change(3)
+"""A migration plan gives a value the type of its variable, and a wait keeps its start if its timer is unchanged."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

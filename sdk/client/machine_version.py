@@ -29,6 +29,9 @@ _FUNCTION, _STATEMENT = "%language", "language version (needs Konik 0.3.0)"
 EXCEPTIONS: Final = "exceptions"
 """The key of a module that has the paths of its exception classes. The first language version lacks it."""
 
+LOCALS: Final = "locals"
+"""The key of a module that has the types of the workflow's variables. The first language version lacks it."""
+
 _ACTIVATION_WAIT_S, _POLL_S = 10.0, 0.05
 """The leader raises the version shortly after a cluster starts, or after its last node is upgraded."""
 
@@ -86,6 +89,7 @@ def with_language(module: str, language: int) -> str:
     functions.pop(_FUNCTION, None)
     if language == PROGRAMS:
         document.pop(EXCEPTIONS, None)
+        document.pop(LOCALS, None)
     else:
         functions[_FUNCTION] = {"parameters": [], "body": [[_STATEMENT, language]]}
     return json.dumps(document, separators=(",", ":"))

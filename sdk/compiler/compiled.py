@@ -6,7 +6,7 @@ import json
 import traceback
 import typing
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
@@ -18,7 +18,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
-from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, with_language
+from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, LOCALS, with_language
 from konik.sdk.compiler import catalog, decimals, graph, ir
 from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns
@@ -140,7 +140,7 @@ def compile_source(
     found = to.definitions
     request.sources.extend(source_texts([source, *found.sources], found.declarations, request))
     # Last, so that the number and the paths disclose no constant.
-    request.module = with_language(_with_exceptions(request.module, to), LANGUAGE)
+    request.module = with_language(_with_locals(_with_exceptions(request.module, to), to, inputs), LANGUAGE)
     return Compiled(
         request,
         structs=structs_in([*found.annotations, *(each for task in found.tasks.values() for each in task.types)]),
@@ -234,6 +234,19 @@ def _with_exceptions(module: str, to: Translator) -> str:
         "others": sorted(path for path in below if path.rpartition(".")[2] in plain),
     }
     return json.dumps(json.loads(module) | {EXCEPTIONS: table})
+
+
+def _with_locals(module: str, to: Translator, inputs: Container[Variable]) -> str:
+    """Adds the types as which the cluster reads an operator's values. They are no part of the fingerprint.
+
+    A type that names a class outside the module is left out, because adding the class would change the fingerprint.
+    """
+    types: dict[str, Any] = {}
+    for variable in to.threads[0].variables:
+        if variable.type is not None and variable not in inputs:
+            with suppress(TaskSignatureError, KeyError):
+                types[variable.name] = schema.describe(variable.type, to.module.class_ids.__getitem__)
+    return json.dumps(json.loads(module) | {LOCALS: types}) if types else module
 
 
 def _annotations(source: Source) -> dict[str, Any]:

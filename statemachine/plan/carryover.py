@@ -21,16 +21,25 @@ from konik.statemachine.plan.dataflow import (
     Preamble,
     lists_in,
     local_name,
+    names_in,
     programs_of,
     step_label,
 )
-from konik.statemachine.rejection import Rejection, failed_precondition
+from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.values.walk import walk
 
 WAITS: Final = frozenset(("external_event", "user_task", "wait_for_condition", "sleep", "wait_for_child_wf"))
 """A thread that stands at one of these migrates at once. At other steps it migrates only before they start."""
 
 _NO_VALUE: Final = frozenset((UNASSIGNED,))
+
+
+class Mismatch(Rejection):
+    """The values cannot be carried over. `reason` says why in the terms of the workflow's source."""
+
+    def __init__(self, message: str, reason: str) -> None:
+        super().__init__(Code.FAILED_PRECONDITION, message)
+        self.reason = reason
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +58,14 @@ class Carryover:
     """Whether a wait that is in progress can continue as the new step."""
     can_restart: bool
     """Whether a wait that is in progress can be given up, and the new step started."""
+    has_same_timer: bool
+    """Whether the new step waits for the same thing, with the same code for its timeout or duration."""
+    has_same_deadline: bool
+    """Whether the same `with timeout(…)` is the innermost around both steps."""
+    arguments: frozenset[str]
+    """The names that the new step reads."""
+    live: list[str]
+    """The names that the new code may read before it assigns them."""
 
 
 def carryover(old: Plan, source: str, new: Plan, target: str) -> Carryover:
@@ -62,20 +79,32 @@ def carryover(old: Plan, source: str, new: Plan, target: str) -> Carryover:
         return _Matcher(old, source, new, target, preamble).match()
 
 
+def carryover_during(old: Plan, source: str, new: Plan, target: str) -> Carryover:
+    """Like `carryover`, for a step that continues with the arguments that the old version has given it."""
+    return _Matcher(old, source, new, target, None, has_started=True).match()
+
+
 class _Matcher:
-    def __init__(self, old: Plan, source: str, new: Plan, target: str, preamble: Preamble | None) -> None:
+    def __init__(
+        self, old: Plan, source: str, new: Plan, target: str, preamble: Preamble | None, *, has_started: bool = False
+    ) -> None:
         self._old, self._source, self._before = old, source, old.programs.dataflow
         self._new, self._target, self._after = new, target, new.programs.dataflow
         self._preamble = preamble
         self._resumes = target if preamble is None else preamble.position
-        self._live = self._after.live(self._resumes)
+        self._has_started = has_started
+        live = Dataflow.live_during if has_started else Dataflow.live
+        self._live, self._was_live = live(self._after, self._resumes), live(self._before, source)
 
     def match(self) -> Carryover:
         leaves, arrives = self._old.entrypoint.nodes[self._source], self._new.entrypoint.nodes[self._target]
         if leaves.node.shielded or arrives.node.shielded:
-            raise self._refusal("a run cannot migrate inside `finally` or during compensation. Leave this step out")
-        is_same_step = not self._preamble and (
-            _definition(leaves.node, self._before) == _definition(arrives.node, self._after)
+            raise self._refusal(
+                "a run cannot migrate inside `finally` or during compensation. Leave this step out",
+                "the current step is in `finally`, or is a compensation",
+            )
+        is_same_step = self._has_started or (
+            not self._preamble and _definition(leaves.node, self._before) == _definition(arrives.node, self._after)
         )
         if "wait_for_child_wf" in (leaves.kind, arrives.kind):
             is_same_step &= step_label(self._source) == step_label(self._target)
@@ -83,14 +112,18 @@ class _Matcher:
                 raise self._refusal("the wait for a child workflow can only become the wait for the same workflow")
         reads_outcome = OUTCOME in self._live
         if reads_outcome and not (self._has_same_origins(OUTCOME) and (is_same_step or leaves.kind not in WAITS)):
-            raise self._refusal("the new step uses the result of the step before it, which the run does not have")
+            raise self._refusal(
+                "the new step uses the result of the step before it, which the run does not have",
+                "the current step has changed, and needs the result of the step before it",
+            )
         consumes = self._arguments_consume(leaves.node)
         if consumes and not is_same_step:
             raise self._refusal(
                 "the step has changed, and its old arguments call code that may have changed a value, such as pop(). "
-                "Migrate at another step"
+                "Migrate at another step",
+                "the current step has changed, and computing its old arguments may have changed a variable",
             )
-        stacks, new_stacks = self._match_stacks()
+        (stacks, new_stacks), steps = self._match_stacks(), (leaves.node, arrives.node)
         return Carryover(
             temporaries=stacks | self._match_temporaries(),
             new_stacks=new_stacks,
@@ -99,7 +132,21 @@ class _Matcher:
             preamble=self._preamble,
             is_same_step=is_same_step,
             can_restart=not (reads_outcome or consumes or arrives.kind == "wait_for_child_wf"),
+            has_same_timer=step_label(self._source) == step_label(self._target)
+            and self._computes_alike(*(Node(timeout=each.timeout, sleep=each.sleep) for each in steps)),
+            has_same_deadline=self._computes_alike(*(Node(deadline=each.deadline) for each in steps)),
+            arguments=frozenset(names_in(programs_of(arrives.node))),
+            live=self._live,
         )
+
+    def _computes_alike(self, old: Node, new: Node) -> bool:
+        """Compares parts of the two steps, and the assignments of the temporaries that they read."""
+
+        def meaning(part: Node, flow: Dataflow, step: str) -> Any:
+            read = (name for name in names_in(programs_of(part)) if name in flow.temporaries)
+            return _definition(part, flow), [flow.origins(step, name) for name in read]
+
+        return bool(meaning(old, self._before, self._source) == meaning(new, self._after, self._target))
 
     def _arguments_consume(self, step: Node) -> bool:
         """Whether computing the old step's arguments can have had an effect, which the new step would repeat."""
@@ -115,8 +162,8 @@ class _Matcher:
                     return True
         return False
 
-    def _refusal(self, reason: str) -> Rejection:
-        return failed_precondition(f"Cannot migrate from node {self._source} to node {self._target}: {reason}")
+    def _refusal(self, reason: str, short: str = "") -> Mismatch:
+        return Mismatch(f"Cannot migrate from node {self._source} to node {self._target}: {reason}", short or reason)
 
     def _has_same_origins(self, name: str) -> bool:
         return self._before.origins(self._source, name) == self._after.origins(self._resumes, name)
@@ -126,14 +173,15 @@ class _Matcher:
         if unknown := sorted(self._before.compensations - self._after.compensations):
             raise self._refusal(
                 f"the run may have to compensate with {unknown[0][0]}, but the new version has no such `undo`, or one "
-                "with other arguments. Keep that `undo` until the runs of the old version have finished"
+                "with other arguments. Keep that `undo` until the runs of the old version have finished",
+                f"the new code has no `undo` with {unknown[0][0]}, or one with other arguments",
             )
         before, after = self._before.stacks, self._after.stacks
         return dict(zip(after, before, strict=False)), after[len(before) :]
 
     def _match_temporaries(self) -> dict[str, str]:
         wanted = _by_origins(self._live, self._after, self._resumes)
-        offered = _by_origins(self._before.live(self._source), self._before, self._source)
+        offered = _by_origins(self._was_live, self._before, self._source)
         held = _by_origins(sorted(self._before.temporaries), self._before, self._source)
         matched: dict[str, str] = {}
         for (local, origins), names in wanted.items():
@@ -146,7 +194,8 @@ class _Matcher:
             elif UNASSIGNED not in origins:
                 raise self._refusal(
                     "the new step is inside a loop, time limit, `except` clause or expression that is new or has "
-                    "changed, so the run has no state for it. Migrate at a step before or after it"
+                    "changed, so the run has no state for it. Migrate at a step before or after it",
+                    "a loop, time limit, `except` clause or expression around the current step is new or has changed",
                 )
         return matched
 

@@ -82,6 +82,19 @@ def lists_in(code: Any) -> Iterator[list[Any]]:
             pending += part.values()
 
 
+def names_in(programs: Iterable[Any]) -> list[str]:
+    """Returns the names of threads that the programs use."""
+    return [
+        part[1] for part in lists_in(list(programs)) if len(part) == 2 and part[0] == "var" and type(part[1]) is str
+    ]
+
+
+def branches_of(node: Node) -> list[str]:
+    """Returns the names of the ThreadSpecs that a group starts. Other nodes have none."""
+    start = node.start_multiple_threads
+    return list(start.group.branches or [start.thread_spec_name]) if start.HasField("group") else []
+
+
 def local_name(temporary: str) -> str:
     """Returns `x` for `%3.x`, a local variable of an inlined function, and "" for other temporaries."""
     return temporary.rpartition(".")[2] if "." in temporary else ""
@@ -105,6 +118,7 @@ class Dataflow:
         self._names = sorted({OUTCOME, *self.temporaries, *(each.var_def.name for each in self._thread.variable_defs)})
         self._bits = {name: 1 << number for number, name in enumerate(self._names)}
         self._entries = {name: _Point() for name in self._thread.nodes}
+        self._steps: dict[str, _Point] = {}
         self._summaries: dict[str, _Point] = {}
         self._exits = defaultdict[_Point, list[list[tuple[_Point, Any]]]](list)
         """For the entry of a node, the assignments to temporaries that precede each `exit` to it."""
@@ -125,7 +139,20 @@ class Dataflow:
 
     def live(self, node_name: str) -> list[str]:
         """Returns the names that are live on arrival at the node, in the order in which they were assigned."""
-        names = [self._names[number] for number in _numbers(self._entries[node_name].live)]
+        return self._in_order(node_name, self._entries[node_name].live)
+
+    def live_during(self, node_name: str) -> list[str]:
+        """Like `live`, for a step that has started, and so does not compute its arguments again."""
+        step, node = self._steps[node_name], self._thread.nodes[node_name]
+        limits = names_in(programs_of(Node(deadline=node.deadline, shielded_if=node.shielded_if)))
+        reads = self._handlers_read.union(limits, *(self._summaries[name].reads for name in branches_of(node)))
+        live = sum(self._bits.get(name, 0) for name in reads)
+        for successor in step.successors:
+            live |= successor.live & ~step.assigned
+        return self._in_order(node_name, live)
+
+    def _in_order(self, node_name: str, bits: int) -> list[str]:
+        names = [self._names[number] for number in _numbers(bits)]
         return sorted(names, key=lambda name: self._reaching(self._entries[node_name], name).bit_length())
 
     def origins(self, node_name: str, name: str) -> frozenset[str]:
@@ -176,7 +203,7 @@ class Dataflow:
         if node.HasField("nop"):
             tails = self._add_block(json.loads(node.nop.program or "[]"), [entry], sinks, failed)
         else:
-            step = self._node_summary(node)
+            step = self._steps[name] = self._node_summary(node)
             step.reads |= self._handlers_read
             step.writes.append(NameWrite(OUTCOME, step_label(name)))
             tails = _append(step, [entry], failed)
@@ -223,10 +250,9 @@ class Dataflow:
         return point
 
     def _node_summary(self, node: Node) -> _Point:
-        point, start = self._summary(list(programs_of(node))), node.start_multiple_threads
-        if start.HasField("group"):
-            for member in map(self._thread_summary, start.group.branches or [start.thread_spec_name]):
-                self._merge(member, point)
+        point = self._summary(list(programs_of(node)))
+        for member in map(self._thread_summary, branches_of(node)):
+            self._merge(member, point)
         return point
 
     def _thread_summary(self, name: str) -> _Point:

@@ -4,7 +4,7 @@ A program arrives as JSON. It is linked once, into closures, and a session runs 
 line below is a layer, which imports only the lines under it.
 
     session.py class_changes.py   runs programs; decides whether a migration can keep a heap
-    module.py                     links the module of a WfSpec
+    module.py variable_types.py   links the module of a WfSpec; the type of a value that an operator assigns
     linker/                       turns statements and expressions into closures
     library/                      the built-in functions, methods and attributes of each language version
     failures.py                   exceptions to and from the engine's failures

@@ -63,6 +63,7 @@ class Module:
             functions={expect_name(name): _declare(name, entry) for name, entry in entries.items()},
             variables={expect_name(name): codec.link(described) for name, described in variables.items()},
             inputs=frozenset(expect_names(document.get("inputs", []), "the inputs")),
+            local_types=document.get("locals"),
             exceptions={
                 cls.ancestry[0]: (cls, codec.link("any" if cls.content is None else cls.content))
                 for cls in classes.values()

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from collections.abc import Sequence as HostSequence
 from dataclasses import dataclass, field
 from hashlib import blake2b
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from konik.api.pb.node_run_pb2 import LogLine
 from konik.statemachine.programs.codec import Codec, WireType
@@ -46,6 +46,8 @@ class Definitions:
     functions: dict[str, Function]
     variables: dict[str, WireType]
     inputs: frozenset[str]
+    local_types: Any
+    """The module's table of the other variables' types, as unchecked JSON. Only `variable_types.py` reads it."""
     exceptions: dict[str, tuple[ExceptionClass, WireType]]
     """By bare name, each with the type of its content."""
     any_type: WireType

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple, TypeVar
 from konik.api.pb.node_run_pb2 import Failure, LogLine
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
-from konik.statemachine.programs import failures
+from konik.statemachine.programs import failures, variable_types
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, Raised
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import FUEL_MAX, HEAP_BYTES_MAX, LimitExceeded, Meter
@@ -142,12 +142,16 @@ class Session:
         slot.value, slot.changed, slot.rebound = UNREAD, False, False
         self._runtime.heap.delete_name(slot.thread, name)
 
-    def assign(self, thread: int, name: str, value: VariableValue) -> None:
-        """Binds a name to a value from outside. Raises ProgramFailed if it does not fit the name's type."""
+    def assign(self, thread: int, name: str, value: VariableValue, *, is_typed: bool = True) -> None:
+        """Binds a name to a value from outside. Raises ProgramFailed if it does not fit the name's type.
+
+        Without `is_typed`, only an input has a type, as in version 2 of the state machine.
+        """
 
         def assign(frame: Frame) -> None:
             runtime, definitions = frame.runtime, frame.runtime.definitions
-            decoded = definitions.variables.get(name, definitions.any_type).decode(value, runtime)
+            declared = definitions.variables.get(name, definitions.any_type)
+            decoded = (variable_types.type_of(runtime, thread, name) if is_typed else declared).decode(value, runtime)
             slot = runtime.slot(thread, name)
             slot.value, slot.changed, slot.rebound = decoded, True, True
 

@@ -33,6 +33,8 @@ class At:
     work: Any = None
     turn: bytes = b""
     """The `NodeRun.turn` that the thread is taking, if it had to wait for one."""
+    waited_ms: int = 0
+    """For a wait that replaces one of an earlier version: how long that had lasted. Its timers count this time."""
 
 
 def at_node(context: Context, id: NodeRunId) -> At | None:

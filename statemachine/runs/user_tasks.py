@@ -77,12 +77,14 @@ def schedule_actions(at: At, task: UserTaskRun, hook: UTActionTrigger.UTHook) ->
             delay = evaluate(action.delay_seconds, Scope(at.run, at.thread))
             if kind(delay) != INT:
                 raise EvaluationError("the delay of an action must be an INT")
+            if at.waited_ms and delay.int * 1000 <= at.waited_ms:
+                continue  # It was due for the form that this one replaces.
             subject = UserTaskAction(node_run_id=at.node_run.id, action=number, epoch=task.epoch)
             if version.INCARNATIONS.is_active(at.run.context.txn):
                 subject.user_task_guid = task.id.user_task_guid
             timer = Timer(user_task_action=subject, subject_created_ms=milliseconds(task.scheduled_time))
             owner = user_task_run_key(at.run.context.tenant, task.id) + keys.number(number) + keys.number(task.epoch)
-            timers.start(at.run.context, at.run.now_ms + delay.int * 1000, owner, timer)
+            timers.start(at.run.context, at.run.now_ms - at.waited_ms + delay.int * 1000, owner, timer)
 
 
 def assign(at: At, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:

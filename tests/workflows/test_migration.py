@@ -1,9 +1,12 @@
 """Runs of workflow functions that migrate to a new version."""
 
+from contextlib import suppress
 from dataclasses import dataclass, field, make_dataclass
-from datetime import timedelta
+from datetime import date, timedelta
+from decimal import Decimal
 from enum import Enum
 from typing import NamedTuple
+from uuid import UUID
 
 import pytest
 
@@ -14,10 +17,25 @@ from konik.api.pb.metadata_requests_pb2 import (
     MigrateWfSpecRequest,
     PutWorkflowMigrationPlanRequest,
 )
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk import Event, Failure, Workflow, ask, parallel, sleep, task, timeout, to_value, undo, workflow
+from konik.sdk import (
+    Event,
+    Failure,
+    Workflow,
+    ask,
+    parallel,
+    reminder,
+    sleep,
+    task,
+    timeout,
+    to_value,
+    undo,
+    wait_until,
+    workflow,
+)
 from konik.testing import Cluster
 from konik.testing.engine import Refused
 
@@ -260,6 +278,147 @@ def test_new_variables_take_their_defaults_or_given_values():
     upgrade.migrate("sleep", name="Ada")
     upgrade.cluster.skip(HOUR)
     assert upgrade.run.result == "hello Ada"
+
+
+Plan = Enum("Plan", "BASIC GOLD")
+
+
+@pytest.mark.parametrize(
+    ("kind", "value"),
+    [
+        (Decimal, Decimal("9.90")),
+        (date, date(2030, 1, 2)),
+        (timedelta, HOUR),
+        (UUID, UUID(int=7)),
+        (Plan, Plan.GOLD),
+        (Approval, Approval(True)),
+        (set[int], {3}),
+        (dict[int, Decimal], {1: Decimal("0.10")}),
+    ],
+)
+def test_a_given_value_gets_the_type_of_its_new_variable(kind, value):
+    @task
+    def fetch() -> kind: ...
+
+    def new() -> str:
+        given = fetch()
+        sleep(HOUR)
+        return repr(given)
+
+    upgrade = Upgrade(waiting, new)
+    upgrade.migrate("sleep", given=value)
+    upgrade.cluster.skip(HOUR)
+    assert upgrade.run.result == repr(value)
+
+
+def test_a_given_value_without_a_known_type_gets_that_of_the_value_that_it_replaces():
+    def pricing(label):
+        def order() -> str:
+            prices = {}
+            prices[1] = [Decimal(5), None]
+            sleep(HOUR)
+            return f"{label} {prices}"
+
+        return order
+
+    upgrade = Upgrade(pricing("old"), pricing("new"))
+    upgrade.migrate("sleep", prices={2: [Decimal("9.90")]})
+    upgrade.cluster.skip(HOUR)
+    assert upgrade.run.result == "new {2: [Decimal('9.90')]}"
+
+
+def test_a_given_value_that_does_not_fit_its_variable_is_refused():
+    def new() -> Decimal:
+        price = Decimal(5)
+        sleep(HOUR)
+        return price
+
+    with pytest.raises(Refused, match="the value for price does not fit"):
+        Upgrade(waiting, new).migrate("sleep", price="cheap")
+
+
+def timed(step, suffix, label):
+    def order() -> str:
+        text = "a"
+        with suppress(TimeoutError):
+            if step == "sleep":
+                sleep(len(text) * HOUR)
+            elif step == "paid":
+                paid.wait(text + suffix, timeout=HOUR)
+            elif step == "wait-until":
+                wait_until(lambda: text == suffix, timeout=HOUR)
+            else:
+                ask(Approval, group=text + suffix, deadline=HOUR)
+        return f"{label} {text}"
+
+    return order
+
+
+@pytest.mark.parametrize("step", ["sleep", "paid", "wait-until", "approval"])
+@pytest.mark.parametrize(("suffix", "values"), [("!", {}), ("?", {"text": "b"})])
+def test_a_wait_that_starts_again_keeps_an_unchanged_timer(step, suffix, values):
+    upgrade = Upgrade(timed(step, "?", "old"), timed(step, suffix, "new"))
+    upgrade.cluster.skip(HOUR / 2)
+    upgrade.migrate(step, **values)
+    upgrade.cluster.skip(0.4 * HOUR)
+    assert upgrade.has_migrated and upgrade.run.status == "RUNNING"
+    upgrade.cluster.skip(0.1 * HOUR)
+    assert upgrade.run.result == "new " + values.get("text", "a")
+
+
+def test_a_form_that_starts_again_sends_each_reminder_once_and_on_time():
+    def asking(group):
+        def order() -> None:
+            ask(Approval, group=group, reminders=[reminder(HOUR, note, "first"), reminder(3 * HOUR, note, "second")])
+
+        return order
+
+    upgrade = Upgrade(asking("sales"), asking("finance"))
+    upgrade.cluster.skip(2 * HOUR)
+    upgrade.migrate("approval")
+    upgrade.cluster.skip(HOUR)
+    assert upgrade.cluster.calls == [("note", "first"), ("note", "second")]
+    upgrade.cluster.skip(5 * HOUR)
+    assert len(upgrade.cluster.calls) == 2
+
+
+def test_a_wait_that_does_not_read_a_given_value_continues():
+    def new() -> str:
+        name = note("skipped")
+        sleep(HOUR)
+        return name
+
+    upgrade = Upgrade(waiting, new)
+    upgrade.migrate("sleep", name="Ada")
+    assert upgrade.has_migrated and upgrade.wf_run.thread_runs[0].current_node_position == 1
+
+
+def test_a_wait_does_not_keep_a_time_limit_that_was_removed():
+    def old() -> int:
+        with timeout(3 * HOUR), timeout(HOUR):
+            return paid.wait("key")
+
+    def new() -> int:
+        with timeout(3 * HOUR):
+            return paid.wait("key")
+
+    upgrade = Upgrade(old, new)
+    upgrade.migrate("paid")
+    upgrade.cluster.skip(2 * HOUR)
+    upgrade.pay(5)
+    assert upgrade.has_migrated and upgrade.run.result == 5
+
+
+def test_a_run_whose_wait_has_continued_in_the_new_version_can_be_deleted():
+    def new() -> str:
+        sleep(HOUR)
+        return "new"
+
+    upgrade = Upgrade(waiting, new)
+    upgrade.migrate("sleep")
+    upgrade.cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=upgrade.run.id))
+    with pytest.raises(Refused, match="NOT_FOUND"):
+        assert upgrade.wf_run
 
 
 def holding(kind):

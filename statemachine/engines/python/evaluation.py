@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import LogLine, NodeRun
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python import mirror, wakeups
 from konik.statemachine.engines.python.host import RunHost
 from konik.statemachine.plan.compiled import NodePlan
@@ -96,7 +96,8 @@ class Evaluator:
     def assign(self, name: str, value: VariableValue) -> None:
         """Binds a name to a value that is known to decode within one budget of fuel."""
         self.refill()
-        self._session.assign(self._thread, name, value)
+        is_typed = version.FAITHFUL_HANDOVER.is_active(self._run.context.txn)
+        self._session.assign(self._thread, name, value, is_typed=is_typed)
 
     def rename(self, names: Iterable[str], kept: Mapping[str, str]) -> None:
         self._session.rename(self._thread, names, kept)

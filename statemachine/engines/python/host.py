@@ -61,6 +61,9 @@ class ReadOnlyHost:
 class RunHost(ReadOnlyHost):
     """The host of the programs that one step runs."""
 
+    waited_ms = 0
+    """See `At.waited_ms`. The wait's arguments are computed as of its original start."""
+
     def __init__(self, run: Run) -> None:
         super().__init__(run.context, run.prefix)
         self._run = run
@@ -105,6 +108,9 @@ class RunHost(ReadOnlyHost):
 
     def index(self, thread: int) -> int:
         return self._run.thread(thread).group_index
+
+    def now_ms(self) -> int:
+        return self._reader.now_ms - self.waited_ms
 
     def run_id(self) -> str:
         return keys.wf_run_text(self._run.wf_run.id)

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import HALTED
-from konik.api.pb.node_run_pb2 import LogLine, Repair
+from konik.api.pb.node_run_pb2 import LogLine, NodeRun, Repair
 from konik.api.pb.user_task_pb2 import DONE
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -28,7 +28,8 @@ from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import indexed_inputs, repairs, user_tasks, variables
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run, destination
-from konik.statemachine.storage.tables import VARIABLES, variable_part, wf_spec_key
+from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.tables import NODE_RUNS, VARIABLES, node_run_part, variable_part, wf_spec_key
 
 
 class Target(NamedTuple):
@@ -36,6 +37,8 @@ class Target(NamedTuple):
 
     node: NodePlan
     carryover: Carryover
+    waited_ms: int = 0
+    """See `At.waited_ms`."""
 
 
 def check(run: Run) -> None:
@@ -87,7 +90,8 @@ def _has_interrupts(run: Run) -> bool:
 def leave_wait(at: At) -> Target | None:
     """Migrates a run that stands at a wait. Returns the step to start, or None if the thread stays at its NodeRun.
 
-    A wait that is the same in both versions continues, with its timer or form. Otherwise it is given up.
+    A wait that is the same in both versions continues, with its timer or form. Otherwise it is given up, and the new
+    wait takes over its start if the timer is unchanged.
     """
     run, node_run = at.run, at.node_run
     if at.plan.kind not in WAITS or node_run.failures or node_run.HasField("cancellation"):
@@ -96,24 +100,46 @@ def leave_wait(at: At) -> Target | None:
         if run.migration is None:
             run.save_node_run(node_run)
         return None
-    can_restart = target.carryover.can_restart and not _is_answered(at)
-    if target.carryover.is_same_step and not (can_restart and _given(run)):
-        change_version(run, target.carryover)
-        node_run.wf_spec_id.CopyFrom(run.wf_run.wf_spec_id)
-        node_run.thread_spec_name, node_run.node_name = at.thread.thread_spec_name, target.node.name
-        run.save_node_run(node_run)
+    found, is_faithful = target.carryover, version.FAITHFUL_HANDOVER.is_active(run.context.txn)
+    can_restart = found.can_restart and not is_answered(at)
+    reads_given = any(name in found.arguments or not is_faithful for name in _given(run))
+    if found.is_same_step and (found.has_same_deadline or not is_faithful) and not (can_restart and reads_given):
+        change_version(run, found)
+        relabel(run, node_run, at.thread.thread_spec_name, target.node.name)
         return None
     if not can_restart:
         return None
+    waited_ms = give_up(at)
+    change_version(run, found)
+    return target._replace(waited_ms=waited_ms) if found.has_same_timer and is_faithful else target
+
+
+def give_up(at: At) -> int:
+    """Ends a wait that the new version replaces. Returns for how many milliseconds it has lasted."""
     STEPS[at.plan.kind].cancel(at)
     node_runs.end(at, HALTED)
-    change_version(run, target.carryover)
-    return target
+    return at.run.now_ms - milliseconds(at.node_run.arrival_time)
+
+
+def relabel(run: Run, node_run: NodeRun, thread_spec: str, node: str) -> None:
+    """Makes an unfinished NodeRun that of a node in the run's new version."""
+    if version.FAITHFUL_HANDOVER.is_active(run.context.txn):
+        id = node_run.id
+        run.context.remove(NODE_RUNS, run.prefix + node_run_part(id.thread_run_number, id.position))
+        run.context.flush()  # Each version counts its NodeRuns, as they are created and deleted.
+    node_run.wf_spec_id.CopyFrom(run.wf_run.wf_spec_id)
+    node_run.thread_spec_name, node_run.node_name = thread_spec, node
+    run.save_node_run(node_run)
 
 
 def change_version(run: Run, found: Carryover) -> None:
-    """Switches the run and its values to the new version. No evaluator may be open."""
-    given, new, main = _given(run), _new_version(run), run.threads[0]
+    """Switches the run to the destination of its plan. No evaluator may be open."""
+    switch(run, _new_version(run), found, _given(run))
+
+
+def switch(run: Run, new: Plan, found: Carryover, given: Mapping[str, VariableValue]) -> None:
+    """Switches thread 0 and its values to the new version. No evaluator may be open."""
+    main = run.threads[0]
     with evaluator(run, 0) as programs:
         programs.rename(run.plan.entrypoint.spec.temporaries, found.temporaries)
     repairs.record(run, run.node_run(main), Repair(kind=Repair.MIGRATION, wf_spec_id=new.spec.id))
@@ -124,19 +150,19 @@ def change_version(run: Run, found: Carryover) -> None:
     run.follow(None)
     run.changed_versions()
     run.save()
-    _move_variables(run)
+    move_variables(run, main)
     indexed_inputs.update(run)
     with evaluator(run, 0) as programs:
         for name, value in (*given.items(), *((stack, VariableValue(json_arr="[]")) for stack in found.new_stacks)):
             programs.assign(name, value)
 
 
-def _move_variables(run: Run) -> None:
+def move_variables(run: Run, thread: ThreadRun) -> None:
     """A Variable names the version whose classes render it and whose indexes list it."""
     context = run.context
-    variables.create_missing(run, run.threads[0])
-    for name in run.plan.entrypoint.variables:
-        variable = context.load(VARIABLES, key := run.prefix + variable_part(0, name))
+    variables.create_missing(run, thread)
+    for name in run.thread_plan(thread).variables:
+        variable = context.load(VARIABLES, key := run.prefix + variable_part(thread.number, name))
         if variable is not None and variable.wf_spec_id != run.wf_run.wf_spec_id:
             context.remove(VARIABLES, key)
             context.flush()
@@ -144,7 +170,7 @@ def _move_variables(run: Run) -> None:
             context.save(VARIABLES, key, variable)
 
 
-def _is_answered(at: At) -> bool:
+def is_answered(at: At) -> bool:
     """A paused run can stand at a form that has its answer, which must not be lost."""
     if at.plan.kind != "user_task":
         return False
@@ -182,12 +208,18 @@ def _carryover(run: Run, source: str) -> Carryover:
 
 
 def _check_inputs(run: Run, names: list[str]) -> None:
+    if (problem := misread_input(run, _new_version(run), names)) is not None:
+        raise failed_precondition(f"{problem}; pass it in migration_vars_by_thread")
+
+
+def misread_input(run: Run, new: Plan, names: list[str]) -> str | None:
     """The new version's type would decode an input that is still unread, and its code relies on that type."""
-    module, host = _new_version(run).programs.module, ReadOnlyHost(run.context, run.prefix)
+    module, host = new.programs.module, ReadOnlyHost(run.context, run.prefix)
     before, after = Session(run.plan.programs.module, host), Session(module, host)
     for name in names:
         if (problem := _input_problem(before, after, name, module.definitions.classes)) is not None:
-            raise failed_precondition(f"the input {name} {problem}; pass it in migration_vars_by_thread")
+            return f"the input {name} {problem}"
+    return None
 
 
 def _input_problem(before: Session, after: Session, name: str, classes: Classes) -> str | None:
@@ -213,7 +245,7 @@ def _check_values(run: Run, has_record_keys: bool = False) -> None:
     session = Session(module, ReadOnlyHost(run.context, run.prefix))
     for name, value in _given(run).items():
         try:
-            session.assign(0, name, value)
+            session.assign(0, name, value, is_typed=version.FAITHFUL_HANDOVER.is_active(run.context.txn))
         except ProgramFailed as error:
             raise invalid(f"the value for {name} does not fit: {error.failure.text}") from None
     changed = class_changes.rehashed(run.plan.programs.module.definitions.classes, module.definitions.classes)

@@ -113,7 +113,7 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
         return []
     if run.migration is not None:
         if (target := migration.leave_wait(at)) is not None:
-            transitions.arrive(run, thread, target.node, preamble=target.carryover.preamble)
+            transitions.arrive(run, thread, target.node, preamble=target.carryover.preamble, waited_ms=target.waited_ms)
         at, turn = node_type.current_node(run, thread), at.turn
         at.turn = turn
     while True:

@@ -18,6 +18,7 @@ from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.starts import new_node_run
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.encoding import set_timestamp
 
 
 def leave(at: At, output: VariableValue | None) -> None:
@@ -185,10 +186,17 @@ def arrive(
     node: NodePlan,
     start: Callable[[At], None] | None = None,
     preamble: Preamble | None = None,
+    waited_ms: int = 0,
 ) -> None:
-    """Starts a step at a new NodeRun, or fails it. `start` replaces the usual way to start it."""
+    """Starts a step at a new NodeRun, or fails it. `start` replaces the usual way to start it.
+
+    A wait that replaces one of an earlier version begins `waited_ms` ago. No evaluator may then be open.
+    """
     at = _enter(run, thread, node)
     with evaluator(run, thread.number) as programs:
+        if waited_ms:
+            at.waited_ms = programs.host.waited_ms = waited_ms
+            set_timestamp(at.node_run.arrival_time, run.now_ms - waited_ms)
         try:
             if preamble is not None:
                 programs.run_preamble(preamble)

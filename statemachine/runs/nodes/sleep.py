@@ -20,7 +20,7 @@ from konik.statemachine.values.value import is_null
 
 
 def _arrive(at: At) -> None:
-    _schedule(at, _maturation_ms(at, at.run.now_ms))
+    _schedule(at, _maturation_ms(at, at.run.now_ms - at.waited_ms))
 
 
 def _maturation_ms(at: At, now_ms: int) -> int:
