@@ -33,4 +33,18 @@ MUTANTS = (
         "return None if True or class_changes.means_the_same",
         "workflows/test_migration.py::test_a_run_stays_if_the_new_version_would_misread_an_input_that_it_has_not_read",
     ),
+    Mutant(
+        "a migration gives a value the type of its variable",
+        "konik.statemachine.programs.variable_types",
+        "return definitions.codec.link(described)",
+        "return definitions.any_type",
+        "workflows/test_migration.py::test_a_given_value_gets_the_type_of_its_new_variable",
+    ),
+    Mutant(
+        "a wait that a handover replaces keeps its start",
+        "konik.statemachine.engines.python.migration",
+        "return at.run.now_ms - milliseconds(at.node_run.arrival_time)",
+        "return 0",
+        "workflows/test_handover.py::test_a_timer_keeps_its_start_even_if_it_changes",
+    ),
 )
