@@ -376,6 +376,9 @@ RUNS_LISTED_MAX = 100
 STEPS_SUMMARISED_MAX = 3
 """Current steps in the summary of a WfRun."""
 
+INPUTS_SUMMARISED_MAX = 2
+"""Identifying inputs in the summary of a WfRun."""
+
 TASK_RUNS_TIMED_MAX = 200
 """The number of recent TaskRuns from which a TaskDef's timings are computed."""
 
@@ -427,6 +430,9 @@ SCHEDULE_SKIPPED_PER_BATCH = 100
 
 SCHEDULE_RECENT_MAX = 20
 """Firings that a schedule lists."""
+
+SCHEDULE_FAILURES_MAX = 10
+"""Failed runs that a schedule lists apart from its latest firings."""
 
 SCHEDULE_RUNNING_MAX = 100
 """Unfinished runs that a schedule tracks. Only one that allows overlap can have more."""

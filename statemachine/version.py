@@ -126,6 +126,10 @@ MIGRATED_INPUTS: Final = Change(3)
 """A run does not migrate to a version that would misread one of its inputs, or whose type it does not fit."""
 FAITHFUL_HANDOVER: Final = Change(3)
 """A migration plan gives a value the type of its variable, and a wait keeps its start if its timer is unchanged."""
+SCHEDULE_FAILURES: Final = Change(3)
+"""A schedule counts its runs that end with ERROR, and lists the latest of them."""
+NAMED_TIMEOUTS: Final = Change(3)
+"""Lists and incidents call the timeout of a `timeout` block a TimeoutError, and not by its internal class."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

@@ -55,6 +55,14 @@ class CurrentStep(_message.Message):
     failure: str
     def __init__(self, step: _Optional[_Union[Step, _Mapping]] = ..., retried_error: _Optional[str] = ..., failure: _Optional[str] = ...) -> None: ...
 
+class IdentifyingInput(_message.Message):
+    __slots__ = ("path", "text")
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    path: str
+    text: str
+    def __init__(self, path: _Optional[str] = ..., text: _Optional[str] = ...) -> None: ...
+
 class CountStepsRequest(_message.Message):
     __slots__ = ("bookmark", "wf_spec_id")
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
@@ -90,7 +98,7 @@ class StepCountList(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[StepCount, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., wf_runs: _Optional[int] = ...) -> None: ...
 
 class Incident(_message.Message):
-    __slots__ = ("id", "wf_spec_name", "state", "step", "pattern", "wf_runs", "rescuable", "first_time", "latest")
+    __slots__ = ("id", "wf_spec_name", "state", "step", "pattern", "wf_runs", "rescuable", "first_time", "latest", "is_business_error")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         FAILED: _ClassVar[Incident.State]
@@ -108,6 +116,7 @@ class Incident(_message.Message):
     RESCUABLE_FIELD_NUMBER: _ClassVar[int]
     FIRST_TIME_FIELD_NUMBER: _ClassVar[int]
     LATEST_FIELD_NUMBER: _ClassVar[int]
+    IS_BUSINESS_ERROR_FIELD_NUMBER: _ClassVar[int]
     id: str
     wf_spec_name: str
     state: Incident.State
@@ -117,19 +126,22 @@ class Incident(_message.Message):
     rescuable: int
     first_time: _timestamp_pb2.Timestamp
     latest: IncidentRun
-    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., state: _Optional[_Union[Incident.State, str]] = ..., step: _Optional[_Union[Step, _Mapping]] = ..., pattern: _Optional[str] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest: _Optional[_Union[IncidentRun, _Mapping]] = ...) -> None: ...
+    is_business_error: bool
+    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., state: _Optional[_Union[Incident.State, str]] = ..., step: _Optional[_Union[Step, _Mapping]] = ..., pattern: _Optional[str] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest: _Optional[_Union[IncidentRun, _Mapping]] = ..., is_business_error: bool = ...) -> None: ...
 
 class IncidentRun(_message.Message):
-    __slots__ = ("wf_run_id", "time", "error", "rescuable")
+    __slots__ = ("wf_run_id", "time", "error", "rescuable", "inputs")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     RESCUABLE_FIELD_NUMBER: _ClassVar[int]
+    INPUTS_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     time: _timestamp_pb2.Timestamp
     error: str
     rescuable: bool
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[str] = ..., rescuable: bool = ...) -> None: ...
+    inputs: _containers.RepeatedCompositeFieldContainer[IdentifyingInput]
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[str] = ..., rescuable: bool = ..., inputs: _Optional[_Iterable[_Union[IdentifyingInput, _Mapping]]] = ...) -> None: ...
 
 class ListIncidentsRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "wf_spec_name")

@@ -17,7 +17,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class RunSummary(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps")
+    __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps", "inputs", "failure_name")
     ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -25,6 +25,8 @@ class RunSummary(_message.Message):
     END_TIME_FIELD_NUMBER: _ClassVar[int]
     ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
+    INPUTS_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_NAME_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     wf_spec_id: _ids_pb2.WfSpecId
     status: _enums_pb2.LHStatus
@@ -32,7 +34,9 @@ class RunSummary(_message.Message):
     end_time: _timestamp_pb2.Timestamp
     error_message: str
     steps: _containers.RepeatedCompositeFieldContainer[_incidents_pb2.CurrentStep]
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error_message: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[_incidents_pb2.CurrentStep, _Mapping]]] = ...) -> None: ...
+    inputs: _containers.RepeatedCompositeFieldContainer[_incidents_pb2.IdentifyingInput]
+    failure_name: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error_message: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[_incidents_pb2.CurrentStep, _Mapping]]] = ..., inputs: _Optional[_Iterable[_Union[_incidents_pb2.IdentifyingInput, _Mapping]]] = ..., failure_name: _Optional[str] = ...) -> None: ...
 
 class RunList(_message.Message):
     __slots__ = ("results", "bookmark")
@@ -77,16 +81,18 @@ class CountRecentRunsRequest(_message.Message):
 class RecentRuns(_message.Message):
     __slots__ = ("minutes",)
     class Minute(_message.Message):
-        __slots__ = ("start", "started", "completed", "failed")
+        __slots__ = ("start", "started", "completed", "failed", "exceptions")
         START_FIELD_NUMBER: _ClassVar[int]
         STARTED_FIELD_NUMBER: _ClassVar[int]
         COMPLETED_FIELD_NUMBER: _ClassVar[int]
         FAILED_FIELD_NUMBER: _ClassVar[int]
+        EXCEPTIONS_FIELD_NUMBER: _ClassVar[int]
         start: _timestamp_pb2.Timestamp
         started: int
         completed: int
         failed: int
-        def __init__(self, start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ...) -> None: ...
+        exceptions: int
+        def __init__(self, start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., exceptions: _Optional[int] = ...) -> None: ...
     MINUTES_FIELD_NUMBER: _ClassVar[int]
     minutes: _containers.RepeatedCompositeFieldContainer[RecentRuns.Minute]
     def __init__(self, minutes: _Optional[_Iterable[_Union[RecentRuns.Minute, _Mapping]]] = ...) -> None: ...

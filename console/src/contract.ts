@@ -552,6 +552,11 @@ export interface HandlingFailureHaltReason {
   handlerThreadId?: number;
 }
 
+export interface IdentifyingInput {
+  path?: string;
+  text?: string;
+}
+
 export interface InactiveThreadRun {
   threadRun?: ThreadRun;
   archived?: ArchivedThreadRunInfo;
@@ -574,6 +579,7 @@ export interface Incident {
   rescuable?: string;
   firstTime?: string;
   latest?: IncidentRun;
+  isBusinessError?: boolean;
 }
 
 export interface IncidentList {
@@ -603,6 +609,7 @@ export interface IncidentRun {
   time?: string;
   error?: string;
   rescuable?: boolean;
+  inputs?: IdentifyingInput[];
 }
 
 export interface IncidentRunList {
@@ -1247,6 +1254,7 @@ export interface RecentRuns_Minute {
   started?: number;
   completed?: number;
   failed?: number;
+  exceptions?: number;
 }
 
 export interface RefreshTimeZoneRequest {
@@ -1351,6 +1359,8 @@ export interface RunSummary {
   endTime?: string;
   errorMessage?: string;
   steps?: CurrentStep[];
+  inputs?: IdentifyingInput[];
+  failureName?: string;
 }
 
 export interface RunWfRequest {
@@ -1401,6 +1411,8 @@ export interface ScheduleState {
   queued?: string[];
   backfill?: string[];
   backfillTotal?: number;
+  failed?: string;
+  failures?: Firing[];
 }
 
 export interface ScheduleWfRequest {

@@ -11,6 +11,7 @@ from konik.sdk.cli.values import shown
 from konik.sdk.client import time_zones
 from konik.sdk.client.schedules import Firing, ScheduleStatus, status_of
 from konik.sdk.errors import WorkflowError
+from konik.sdk.ids import wf_run_id_text
 
 _SKIPPED = {
     "skipped_overlap": "skipped: an earlier run had not finished",
@@ -54,6 +55,9 @@ def details(schedule: ScheduledWfRun) -> Group:
     }
     if schedule.HasField("state"):
         facts |= {"started": str(status.started), "skipped": skipped, "failed to start": str(status.failed_to_start)}
+    if schedule.state.failed:
+        latest = ", ".join(wf_run_id_text(each.wf_run_id) for each in reversed(schedule.state.failures))
+        facts |= {"failed runs": str(schedule.state.failed), "latest failed": latest}
     grid = Table.grid(Column(style="bold"), Column(overflow="fold"), padding=(0, 2))
     for name, text in facts.items():
         if text:

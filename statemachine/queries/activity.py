@@ -55,6 +55,7 @@ def by_minute(parts: Iterable[RecentRuns.Minute]) -> RecentRuns:
         minute.started += part.started
         minute.completed += part.completed
         minute.failed += part.failed
+        minute.exceptions += part.exceptions
     return RecentRuns(minutes=[minute for _, minute in sorted(minutes.items())])
 
 
@@ -65,6 +66,7 @@ def _minute(window: MetricWindow) -> RecentRuns.Minute:
         started=counted.started.count,
         completed=counted.running_to_completed.count,
         failed=counted.running_to_error.count + counted.running_to_exception.count,
+        exceptions=counted.running_to_exception.count,
     )
 
 

@@ -1,6 +1,8 @@
 """Reading incidents and their WfRuns."""
 
+from konik.api.pb.enums_pb2 import EXCEPTION
 from konik.api.pb.incidents_pb2 import (
+    Incident,
     IncidentList,
     IncidentRun,
     IncidentRunList,
@@ -14,9 +16,10 @@ from konik.statemachine.limits import PAGE_LOOKUPS_MIN
 from konik.statemachine.queries.shared.pagination import everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import Code, Rejection, invalid
+from konik.statemachine.runs import indexed_inputs
 from konik.statemachine.runs.incidents import backfill, records
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import INCIDENTS
+from konik.statemachine.storage.tables import INCIDENTS, WF_RUNS, wf_run_key
 
 
 @query("ListIncidents", ListIncidentsRequest, (ACL_WORKFLOW, READ), "wf_spec_name")
@@ -32,6 +35,7 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
         _, last = next(reader.scan_back(prefix, keys.after(prefix)))
         incident.first_time.CopyFrom(IncidentRun.FromString(first).time)
         incident.latest.ParseFromString(last)
+        incident.is_business_error = _is_business_error(reader, incident)
         return incident.SerializeToString()
 
     wanted = everything(records.incidents_prefix(reader.tenant, request.wf_spec_name))
@@ -39,10 +43,26 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
     return fill(reader, request, page, wanted, pick=pick, at_least=PAGE_LOOKUPS_MIN)
 
 
+def _is_business_error(reader: Reader, incident: Incident) -> bool:
+    """The WfRuns of an incident have the same error, so the latest one stands for all."""
+    has_one_error = incident.pattern != records.OTHER_ERRORS
+    if incident.state != Incident.FAILED or incident.step.is_failed_compensation or not has_one_error:
+        return False
+    latest = reader.load(WF_RUNS, wf_run_key(reader.tenant, incident.latest.wf_run_id))
+    return latest is not None and latest.status == EXCEPTION
+
+
 @query("ListIncidentRuns", ListIncidentRunsRequest, (ACL_WORKFLOW, READ), "wf_spec_name")
 def list_incident_runs(reader: Reader, request: ListIncidentRunsRequest) -> IncidentRunList:
     """An incident that no longer exists has no WfRuns. Raises INVALID_ARGUMENT without the name or the id."""
     if not request.wf_spec_name or not request.id:
         raise invalid("an incident is identified by wf_spec_name and id; pass both")
+
+    def pick(raw: bytes) -> bytes:
+        member = IncidentRun.FromString(raw)
+        if (wf_run := reader.load(WF_RUNS, wf_run_key(reader.tenant, member.wf_run_id))) is not None:
+            member.inputs.extend(indexed_inputs.identifying(reader, wf_run))
+        return member.SerializeToString()
+
     prefix = records.wf_runs_prefix(reader.tenant, request.wf_spec_name, request.id)
-    return fill(reader, request, IncidentRunList(), everything(prefix))
+    return fill(reader, request, IncidentRunList(), everything(prefix), pick=pick, at_least=PAGE_LOOKUPS_MIN)

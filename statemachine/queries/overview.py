@@ -29,6 +29,7 @@ from konik.statemachine.queries.steps import current_steps
 from konik.statemachine.queries.wf_runs import find
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
+from konik.statemachine.runs import indexed_inputs
 from konik.statemachine.security import access
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -58,6 +59,8 @@ def list_runs(reader: Reader, request: SearchWfRunRequest) -> RunList:
         if wf_run.thread_runs and wf_run.thread_runs[0].HasField("error_message"):
             run.error_message = wf_run.thread_runs[0].error_message
         run.steps.extend(current_steps(reader, wf_run))
+        run.inputs.extend(indexed_inputs.identifying(reader, wf_run))
+        run.failure_name = wf_run.failure.failure_name
         return run
 
     return find(reader, request, RunList(), summary)

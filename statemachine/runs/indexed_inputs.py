@@ -4,10 +4,14 @@ They are stored once, when the run starts, and apart from its Variables. Later s
 is found by what it was started with, even if it changes its parameters.
 """
 
+from konik.api.pb.incidents_pb2 import IdentifyingInput
 from konik.api.pb.internal_pb2 import RunInputs
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.statemachine.context import Reader
+from konik.statemachine.limits import INDEX_TEXT_CHARACTERS_MAX, INPUTS_SUMMARISED_MAX
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import RUN_INPUTS, VARIABLES, variable_part
+from konik.statemachine.storage.tables import RUN_INPUTS, VARIABLES, variable_part, wf_spec_key
 from konik.statemachine.values.text import input_texts
 from konik.statemachine.values.text.input_texts import variable_of
 
@@ -35,3 +39,18 @@ def update(run: Run) -> None:
         context.save(RUN_INPUTS, key, record)
     elif stored is not None:
         context.remove(RUN_INPUTS, key)
+
+
+def identifying(reader: Reader, wf_run: WfRun) -> list[IdentifyingInput]:
+    """Returns the first indexed inputs, in the order of their declaration."""
+    stored = reader.load(RUN_INPUTS, keys.wf_run(reader.tenant, wf_run.id) + keys.PART_INPUTS)
+    plan = None if stored is None else reader.plan(wf_spec_key(reader.tenant, wf_run.wf_spec_id))
+    if stored is None or plan is None:
+        return []
+    texts = {each.path: each.text for each in stored.inputs}
+    paths = [field.path for field in plan.spec.input_index.fields if texts.get(field.path)]
+    return [IdentifyingInput(path=path, text=_without_digest(texts[path])) for path in paths[:INPUTS_SUMMARISED_MAX]]
+
+
+def _without_digest(text: str) -> str:
+    return text if len(text) <= INDEX_TEXT_CHARACTERS_MAX else text[: INDEX_TEXT_CHARACTERS_MAX - 1] + "…"

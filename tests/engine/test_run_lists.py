@@ -1,6 +1,7 @@
 """What a list of runs needs: current steps, ids by prefix, and no child runs."""
 
 from datetime import timedelta
+from typing import Annotated
 
 import pytest
 
@@ -8,7 +9,7 @@ from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION
 from konik.api.pb.overview_pb2 import CountRecentRunsRequest, ListTaskQueuesRequest, RecentRuns, RunList, TaskQueueList
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
-from konik.sdk import Event, parallel, sleep, task, to_value, workflow
+from konik.sdk import Event, Var, parallel, sleep, task, to_value, workflow
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Refused
@@ -118,6 +119,30 @@ def test_the_last_hour_includes_the_current_minute_and_every_version():
     assert counted("") == [(1, 1, 0), (3, 2, 1)]
     cluster.skip(timedelta(minutes=56))
     assert (counted("part"), counted("")) == ([(2, 1, 1)], [(3, 2, 1)])
+
+
+@workflow
+def greet(name: str, pin: Annotated[str, Var(masked=True)], city: str, country: str) -> None:
+    sleep(timedelta(days=1))
+
+
+def test_a_summary_has_the_first_identifying_inputs_that_are_not_masked():
+    cluster = Cluster(greet)
+    start(cluster, "short", greet, "Zoe", "1234", "Oslo", "Norway")
+    start(cluster, "long", greet, "", "1234", "x" * 100, "Norway")
+    assert {id: [(each.path, each.text) for each in run.inputs] for id, run in listed(cluster).items()} == {
+        "short": [("name", "Zoe"), ("city", "Oslo")],
+        "long": [("city", "x" * 63 + "…"), ("country", "Norway")],
+    }
+
+
+def test_an_abort_is_told_from_an_error():
+    cluster = Cluster(part)
+    cluster.start(part, 3)
+    cluster.abort(cluster.start(part, 1))
+    assert {run.failure_name for run in listed(cluster).values()} == {"VAR_ERROR", "aborted"}
+    (minute,) = cluster.engine.get("CountRecentRuns", CountRecentRunsRequest(), RecentRuns).minutes
+    assert (minute.failed, minute.exceptions) == (2, 1)
 
 
 def test_each_task_is_listed_with_its_queue_and_its_workers():

@@ -6,11 +6,22 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.ids_pb2 import ScheduledWfRunId, WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, ScheduleWfRequest
-from konik.sdk import SCHEDULED_TIME, RunFailed, ValueConversionError, Var, WorkflowError, sleep, to_value, workflow
+from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
+from konik.sdk import (
+    SCHEDULED_TIME,
+    RunFailed,
+    ValueConversionError,
+    Var,
+    WorkflowError,
+    sleep,
+    task,
+    to_value,
+    workflow,
+)
 from konik.statemachine import limits
 from konik.testing import Cluster
 from konik.testing.engine import Refused
@@ -396,3 +407,30 @@ def test_the_id_of_another_workflows_schedule_is_refused(cluster):
     with pytest.raises(Refused, match="schedule it starts the workflow report; choose another id"):
         cluster.start(slow.every(HOURLY, id="it"), 5)
     assert schedule.trigger().result == "north"
+
+
+@task
+def upload() -> None:
+    raise ConnectionError
+
+
+@workflow
+def export() -> None:
+    upload()
+
+
+def test_a_schedule_counts_each_failed_run_once_and_lists_the_latest_until_they_succeed():
+    def failures():
+        state = cluster.engine.get("GetScheduledWfRun", ScheduledWfRunId(id="hourly"), ScheduledWfRun).state
+        return state.failed, clock(each.time.ToDatetime() for each in state.failures)
+
+    cluster = Cluster(export, now=START)
+    cluster.start(export.every(HOURLY, id="hourly"))
+    cluster.skip(12 * HOUR)
+    latest = " ".join(f"{hour:02}:00" for hour in range(3, 13))
+    assert failures() == (12, latest)
+    cluster.rescue_incident(cluster.incidents()[0])
+    assert failures() == (12, latest)
+    cluster.replace(upload, lambda: None)
+    cluster.rescue_incident(cluster.incidents()[0])
+    assert failures() == (12, "")

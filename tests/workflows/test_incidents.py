@@ -5,6 +5,7 @@ from typing import Annotated
 
 import pytest
 
+from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, PutPrincipalRequest
 from konik.sdk import Event, Failure, StepCount, TaskFailed, Var, WorkflowError, parallel, sleep, task, undo, workflow
@@ -120,6 +121,14 @@ def test_a_run_that_fails_again_is_rescued_once():
     assert len(cluster.calls) == 50
     (after,) = cluster.incidents()
     assert (after.id, after.runs) == (before.id, 25) and after.first_time > before.latest_time
+
+
+def test_an_incident_of_business_errors_says_so():
+    cluster = Cluster(buy)
+    for order in (1, -7):
+        cluster.start(buy, order)
+    found = cluster.engine.get("ListIncidents", ListIncidentsRequest(), IncidentList).results
+    assert [each.pattern for each in found if each.is_business_error] == ["declined: card # has expired"]
 
 
 def test_a_rescue_can_skip_the_step():

@@ -174,6 +174,8 @@ def _on_report(context: Context, report: ScheduledRunReport) -> None:
         if firing.wf_run_id.id == report.run:
             _update(firing, report)
     index = next((index for index, each in enumerate(state.running) if each.wf_run_id.id == report.run), None)
+    if version.SCHEDULE_FAILURES.is_active(context.txn) and not report.error_message:
+        _track_failure(state, None if index is None else state.running[index], report)
     if index is not None:
         del state.running[index]
         if report.error_message:
@@ -182,6 +184,19 @@ def _on_report(context: Context, report: ScheduledRunReport) -> None:
     schedule = Schedule(context, definition, state)
     advance(schedule)
     schedule.save()
+
+
+def _track_failure(state: ScheduleState, running: Firing | None, report: ScheduledRunReport) -> None:
+    """`running` is None if the run has ended before, and was rescued since."""
+    if report.status != ERROR:
+        for index in reversed(range(len(state.failures))):
+            if state.failures[index].wf_run_id.id == report.run:
+                del state.failures[index]
+    elif running is not None:
+        state.failed += 1
+        state.failures.append(running)
+        state.failures[-1].status = ERROR
+        del state.failures[: -limits.SCHEDULE_FAILURES_MAX]
 
 
 def _update(firing: Firing, report: ScheduledRunReport) -> None:

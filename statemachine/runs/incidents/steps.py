@@ -203,6 +203,8 @@ def failure_of(reader: Reader, wf_run: WfRun, origin: NodeRun) -> tuple[str, str
     else:
         return "", wf_run.thread_runs[0].error_message
     error_class, message = failure.classes[0] if failure.classes else failure.failure_name, failure.message
+    if error_class == "NotInTime" and version.NAMED_TIMEOUTS.is_active(reader.txn):
+        error_class, message = "TimeoutError", message.replace("NotInTime:", "TimeoutError:", 1)
     if task_run is not None:
         message = message.removeprefix(f"Task {task_run.task_def_id.name} failed: ")
     if failure.failure_name in TECHNICAL_FAILURES or f"{message}:".startswith(f"{error_class}:"):
