@@ -1,5 +1,6 @@
 """The history of a run as `konik show` reads it: its steps, the origin of its failure, and how to rescue it."""
 
+import re
 import shlex
 from dataclasses import dataclass, field
 
@@ -15,9 +16,13 @@ from konik.sdk.client.recordings import dropped_steps
 from konik.sdk.client.searches import every_page
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.primitives import BLOCK_TIMED_OUT
 
 UNDONE = "undone"
 """The failure with which a workflow that release 0.1 compiled ends after its compensations."""
+
+DEADLINE_REACHED = "DeadlineReached"
+_TIMEOUTS = re.compile(f"^(NotInTime|{DEADLINE_REACHED})(?=:|$)")
 
 PAGE = 500
 FAILED = (ERROR, EXCEPTION)
@@ -64,6 +69,11 @@ class Origin:
 def is_program(step: NodeRun) -> bool:
     """Whether it is a NOP node, which holds the code between two steps. Its NodeRun has the type of an entrypoint."""
     return step.HasField("entrypoint")
+
+
+def as_written(error: str) -> str:
+    """Replaces the internal class of a timeout with the one that workflows catch."""
+    return _TIMEOUTS.sub("TimeoutError", error)
 
 
 def _is_step(step: NodeRun) -> bool:
@@ -133,6 +143,8 @@ def _where_raised(failure: Failure, node_runs: list[NodeRun]) -> NodeRun | None:
 
 
 def _is_same(one: Failure, other: Failure) -> bool:
+    if one.classes[:1] == [DEADLINE_REACHED] and other.text == BLOCK_TIMED_OUT:
+        return True  # A `timeout` block raises its own exception for the step that it has cancelled.
     return (one.failure_name, one.place, one.text) == (other.failure_name, other.place, other.text)
 
 

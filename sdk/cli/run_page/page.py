@@ -19,6 +19,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent
 from konik.sdk.cli.run_page.history import (
+    DEADLINE_REACHED,
     PAGE,
     History,
     Origin,
@@ -90,6 +91,18 @@ class Page:
     @property
     def run(self) -> WfRun:
         return self.history.run
+
+    def is_caught(self, node_run: NodeRun) -> bool:
+        """Whether the step has failed, and the workflow has dealt with that failure."""
+        if not node_run.failures or (self.origin is not None and node_run in (self.origin.step, *self.origin.through)):
+            return False
+        failure, thread = node_run.failures[-1], node_run.id.thread_run_number
+        if failure.was_properly_handled or failure.classes[:1] == [DEADLINE_REACHED]:
+            return True
+        groups = (
+            each for each in self.history.node_runs if each.start_multiple_threads.group.deciding_thread == thread
+        )
+        return thread != 0 and any(map(self.is_caught, groups))
 
 
 async def read_page(client: Client, run: WfRun) -> Page:

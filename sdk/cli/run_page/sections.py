@@ -8,7 +8,8 @@ from rich.markup import escape
 from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION, HALTED, RUNNING, LHStatus, TaskStatus
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.node_run_pb2 import NodeRun
-from konik.sdk.cli.run_page.history import FAILED
+from konik.sdk.cli.output import COLOURS
+from konik.sdk.cli.run_page.history import FAILED, as_written
 from konik.sdk.cli.run_page.page import Page
 from konik.sdk.cli.run_page.waits import explanation
 from konik.sdk.cli.values import moment, shown
@@ -78,7 +79,7 @@ def _origin(page: Page) -> list[str]:
     if page.origin_step.node.source:
         lines.append(f"  {page.origin_step.source}")
     if failure is not None and failure.message:
-        lines.append(failure.message)
+        lines.append(as_written(failure.message))
     if task is not None and task.attempts:
         lines += [f"  {each.var_name} = {shown(each.value)}" for each in task.input_variables]
         last = task.attempts[-1]
@@ -86,7 +87,8 @@ def _origin(page: Page) -> list[str]:
         lines += filter(None, [(last.log_output.str or last.error.message).rstrip()])
     if step.wait_for_child_wf.HasField("child_wf_run_id"):
         lines.append(f"{_show_child(step)} says more.")
-    return [f"[bold red]{escape(f'{page.origin_step.label} has failed: {name}')}[/]", *map(escape, lines)]
+    colour = COLOURS[LHStatus.Name(page.run.status)]
+    return [f"[bold {colour}]{escape(f'{page.origin_step.label} has failed: {name}')}[/]", *map(escape, lines)]
 
 
 def _passage(step: NodeRun) -> str:

@@ -10,6 +10,7 @@ from konik.api.pb.enums_pb2 import COMPLETED, RUNNING, LHStatus
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.output import coloured
+from konik.sdk.cli.run_page.history import as_written
 from konik.sdk.cli.run_page.page import Page, Step
 from konik.sdk.cli.run_page.waits import attempt_of, last_error
 from konik.sdk.cli.values import duration, moment, shortened, shown, took
@@ -26,7 +27,7 @@ def steps_view(page: Page, width: int) -> RenderableType:
     count = len(page.history.steps)
     caption = f"the latest {len(page.steps)} of {count:,} steps" if count > len(page.steps) else None
     if width < TABLE_WIDTH_MIN:
-        lines = [line for step in page.steps for line in _item(step, page.run, has_threads=has_threads)]
+        lines = [line for step in page.steps for line in _item(step, page, has_threads=has_threads)]
         return "\n".join(["", f"[bold]Steps[/] ({caption})" if caption else "[bold]Steps[/]", *lines])
     table = Table(*(["thread"] if has_threads else []), "step", "status", "started", "took", caption=caption)
     has_sources = any(step.place for step in page.steps)
@@ -37,7 +38,7 @@ def steps_view(page: Page, width: int) -> RenderableType:
         table.add_row(
             *([str(node_run.id.thread_run_number)] if has_threads else []),
             escape(_name(step)),
-            coloured(LHStatus.Name(node_run.status)) + _attempts(step),
+            coloured(_status(step, page)) + _attempts(step),
             moment(node_run.arrival_time),
             took(node_run.arrival_time, node_run.end_time),
             _result_line(step, page.run),
@@ -48,8 +49,14 @@ def steps_view(page: Page, width: int) -> RenderableType:
     return table
 
 
-def _item(step: Step, run: WfRun, *, has_threads: bool) -> Iterator[str]:
-    node_run, status = step.node_run, LHStatus.Name(step.node_run.status)
+def _status(step: Step, page: Page) -> str:
+    if step.node.compensates or not page.is_caught(step.node_run):
+        return LHStatus.Name(step.node_run.status)
+    return "TIMED OUT" if step.node_run.failures[-1].failure_name in ("TIMEOUT", "not-answered") else "CAUGHT"
+
+
+def _item(step: Step, page: Page, *, has_threads: bool) -> Iterator[str]:
+    node_run, run, status = step.node_run, page.run, _status(step, page)
     time = took(node_run.arrival_time, node_run.end_time)
     thread = has_threads and f"thread {node_run.id.thread_run_number}"
     facts = ", ".join(each for each in (moment(node_run.arrival_time), time and f"took {time}", thread) if each)
@@ -93,7 +100,7 @@ def _attempts(step: Step) -> str:
 def _result(step: Step, run: WfRun) -> str:
     node_run = step.node_run
     if node_run.failures and node_run.failures[-1].classes:
-        return str(cause_of(node_run.failures[-1]))
+        return as_written(str(cause_of(node_run.failures[-1])))
     if node_run.start_multiple_threads.HasField("group"):
         group = node_run.start_multiple_threads.group
         return f"{group.completed:,} of {group.count:,} completed"

@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 from rich.console import Console
 
-from konik.sdk import Event, interrupt, sleep, task, wait_until, workflow
+from konik.sdk import Event, interrupt, parallel, sleep, task, timeout, wait_until, workflow
 from konik.sdk.cli.run_page.page import read_page
 from konik.sdk.cli.run_page.sections import sections
 from konik.sdk.cli.run_page.table import steps_view
@@ -77,3 +77,32 @@ def test_a_handler_that_waits_for_its_paused_workflow_is_explained():
     cluster.interrupt(run := cluster.start(blocked), asked, "")
     (advice,) = sections(page_of(cluster, run))[-1]
     assert "needs `pauses=False`; `konik incidents blocked` lists stuck runs" in advice
+
+
+@workflow
+def patient(way: str, catches: bool) -> None:
+    try:
+        if way == "block":
+            with timeout(timedelta(hours=1)):
+                asked.wait("key")
+        elif way == "branch":
+            for key in parallel(["key"]):
+                asked.wait(key, timeout=timedelta(hours=1))
+        else:
+            asked.wait("key", timeout=timedelta(hours=1))
+    except TimeoutError:
+        if not catches:
+            raise
+
+
+@pytest.mark.parametrize("way", ["block", "branch", "wait"])
+@pytest.mark.parametrize("catches", [True, False])
+def test_a_timeout_is_a_timeout_error_and_fails_its_step_only_if_it_is_not_caught(way, catches):
+    cluster = Cluster(patient)
+    run = cluster.start(patient, way, catches)
+    cluster.skip(timedelta(hours=1))
+    page, console = page_of(cluster, run), Console(file=io.StringIO(), width=80)
+    console.print(steps_view(page, 80), *(line for section in sections(page) for line in section))
+    shown = " ".join([console.file.getvalue(), *(each.error for each in cluster.incidents())])
+    assert ("TIMED OUT" in shown, "ERROR" in shown) == (catches, not catches)
+    assert "TimeoutError" in shown and "NotInTime" not in shown and "DeadlineReached" not in shown
