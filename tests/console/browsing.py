@@ -4,9 +4,10 @@ import re
 from pathlib import Path
 
 from axe_playwright_python.sync_playwright import Axe
-from playwright.sync_api import Page, expect
+from playwright.sync_api import Locator, Page, expect
 
-ROOT = Path(__file__).parents[2]
+from tests.console.documents import ROOT, SEEN
+
 NAVIGATION_HEIGHT = 450
 SERIOUS = ("serious", "critical")
 PATHS = (
@@ -55,12 +56,37 @@ def answer(page: Page, action: str, texts: dict[str, str]) -> None:
     expect(dialog).to_have_count(0)
 
 
+def refusal(within: Page | Locator, action: str) -> str:
+    """Returns the reason why an action is not possible, as its dialog gives it."""
+    within.get_by_role("button", name=action, exact=True).first.click()
+    dialog = within.get_by_role("dialog")
+    expect(dialog.get_by_role("alert")).to_contain_text("This is not possible.")
+    expect(dialog.get_by_role("button", name=action, exact=True)).to_be_disabled()
+    reason = dialog.get_by_role("alert").inner_text()
+    dialog.get_by_role("button", name="Close").click()
+    return reason
+
+
+def step(page: Page, name: str) -> Locator:
+    """A box in the picture."""
+    return page.get_by_role("region", name="Graph").get_by_role("button", name=name, exact=True)
+
+
 def begin(page: Page, workflow: str, run_id: str | None = None, /, **variables: object) -> str:
     """Starts a run as any program can, and returns its id."""
     request = {"wfSpecName": workflow, "id": run_id, "variables": variables}
     answer = page.request.post("/littlehorse.LittleHorse/RunWf", data=request)
     assert answer.ok, answer.text()
     return str(answer.json()["id"]["id"])
+
+
+def look(page: Page, name: str) -> None:
+    """Checks that everybody can use the page in both themes, and keeps a picture of each in `build/`."""
+    SEEN.mkdir(parents=True, exist_ok=True)
+    for scheme in ("dark", "light"):
+        page.emulate_media(color_scheme=scheme)
+        assert serious(page) == []
+        take(page, SEEN / f"{name}.{scheme}.png")
 
 
 def serious(page: Page) -> list[str]:

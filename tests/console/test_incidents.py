@@ -1,52 +1,38 @@
 """Incidents, the list of runs and the workers, on a cluster of their own, where a bank and a carrier are down."""
 
-import asyncio
 import os
 import re
 import socket
-from threading import Event, Thread
 
 import pytest
 from playwright.sync_api import expect
 
-from konik.sdk import Client, SyncClient, Worker
+from konik.sdk import SyncClient
 from tests.console import shop
-from tests.console.browsing import answer, begin, serious, take
-from tests.processes.server_processes import Cluster, eventually
+from tests.console.browsing import answer, begin, refusal, serious, take
+from tests.console.clusters import working
+from tests.processes.server_processes import eventually
 
 pytestmark = pytest.mark.thorough
 
 MARKUP = "<img src=x onerror=alert(document.domain)>"
 
 
-async def work(cluster, begun, over):
-    async with Client(cluster.addresses) as client:
-        for each in (shop.buy, shop.refund, shop.complain, shop.store_all):
-            await each.register(client)
-        async with Worker(client, [shop.reserve, shop.charge, shop.book_carrier]):
-            await client.start(shop.refund, shop.SECRET)
-            for number in range(1001, 1061):
-                order = shop.Order(number, shop.CUSTOMERS[number % len(shop.CUSTOMERS)])
-                await client.start(shop.buy.options(id=f"order-{number}"), order)
-            begun.set()
-            await asyncio.to_thread(over.wait)
+async def start_orders(client):
+    await client.start(shop.refund, shop.SECRET)
+    for number in range(1001, 1061):
+        order = shop.Order(number, shop.CUSTOMERS[number % len(shop.CUSTOMERS)])
+        await client.start(shop.buy.options(id=f"order-{number}"), order)
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("incidents"), size=3) as cluster:
-        cluster.bootstrap()
-        begun, over = Event(), Event()
-        worker = Thread(target=lambda: asyncio.run(work(cluster, begun, over)))
-        worker.start()
-        try:
-            assert begun.wait(60)
-            with SyncClient(cluster.addresses) as client:
-                eventually(lambda: [each.runs for each in client.incidents()] == [33, 12, 3, 1], "all runs settle")
-            yield cluster
-        finally:
-            over.set()
-            worker.join()
+    workflows = (shop.buy, shop.refund, shop.complain, shop.store_all)
+    tasks = (shop.reserve, shop.charge, shop.book_carrier)
+    with working(tmp_path_factory.mktemp("incidents"), 3, workflows, tasks, start_orders) as cluster:
+        with SyncClient(cluster.addresses) as client:
+            eventually(lambda: [each.runs for each in client.incidents()] == [33, 12, 3, 1], "all runs settle")
+        yield cluster
 
 
 def rows(page):
@@ -64,13 +50,14 @@ def test_runs_are_grouped_by_their_error(page, images):
         [
             re.compile(r"33failedConnectionError: the bank did not answer .*buy\s*chargeshop.py:\d+"),
             re.compile(r"12retryingTimeoutError: POST .*book-carrier"),
-            re.compile(r"3failedout-of-stock: article .*reserve"),
             re.compile(r"1failedValueError: \*{5}refund"),
+            re.compile(r"3business errorout-of-stock: article .*reserve"),
         ]
     )
-    expect(rows(page).nth(2).get_by_role("button", name="Rescue")).to_have_count(0)
+    expect(page.locator(".tiles dd")).to_have_text(["3", "34", "33", "12"])
+    assert "business error" in refusal(page.get_by_role("region", name="Business errors"), "Rescue")
     assert shop.SECRET not in page.content()
-    page.set_viewport_size({"width": 1280, "height": 500})
+    page.set_viewport_size({"width": 1280, "height": 700})
     take(page, images / "incidents.png")
     page.get_by_label("Workflow").select_option("refund")
     expect(rows(page)).to_have_count(1)
@@ -81,6 +68,7 @@ def test_an_incident_lists_its_runs(page, images):
     rows(page).first.get_by_role("link").click()
     expect(page.get_by_role("region", name="Error")).to_contain_text("did not answer request # within # s")
     expect(rows(page)).to_have_count(25)
+    expect(rows(page).first).to_contain_text(re.compile(f"order-10..({'|'.join(shop.CUSTOMERS)}) · 10.."))
     page.set_viewport_size({"width": 1280, "height": 570})
     take(page, images / "incident.png")
     page.get_by_role("button", name="Older").click()
@@ -95,7 +83,7 @@ def test_the_list_of_runs_has_the_step_or_the_cause(page, images):
     expect(row(has_text="order-1054")).to_contain_text("event paid")
     expect(row(has_text="order-1059")).to_contain_text(re.compile("book-carrier.*retrying.*POST /shipments/1059"))
     expect(row(has_text="order-1060")).to_contain_text(re.compile("charge.*ConnectionError: the bank"))
-    expect(page.get_by_role("img", name="In the last hour 61 started, 6 completed, 37 failed")).to_be_visible()
+    expect(page.get_by_role("img", name="In the last hour 61 started, 6 completed, 34 failed, 3 with")).to_be_visible()
     take(page, images / "runs.png")
 
 

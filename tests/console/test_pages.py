@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from tests.console import sample
-from tests.console.browsing import PATHS, answer, begin, open_run, serious, take
+from tests.console.browsing import PATHS, answer, begin, open_run, refusal, serious, take
 from tests.processes.server_processes import Cluster
 
 USABLE_MS = 2000
@@ -87,7 +87,7 @@ def test_a_run_is_aborted_with_its_compensations(page: Page) -> None:
     expect(page.get_by_role("region", name="Log")).to_contain_text("INFO reserved for Ada sample.py:")
     expect(page.get_by_role("region", name="Variables")).to_contain_text('"price": 7.5')
     answer(page, "Abort", {"Reason": "she has moved away"})
-    expect(page.get_by_role("region", name="Why it failed")).to_contain_text("Aborted: she has moved away")
+    expect(page.get_by_role("region", name="Why it ended")).to_contain_text("Aborted: she has moved away")
     expect(page.get_by_role("region", name="Compensations")).to_contain_text("1 succeeded, 0 failed")
     expect(page.get_by_role("button", name="undo release, completed")).to_be_visible()
 
@@ -97,19 +97,19 @@ def test_a_run_is_terminated_without_them(page: Page) -> None:
     rent(page, "Ada", [1], days=3)
     expect(page.get_by_role("button", name=re.compile("^sleep.*running"))).to_be_visible()
     answer(page, "Terminate", {})
-    expect(page.get_by_role("region", name="Why it failed")).to_contain_text("Terminated")
+    expect(page.get_by_role("region", name="Why it ended")).to_contain_text("Terminated")
     expect(page.get_by_role("region", name="Compensations")).to_have_count(0)
 
 
 @pytest.mark.thorough
-def test_a_compensated_run_begins_with_its_original_cause_and_offers_no_rescue(page: Page) -> None:
+def test_a_compensated_run_begins_with_its_original_cause_and_says_why_it_has_no_rescue(page: Page) -> None:
     rent(page, "Linus", [1, 7], days=0)
     why = page.get_by_role("region", name="Why it failed")
     expect(why.get_by_role("heading")).to_contain_text("ConnectionError: the invoices' database does not answer")
     expect(why).to_contain_text("In task fetch-invoice, item 2")
     expect(page.get_by_role("region", name="Graph")).to_contain_text("showing item 2")
     expect(page.get_by_role("region", name="Compensations")).to_contain_text("release LookupError: the warehouse")
-    expect(page.get_by_role("button", name="Rescue")).to_have_count(0)
+    assert "compensations have run" in refusal(page, "Rescue")
     page.get_by_role("button", name=re.compile("^order = Order")).click()
     expect(page.get_by_role("region", name="Step")).to_contain_text("2.5 * days")
 

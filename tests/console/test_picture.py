@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from tests.console.browsing import begin, serious, take
+from tests.console.browsing import begin, serious, step, take
 from tests.console.sample import SECRET
 
 GENERATED = re.compile(r"\d+-[\w-]+-[A-Z_]{3,}|parallel-\d|entrypoint|exn-handler|found-1|caught-by|%[a-z]+-|2592000")
@@ -25,10 +25,6 @@ def tour(page: Page) -> None:
     expect(waiting(page)).to_contain_text("Waits until visa is not None")
 
 
-def step(page: Page, name: str) -> Locator:
-    return page.get_by_role("region", name="Graph").get_by_role("button", name=name, exact=True)
-
-
 def waiting(page: Page) -> Locator:
     return page.get_by_role("region", name="Waiting for")
 
@@ -42,7 +38,7 @@ def test_one_picture_has_the_branches_the_handlers_and_the_source(page: Page) ->
     plan_trip(page, "Ada", "Venice")
     expect(waiting(page)).to_contain_text(re.compile(r"Sleeps for 30 days, until .+ UTC \(in 30 days\)"))
     expect(step(page, "sleep 30 days, running")).to_be_in_viewport()
-    expect(step(page, "task book-hotel, exception")).to_contain_text("SoldOut")
+    expect(step(page, "task book-hotel, caught")).to_contain_text("SoldOut")
     expect(step(page, "except SoldOut")).to_be_attached()
     expect(step(page, "task join-waitlist, completed")).to_contain_text("return join_waitlist(trip)")
     expect(step(page, "undo cancel-flight, registered")).to_be_attached()
@@ -121,6 +117,7 @@ def test_control_flow_is_drawn_as_it_was_written(page: Page) -> None:
     expect(page.get_by_role("region", name="Graph")).to_contain_text('case "Rome" | "Venice"')
     expect(step(page, "event signed, cancelled")).to_be_attached()
     expect(waiting(page)).to_contain_text("in 2 hours")
+    expect(page.get_by_label("Zoom", exact=True)).to_have_text(re.compile("^(9.|100)%"))
     assert generated_names(page) == []
 
 

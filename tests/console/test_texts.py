@@ -20,7 +20,7 @@ from tests.console.browsing import PATHS, open_run
 
 pytestmark = pytest.mark.thorough
 
-READS = ("Get", "List", "Search", "Count", "Status", "Audit", "Who")
+READS = ("Get", "List", "Search", "Count", "Status", "Audit", "Who", "Preview")
 CALLS = re.compile("/(littlehorse|konik)[.][A-Za-z0-9.]+/[A-Za-z]+$")
 MARK = "⚑"
 """Is in all that is put around texts, and shows that it has come to the page."""
@@ -132,7 +132,8 @@ def try_out(page: Page, action: str, put: Put) -> None:
             field.fill(put("typed"))
     for choice in dialog.locator("select:invalid").all():
         choice.select_option(index=choice.locator("option").count() - 1)
-    dialog.locator("[type=submit]").click()
+    if not dialog.get_by_role("alert").is_visible():
+        dialog.locator("[type=submit]").click()
     expect(dialog.get_by_role("alert")).to_be_visible()
     page.keyboard.press("Escape")
     expect(dialog).to_have_count(0)

@@ -1,6 +1,6 @@
 /** The actions on a run. */
 
-import { mood } from "../components/status";
+import { hasFailed } from "../components/status";
 import type { WfRun, WfRunId } from "../contract";
 import { call } from "./calls";
 
@@ -27,10 +27,20 @@ export function rescuedThread(run: WfRun): number | undefined {
   return run.status === "ERROR" ? failedThread(run) : undefined;
 }
 
+/** Why a run that has failed cannot be rescued. Undefined if it can. */
+export function obstacleToRescue(run: WfRun): string | undefined {
+  const name = run.failure?.failureName;
+  if (rescuedThread(run) !== undefined) return undefined;
+  if (name === "aborted" || name === "terminated") return `The run was ${name}, so it has no failed step to retry.`;
+  if (run.compensations?.length) return "The run's compensations have run, so it cannot continue where it failed.";
+  if (run.status === "EXCEPTION") return "A business error is an outcome of the workflow, and is not retried.";
+  return "The workflow's own code has raised the error or has reacted to it, so there is no step to retry.";
+}
+
 /** The thread that failed first. Rescuing it also rescues the threads that failed because of it. */
 export function failedThread(run: WfRun): number | undefined {
   const threads = new Map((run.threadRuns ?? []).map((thread) => [thread.number ?? 0, thread]));
-  const isBad = (number: number) => mood(threads.get(number)?.status ?? "STARTING") === "bad";
+  const isBad = (number: number) => hasFailed(threads.get(number)?.status);
   let cause = isBad(0) ? 0 : undefined;
   for (let next = cause; next !== undefined;) {
     cause = next;
@@ -41,7 +51,9 @@ export function failedThread(run: WfRun): number | undefined {
 }
 
 export const rescue: Control = async (wfRunId) => {
-  const threadRunNumber = rescuedThread(await call("littlehorse.LittleHorse/GetWfRun", wfRunId));
-  if (threadRunNumber === undefined) throw new Error("this run has no failed step that can be retried");
+  const run = await call("littlehorse.LittleHorse/GetWfRun", wfRunId);
+  const threadRunNumber = rescuedThread(run);
+  if (threadRunNumber === undefined)
+    throw new Error(hasFailed(run.status) ? obstacleToRescue(run) : "The run has not failed.");
   return call("littlehorse.LittleHorse/RescueThreadRun", { wfRunId, threadRunNumber });
 };

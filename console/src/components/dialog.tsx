@@ -1,7 +1,7 @@
 /** Confirmation dialogs, and forms for values. */
 
 import type { ComponentChildren } from "preact";
-import { useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { VariableType, VariableValue } from "../contract";
 import { Trouble } from "./layout";
 
@@ -11,7 +11,13 @@ export function Action(props: {
   question: string;
   act: () => Promise<unknown>;
   done?: () => void;
+  opened?: () => void;
   closed?: () => void;
+  /** Why the action is not possible. The button stays, so that its dialog can say so. */
+  obstacle?: string;
+  /** Whether the dialog still lacks something that `act` needs. */
+  isIncomplete?: boolean;
+  isWide?: boolean;
   isDangerous?: boolean;
   /** Whether it is the page's main action. */
   isPrimary?: boolean;
@@ -20,6 +26,10 @@ export function Action(props: {
   const dialog = useRef<HTMLDialogElement>(null);
   const [trouble, tell] = useState<Error>();
   const [isBusy, work] = useState(false);
+  const [isOpen, open] = useState(false);
+  useLayoutEffect(() => {
+    if (isOpen) dialog.current?.showModal();
+  }, [isOpen]);
   const act = async (event: Event) => {
     event.preventDefault();
     work(true);
@@ -37,22 +47,40 @@ export function Action(props: {
     <>
       <button
         type="button"
-        class={props.isDangerous ? "danger" : props.isPrimary ? "primary" : ""}
-        onClick={() => (tell(undefined), dialog.current?.showModal())}
+        class={props.obstacle ? "unavailable" : props.isDangerous ? "danger" : props.isPrimary ? "primary" : ""}
+        title={props.obstacle}
+        onClick={() => (tell(undefined), open(true), props.opened?.())}
       >
         {props.name}
       </button>
-      <dialog ref={dialog} aria-label={props.name} onClose={props.closed}>
+      <dialog
+        ref={dialog}
+        aria-label={props.name}
+        class={props.isWide ? "wide" : ""}
+        onClose={() => (open(false), props.closed?.())}
+      >
         <form onSubmit={act}>
           <h2>{props.name}</h2>
-          <p>{props.question}</p>
-          {props.children}
+          {props.obstacle ? (
+            <p class="notice neutral" role="alert">
+              <b>This is not possible.</b> {props.obstacle}
+            </p>
+          ) : (
+            <>
+              <p>{props.question}</p>
+              {isOpen && props.children}
+            </>
+          )}
           <Trouble of={trouble} />
           <footer>
             <button type="button" onClick={() => dialog.current?.close()}>
               Close
             </button>
-            <button type="submit" class={props.isDangerous ? "danger" : "primary"} disabled={isBusy}>
+            <button
+              type="submit"
+              class={props.isDangerous ? "danger" : "primary"}
+              disabled={isBusy || props.isIncomplete || !!props.obstacle}
+            >
               {props.name}
             </button>
           </footer>

@@ -17,13 +17,17 @@ export function askedFor(spec?: WfSpec): Asked[] {
   });
 }
 
+export function isInput(asked: Asked): boolean {
+  return !!(asked.isRequired || asked.hint);
+}
+
 export function Inputs(props: {
   of?: WfSpec;
   texts: Record<string, string>;
   changed: (texts: Record<string, string>) => void;
 }) {
   const asked = askedFor(props.of);
-  const inputs = asked.filter((each) => each.isRequired || each.hint);
+  const inputs = asked.filter(isInput);
   const others = asked.filter((each) => !inputs.includes(each));
   return (
     <>

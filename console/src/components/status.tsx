@@ -17,23 +17,43 @@ const MOODS: Record<string, string> = {
   WAITING: "busy",
   HALTED: "still",
   HALTING: "still",
+  RETRYING: "still",
   CANCELLED: "neutral",
   UNASSIGNED: "still",
+  EXCEPTION: "expected",
+  TASK_EXCEPTION: "expected",
+  BUSINESS_ERROR: "expected",
+  CAUGHT: "expected",
+  TIMED_OUT: "expected",
+  ABORTED: "neutral",
+  TERMINATED: "neutral",
 };
 
-/** The colour class of a status: good, busy, still, neutral or bad. */
+const EXCEPTIONS: Record<string, string> = { aborted: "ABORTED", terminated: "TERMINATED" };
+
+export function hasFailed(status?: string): boolean {
+  return status === "ERROR" || status === "EXCEPTION";
+}
+
+/** The status of a run or a step, with the reason in place of EXCEPTION. */
+export function outcome(status: LHStatus = "STARTING", failureName = ""): string {
+  if (status !== "EXCEPTION") return status;
+  return Object.hasOwn(EXCEPTIONS, failureName) ? EXCEPTIONS[failureName]! : "BUSINESS_ERROR";
+}
+
+export function statusText(status: string): string {
+  return status
+    .replace(/^TASK_/, "")
+    .replaceAll("_", " ")
+    .toLowerCase();
+}
+
+/** The colour class of a status: good, busy, still, expected, neutral or bad. Only `bad` means that something is broken. */
 export function mood(status: string): string {
   return MOODS[status] ?? "bad";
 }
 
 export function Status({ of }: { of?: LHStatus | TaskStatus | string }) {
   const status = of ?? "STARTING";
-  return (
-    <span class={`status ${mood(status)}`}>
-      {status
-        .replace(/^TASK_/, "")
-        .replaceAll("_", " ")
-        .toLowerCase()}
-    </span>
-  );
+  return <span class={`status ${mood(status)}`}>{statusText(status)}</span>;
 }

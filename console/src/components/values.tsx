@@ -27,6 +27,11 @@ export function text(value: unknown, indent = 0): string {
   return JSON.stringify(value, (_, each) => (typeof each === "bigint" ? String(each) : each), indent) ?? "–";
 }
 
+/** A value as a field of a form holds it. JSON is not parsed, because that would round large numbers. */
+export function editable(value: VariableValue): string {
+  return value.jsonObj ?? value.jsonArr ?? (plain(value) === null ? "" : text(plain(value)));
+}
+
 /** JSON in which each list or object that fits stays on one line. */
 function formatted(value: unknown, indent = ""): string {
   if (typeof value === "bigint") return String(value);

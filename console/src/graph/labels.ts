@@ -2,7 +2,7 @@
 
 import { words } from "../components/time";
 import { plain, text } from "../components/values";
-import type { FailureHandlerDef, LHPath, Node, VariableAssignment, WfSpec } from "../contract";
+import type { Failure, FailureHandlerDef, LHPath, Node, VariableAssignment, WfSpec } from "../contract";
 
 /** LittleHorse's SDKs and Konik's compiler name a node by its number, a label and its type. */
 const NODE_NAME = /^\d+-(.+)-([A-Z_]+)$/;
@@ -92,6 +92,12 @@ export function titled(name: string, node?: Node): string {
   if (node) return what(node).name || what(node).kind;
   const [, label = name, type = ""] = NODE_NAME.exec(name) ?? [];
   return { NOP: "code", ENTRYPOINT: "start", EXIT: "end" }[type] ?? label;
+}
+
+/** The name by which a workflow catches the failure. Timeouts have internal classes, which its author never writes. */
+export function className(failure: Failure): string {
+  const name = failure.classes?.[0] ?? failure.failureName ?? "";
+  return name === "NotInTime" || name === "DeadlineReached" ? "TimeoutError" : name;
 }
 
 /** A message of the cluster, with the title of each node in place of its name. */

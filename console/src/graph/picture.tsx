@@ -80,6 +80,7 @@ export function nameOf({ shape, kind, title, lines }: Vertex): string {
 function Drawing({ layout, x, y, ...decoration }: Decoration & { layout: Layout; x: number; y: number }) {
   const { taken, selected } = decoration;
   const isTaken = (route: Route) => !!taken?.has(edgeId(route.edge));
+  const moodAt = (route: Route) => decoration.marks.get(route.edge.from)?.mood ?? "";
   const optional = layout.optional.filter((route) => isTaken(route) || route.edge.from === selected);
   // Edges share segments, so those that were taken are drawn last.
   const routes = [...layout.routes, ...optional].sort((one, other) => Number(isTaken(one)) - Number(isTaken(other)));
@@ -87,7 +88,7 @@ function Drawing({ layout, x, y, ...decoration }: Decoration & { layout: Layout;
     <div class={taken ? "flow of-run" : "flow"} style={{ left: `${x}px`, top: `${y}px` }}>
       <svg width={layout.width} height={layout.height} aria-hidden="true">
         {routes.map((route) => (
-          <g class={`edge ${route.edge.kind} ${isTaken(route) ? "taken" : ""}`}>
+          <g class={`edge ${route.edge.kind} ${isTaken(route) ? `taken ${moodAt(route)}` : ""}`}>
             <path d={route.path} />
             <path class="arrow" d={route.arrow} />
           </g>

@@ -6,9 +6,12 @@ import { Icon, type IconName } from "../components/icons";
 import type { Box } from "./routing";
 
 const MARGIN = 28;
-const ZOOM = { least: 0.1, readable: 0.75, overview: 0.9, most: 2, step: 1.25, perPixel: 0.004 };
+const ZOOM = { least: 0.1, readable: 0.9, most: 2, step: 1.25, perPixel: 0.004 };
 
-/** The view keeps `focus` visible until the user scrolls it out of sight. */
+/**
+ * It opens at full size, or a little smaller if that shows more of a large picture. The view keeps `focus` visible until
+ * the user scrolls it out of sight.
+ */
 export function Viewport(props: { width: number; height: number; focus?: Box; children: ComponentChildren }) {
   const { focus } = props;
   const [width, height] = [props.width + 2 * MARGIN, props.height + 2 * MARGIN];
@@ -40,7 +43,7 @@ export function Viewport(props: { width: number; height: number; focus?: Box; ch
   };
 
   useLayoutEffect(() => {
-    const [whole, wide] = [fitting(), Math.min(ZOOM.overview, view.current!.clientWidth / width)];
+    const [whole, wide] = [fitting(), Math.min(1, view.current!.clientWidth / width)];
     setZoom(whole >= ZOOM.readable ? whole : Math.max(ZOOM.readable, wide));
   }, [width, height]);
   useLayoutEffect(() => {

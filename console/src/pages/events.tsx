@@ -3,15 +3,15 @@
 import { useState } from "preact/hooks";
 import { call, NEWEST } from "../api/calls";
 import { useCalled, useEach, useFollowed, useLoaded } from "../api/hooks";
-import { idOf, idText } from "../api/ids";
+import { idOf } from "../api/ids";
 import { isPublishedMasked, isReceivedMasked } from "../api/masking";
 import { Action, type Asked, Fields, valuesOf } from "../components/dialog";
 import { Empty, Header, Trouble } from "../components/layout";
+import { RunLinkById } from "../components/run_link";
 import { Status } from "../components/status";
 import { Time } from "../components/time";
 import { Value } from "../components/values";
 import type { VariableType, VariableValue, WfRunId } from "../contract";
-import { link } from "../routes";
 
 const KINDS_MAX = 500;
 const AT_ONCE = 25;
@@ -142,15 +142,7 @@ function List({ of, isMasked, trouble }: { of: Shown[]; isMasked?: boolean; trou
               <td>
                 <Time of={event.at} />
               </td>
-              <td>
-                {event.run ? (
-                  <a class="id" href={link("runs", idText(event.run))}>
-                    {idText(event.run)}
-                  </a>
-                ) : (
-                  event.key
-                )}
-              </td>
+              <td>{event.run ? <RunLinkById id={event.run} /> : event.key}</td>
               <td>
                 <Status of={event.state} />
               </td>

@@ -6,6 +6,7 @@ import { useCalled, useFollowed, useLoaded } from "../api/hooks";
 import { idOf, idText } from "../api/ids";
 import { Action, type Asked, Fields, valuesOf } from "../components/dialog";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../components/layout";
+import { RunLinkById } from "../components/run_link";
 import { Status } from "../components/status";
 import { Time } from "../components/time";
 import { plain, text } from "../components/values";
@@ -92,9 +93,7 @@ function List({ title, tasks }: { title: string; tasks: UserTaskRun[] }) {
                 <Time of={task.scheduledTime} />
               </td>
               <td>
-                <a class="id" href={link("runs", idText(task.id?.wfRunId))}>
-                  {idText(task.id?.wfRunId)}
-                </a>
+                <RunLinkById id={task.id?.wfRunId} />
               </td>
             </tr>
           ))}

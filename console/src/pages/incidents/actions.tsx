@@ -126,16 +126,18 @@ export function Actions(props: { of: Incident; started: (job: BulkJob) => void; 
     );
   }
   const canRescue = Number(rescuable ?? 0) > 0;
+  const obstacle = props.of.isBusinessError
+    ? "A business error is an outcome of the workflow, and is not retried."
+    : "The workflow's own code has raised the error, or has reacted to it. These runs have no step to retry.";
   return (
     <>
-      {canRescue && (
-        <Action
-          name="Rescue"
-          question={`${runs} will retry ${step?.label} and continue.`}
-          act={resolve("RESCUE")}
-          isPrimary={props.isComplete}
-        />
-      )}
+      <Action
+        name="Rescue"
+        obstacle={canRescue ? undefined : obstacle}
+        question={`${runs} will retry ${step?.label} and continue.`}
+        act={resolve("RESCUE")}
+        isPrimary={props.isComplete}
+      />
       {canRescue && props.isComplete && (
         <Action
           name="Skip the step"

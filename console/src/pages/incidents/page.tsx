@@ -5,6 +5,8 @@ import { call } from "../../api/calls";
 import { useCalled, useCurrent } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
+import { RunLink } from "../../components/run_link";
+import { mood, Status } from "../../components/status";
 import { StepName } from "../../components/step";
 import { Relative, Time } from "../../components/time";
 import type { BulkJob, Incident, IncidentList } from "../../contract";
@@ -33,7 +35,8 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
   const found = useIncidents(workflow, jobs.answer);
   const specs = useCalled("littlehorse.LittleHorse/SearchWfSpec", { limit: 1000 }).answer?.results ?? [];
   const answer = found.answer?.wfSpecName === workflow ? found.answer : undefined;
-  const incidents = answer?.results ?? [];
+  const incidents = answer?.results?.filter((each) => !each.isBusinessError) ?? [];
+  const expected = answer?.results?.filter((each) => each.isBusinessError) ?? [];
   const sum = (count: (incident: Incident) => string | undefined | false) =>
     incidents.reduce((total, each) => total + Number(count(each) ?? 0), 0);
   const retrying = sum((each) => each.state === "RETRYING" && each.wfRuns);
@@ -65,27 +68,36 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
       )}
       <Jobs {...jobs} />
       {answer && incidents.length === 0 && <Empty icon="check" title="No run has failed or is retrying." />}
-      {incidents.length > 0 && (
-        <table class="incidents" aria-label="Incidents">
-          <thead>
-            <tr>
-              <th class="number">Runs</th>
-              <th>State</th>
-              <th class="cause">Latest error</th>
-              <th>Workflow</th>
-              <th>Step</th>
-              <th>Latest</th>
-              <th class="number">Actions</th>
-            </tr>
-          </thead>
-          <tbody>
-            {incidents.map((each) => (
-              <Row key={each.id} of={each} started={jobs.started} />
-            ))}
-          </tbody>
-        </table>
+      {incidents.length > 0 && <Table name="Incidents" of={incidents} started={jobs.started} />}
+      {expected.length > 0 && (
+        <Panel title="Business errors" note="These runs have ended as their workflow intends. Nothing is broken.">
+          <Table name="Business errors" of={expected} started={jobs.started} />
+        </Panel>
       )}
     </main>
+  );
+}
+
+function Table({ name, of, started }: { name: string; of: Incident[]; started: (job: BulkJob) => void }) {
+  return (
+    <table class="incidents" aria-label={name}>
+      <thead>
+        <tr>
+          <th class="number">Runs</th>
+          <th>State</th>
+          <th class="cause">Latest error</th>
+          <th>Workflow</th>
+          <th>Step</th>
+          <th>Latest</th>
+          <th class="number">Actions</th>
+        </tr>
+      </thead>
+      <tbody>
+        {of.map((each) => (
+          <Row key={each.id} of={each} started={started} />
+        ))}
+      </tbody>
+    </table>
   );
 }
 
@@ -94,7 +106,7 @@ function Row({ of, started }: { of: Incident; started: (job: BulkJob) => void })
     <tr>
       <td class="number count">{Number(of.wfRuns).toLocaleString()}</td>
       <td>
-        <State of={of} />
+        <Status of={stateOf(of)} />
       </td>
       <td>
         <a class="clamp" href={link("incidents", of.wfSpecName!, of.id!)} title={of.pattern}>
@@ -121,9 +133,8 @@ function Row({ of, started }: { of: Incident; started: (job: BulkJob) => void })
   );
 }
 
-function State({ of }: { of: Incident }) {
-  if (of.state === "STUCK") return <span class="status bad">stuck</span>;
-  return of.state === "RETRYING" ? <span class="status still">retrying</span> : <span class="status bad">failed</span>;
+function stateOf(incident: Incident): string {
+  return incident.isBusinessError ? "BUSINESS_ERROR" : (incident.state ?? "FAILED");
 }
 
 /** One incident with its runs. */
@@ -135,7 +146,7 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
     <main>
       <Header
         title={incident ? `${incident.step?.label} in ${workflow}` : `Incident in ${workflow}`}
-        badge={incident && <State of={incident} />}
+        badge={incident && <Status of={stateOf(incident)} />}
         path={<a href={link("incidents")}>Incidents</a>}
       >
         {incident && <Actions of={incident} started={jobs.started} isComplete />}
@@ -146,7 +157,7 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
       {incident && (
         <>
           <Panel title="Error" note="Ids and numbers are shown as #.">
-            <p class={`notice ${incident.state === "RETRYING" ? "still" : "bad"}`}>{incident.pattern}</p>
+            <p class={`notice ${mood(stateOf(incident))}`}>{incident.pattern}</p>
             <Facts>
               <Fact name="Workflow">
                 <a href={link("workflows", workflow)}>{workflow}</a>
@@ -194,12 +205,10 @@ function Members({ of }: { of: Incident }) {
             </tr>
           </thead>
           <tbody>
-            {(answer?.results ?? []).map(({ wfRunId, error, time }) => (
+            {(answer?.results ?? []).map(({ wfRunId, inputs, error, time }) => (
               <tr key={idText(wfRunId)}>
                 <td>
-                  <a class="id" href={link("runs", idText(wfRunId))} title={idText(wfRunId)}>
-                    {idText(wfRunId)}
-                  </a>
+                  <RunLink id={wfRunId} inputs={inputs} />
                 </td>
                 <td>{error}</td>
                 <td>

@@ -2,13 +2,14 @@
 
 import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
-import { abort, pause, remove, rescue, rescuedThread, resume, terminate } from "../../api/control";
+import { abort, obstacleToRescue, pause, remove, rescue, resume, terminate } from "../../api/control";
 import { useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { Action, type Asked, Fields, valuesOf } from "../../components/dialog";
-import { mood } from "../../components/status";
+import { hasFailed, mood } from "../../components/status";
 import type { WfRun, WfSpec } from "../../contract";
 import { link } from "../../routes";
+import { RunAgain } from "./again";
 
 /** Lets an operator send the event that the run waits for. */
 function SendEvent({ run, spec }: { run: WfRun; spec: WfSpec }) {
@@ -65,17 +66,22 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
       {state === "still" && (
         <Action isPrimary name="Resume" question="The run continues where it was paused." act={() => resume(id)} />
       )}
-      {rescuedThread(run) !== undefined && (
+      {hasFailed(run.status) && (
         <Action
           name="Rescue"
           isPrimary
           question="The failed step is retried, and the run continues. Fix the cause first."
+          obstacle={obstacleToRescue(run)}
           act={() => rescue(id)}
         />
       )}
-      {isOpen && spec?.module && (
+      {!isOpen && spec && <RunAgain run={run} spec={spec} />}
+      {isOpen && spec && (
         <End
           name="Abort"
+          obstacle={
+            spec.module ? undefined : "Only a run of a @workflow function can be aborted. Terminate it instead."
+          }
           question="Aborted is raised in the run and its child workflows. Running tasks are told to stop, and finally blocks and compensations run."
           act={(reason) => abort(id, reason)}
         />
@@ -99,10 +105,10 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
 }
 
 /** An action that ends a run, with an optional reason. */
-function End(props: { name: string; question: string; act: (reason: string) => Promise<unknown> }) {
+function End(props: { name: string; question: string; obstacle?: string; act: (reason: string) => Promise<unknown> }) {
   const [texts, change] = useState<Record<string, string>>({});
   return (
-    <Action name={props.name} question={props.question} isDangerous act={() => props.act(texts.reason ?? "")}>
+    <Action {...props} isDangerous act={() => props.act(texts.reason ?? "")}>
       <Fields of={[{ name: "reason", label: "Reason", type: "STR" }]} texts={texts} changed={change} />
     </Action>
   );

@@ -5,14 +5,16 @@ import { hasPythonFailure } from "../../api/control";
 import { useTask } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { Icon } from "../../components/icons";
-
-import { Status } from "../../components/status";
+import { mood, outcome, Status } from "../../components/status";
 import type { Failure, NodeRun, WfRun, WfSpec } from "../../contract";
-import { described, titled, withoutNodeNames } from "../../graph/labels";
+import { className, described, titled, withoutNodeNames } from "../../graph/labels";
 import { link } from "../../routes";
 import { type History, itemOf, nodeOf } from "./history";
 
 const STEPS_SEARCHED = 500;
+
+/** What a `timeout` block raises for the step that it has cancelled. */
+const BLOCK_TIMED_OUT = "the block did not finish before its timeout";
 
 /** The steps through which a failure has passed, from thread 0 to the step at which it began. */
 export async function failurePath(run: WfRun): Promise<NodeRun[]> {
@@ -36,6 +38,7 @@ export async function failurePath(run: WfRun): Promise<NodeRun[]> {
 function whereRaised(failure: Failure, latestFirst: NodeRun[]): NodeRun | undefined {
   const matching = latestFirst.filter((step) => {
     const own = step.failures?.at(-1);
+    if (own?.classes?.[0] === "DeadlineReached" && failure.text === BLOCK_TIMED_OUT) return true;
     return own && own.failureName === failure.failureName && own.place === failure.place && own.text === failure.text;
   });
   const step = matching.find((each) => !each.entrypoint);
@@ -44,10 +47,12 @@ function whereRaised(failure: Failure, latestFirst: NodeRun[]): NodeRun | undefi
 
 /** A failure as Python prints its last line, with its place. */
 export function Raised({ of }: { of: Failure }) {
-  const text = of.classes?.length ? of.text : (of.text ?? of.message);
+  const whole = (of.classes?.length ? of.text : (of.text ?? of.message)) ?? "";
+  // The text of a business error starts with its name, which would repeat its class.
+  const text = `${whole}: `.startsWith(`${of.failureName}: `) ? whole.slice(of.failureName!.length + 2) : whole;
   return (
     <>
-      {of.classes?.[0] ?? of.failureName}
+      {className(of)}
       {text && `: ${withoutNodeNames(text)}`} {of.place && <span class="faint">{of.place}</span>}
     </>
   );
@@ -63,9 +68,10 @@ export function Why(props: { run: WfRun; spec: WfSpec; history: History; failed?
   const last = failed?.failures?.at(-1);
   const title = failed && (node ? described(node) : titled(failed.nodeName!));
   const message = attempt?.error?.message ?? attempt?.exception?.message ?? last?.message;
+  const tone = mood(outcome(run.status, run.failure?.failureName));
   return (
-    <section class="callout bad" aria-label="Why it failed">
-      <Icon name="incidents" />
+    <section class={`callout ${tone}`} aria-label={tone === "bad" ? "Why it failed" : "Why it ended"}>
+      <Icon name={tone === "bad" ? "incidents" : "cross"} />
       <div>
         <h2>{run.failure ? <Raised of={run.failure} /> : (last?.failureName ?? "The run has failed")}</h2>
         {!run.failure && <p>{withoutNodeNames(message ?? run.threadRuns?.[0]?.errorMessage ?? "")}</p>}

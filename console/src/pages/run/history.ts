@@ -2,8 +2,10 @@
 
 import { call, NEWEST } from "../../api/calls";
 import { failedThread } from "../../api/control";
-import { mood } from "../../components/status";
-import type { Node, NodeRun, TaskRun, ThreadRun, Variable, WfRun, WfSpec } from "../../contract";
+import { idText } from "../../api/ids";
+import { hasFailed, mood, outcome } from "../../components/status";
+import type { FailureEdge, Node, NodeRun, TaskRun, ThreadRun, Variable, WfRun, WfSpec } from "../../contract";
+import { className } from "../../graph/labels";
 import type { Flow } from "../../graph/model";
 
 export const STEPS_MAX = 500;
@@ -26,12 +28,16 @@ export interface History {
   /** By guid: the latest, and those of all open steps. */
   tasks: Map<string, TaskRun>;
   variables: Variable[];
+  /** The steps and the threads that have failed, and whose failure the workflow has dealt with. */
+  caught: Set<NodeRun | ThreadRun>;
 }
 
 export interface Wanted {
   /** Thread numbers, the most wanted first. */
   threads: number[];
   threadsMax: number;
+  /** The steps through which the run's own failure has passed. */
+  failurePath?: NodeRun[];
 }
 
 export async function historyOf(run: WfRun, spec: WfSpec, flow: Flow, wanted: Wanted): Promise<History> {
@@ -54,7 +60,25 @@ export async function historyOf(run: WfRun, spec: WfSpec, flow: Flow, wanted: Wa
   const missing = open.filter((id) => !tasks.has(id.taskGuid!));
   for (const task of await found(missing.map((id) => call("littlehorse.LittleHorse/GetTaskRun", id))))
     tasks.set(task.id!.taskGuid!, task);
-  return { threads, hasMoreThreads, shown, steps, hasAllSteps: !latest.bookmark, tasks, variables };
+  const caught = caughtIn(spec, threads, steps, wanted.failurePath ?? []);
+  return { threads, hasMoreThreads, shown, steps, hasAllSteps: !latest.bookmark, tasks, variables, caught };
+}
+
+/** The failure of a branch is caught if that of its group is. A branch comes after the thread that has started it. */
+function caughtIn(spec: WfSpec, threads: History["threads"], steps: NodeRun[], fatal: NodeRun[]): History["caught"] {
+  const caught: History["caught"] = new Set();
+  const branches = Map.groupBy(threads.values(), (each) => `${each.parentThreadId}.${each.groupPosition}`);
+  for (const step of steps) {
+    const [failure, node] = [step.failures?.at(-1), nodeOf(spec, step)];
+    if (!failure || node?.compensates || fatal.some((each) => isSame(each, step))) continue;
+    // An edge with a condition leads to the compensations, and not to an `except` clause.
+    const edge = failureEdgeOf(spec, step);
+    if (!(failure.wasProperlyHandled && !edge?.onlyIf) && !caught.has(threads.get(threadNumberOf(step))!)) continue;
+    caught.add(step);
+    for (const branch of branches.get(`${threadNumberOf(step)}.${positionOf(step)}`) ?? [])
+      if (hasFailed(branch.status)) caught.add(branch);
+  }
+  return caught;
 }
 
 /** A workflow that keeps only its latest steps may delete an object at any time. */
@@ -91,8 +115,8 @@ function shownThreads(root: Flow, threads: History["threads"], wanted: number[])
       const latest = children.filter((each) => each.groupPosition === children.at(-1)!.groupPosition);
       const choice =
         preferred.find((each) => children.includes(each)) ??
-        latest.find((each) => threadMood(each) === "bad") ??
-        latest.find((each) => threadMood(each) === "busy") ??
+        latest.find(hasFailedItself) ??
+        latest.find((each) => mood(each.status ?? "STARTING") === "busy") ??
         (latest[0]?.groupPosition === undefined ? latest.at(-1) : latest[0]);
       visit(inner, choice);
     }
@@ -139,6 +163,11 @@ export function positionOf(step: NodeRun): number {
   return step.id?.position ?? 0;
 }
 
+export function isSame(one: NodeRun, other: NodeRun): boolean {
+  const isSameRun = idText(one.id?.wfRunId) === idText(other.id?.wfRunId);
+  return isSameRun && threadNumberOf(one) === threadNumberOf(other) && positionOf(one) === positionOf(other);
+}
+
 /** The wait for a child workflow also gets the child's name, from the node that has started it. */
 export function nodeOf(spec: WfSpec, step: NodeRun): Node | undefined {
   const nodes = spec.threadSpecs?.[step.threadSpecName ?? ""]?.nodes;
@@ -147,27 +176,44 @@ export function nodeOf(spec: WfSpec, step: NodeRun): Node | undefined {
   return start ? { ...node, runChildWf: nodes?.[start]?.runChildWf } : node;
 }
 
+/** The first edge that matches the step's failure. */
+export function failureEdgeOf(spec: WfSpec, step: NodeRun): FailureEdge | undefined {
+  const raised = step.failures?.at(-1)?.classes ?? [];
+  return nodeOf(spec, step)?.failureEdges?.find(
+    ({ classes }) => classes?.some((each) => raised.includes(each)) ?? true,
+  );
+}
+
 export function taskOf(step: NodeRun, history: History): TaskRun | undefined {
   return history.tasks.get(step.task?.taskRunId?.taskGuid ?? "");
 }
 
 export function isOpen(step: NodeRun): boolean {
-  return !step.endTime && !["good", "bad"].includes(mood(step.status ?? "STARTING"));
+  return !step.endTime && step.status !== "COMPLETED" && !hasFailed(step.status);
 }
 
 /** A branch that was aborted because of a sibling has not failed itself. */
-export function threadStatus(thread: ThreadRun): string {
-  const status = thread.status ?? "STARTING";
-  return thread.failure?.classes?.[0] === "Aborted" && mood(status) === "bad" ? "CANCELLED" : status;
+export function hasFailedItself(thread: ThreadRun): boolean {
+  return hasFailed(thread.status) && thread.failure?.classes?.[0] !== "Aborted";
 }
 
-export function threadMood(thread: ThreadRun): string {
-  return mood(threadStatus(thread));
+export function threadStatus(thread: ThreadRun, history: History): string {
+  if (hasFailed(thread.status) && !hasFailedItself(thread)) return "CANCELLED";
+  return history.caught.has(thread) ? "CAUGHT" : outcome(thread.status, thread.failure?.failureName);
 }
 
-export function stepStatus(step: NodeRun): string {
-  const isAborted = threadNumberOf(step) > 0 && step.failures?.at(-1)?.classes?.[0] === "Aborted";
-  return isAborted ? "CANCELLED" : (step.status ?? "STARTING");
+export function threadMood(thread: ThreadRun, history: History): string {
+  return mood(threadStatus(thread, history));
+}
+
+export function stepStatus(step: NodeRun, spec: WfSpec, history: History): string {
+  const failure = step.failures?.at(-1);
+  if (!failure) return outcome(step.status);
+  if (failure.classes?.[0] === "Aborted") return threadNumberOf(step) > 0 ? "CANCELLED" : "ABORTED";
+  if (history.caught.has(step))
+    return failure.failureName === "TIMEOUT" || className(failure) === "TimeoutError" ? "TIMED_OUT" : "CAUGHT";
+  // A compensation that has failed leaves work to be done, whatever it has raised.
+  return nodeOf(spec, step)?.compensates ? "ERROR" : outcome(step.status, failure.failureName);
 }
 
 /** "item 3" for a step inside a parallel loop. Items are counted from 1. */

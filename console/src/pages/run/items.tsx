@@ -1,9 +1,10 @@
 /** The threads that a frame stands for: one square for each, which shows that thread in the picture. */
 
 import { useState } from "preact/hooks";
+import { statusText } from "../../components/status";
 import type { GroupRun, ThreadRun } from "../../contract";
 import type { Vertex } from "../../graph/model";
-import { type History, numberOf, threadMood, threadStatus } from "./history";
+import { hasFailedItself, type History, numberOf, threadMood, threadStatus } from "./history";
 
 /** The threads of the frame's first flow that were started together with the one in the picture. */
 export function itemsOf(frame: Vertex, history: History): ThreadRun[] {
@@ -30,7 +31,7 @@ export function Items(props: {
   if (!shown || frame.flows.length > 1) return null;
   const count = group?.count ?? items.length;
   const cells = items.map((thread, index) => ({ thread, place: (group ? (thread.groupIndex ?? 0) : index) + 1 }));
-  const states = [...Map.groupBy(items, threadStatus)];
+  const states = [...Map.groupBy(items, (each) => threadStatus(each, history))];
   const queued = count - (group ? (group.started ?? 0) : count);
   // The squares are one stop of the tab key, and the arrow keys move between them.
   const onKeyDown = (event: KeyboardEvent) => {
@@ -46,25 +47,25 @@ export function Items(props: {
       <p class="legend">
         {states.map(([status, threads]) => (
           <span>
-            <span class={`dot ${threadMood(threads[0]!)}`} />
-            {threads.length.toLocaleString()} {status.toLowerCase()}{" "}
+            <span class={`dot ${threadMood(threads[0]!, history)}`} />
+            {threads.length.toLocaleString()} {statusText(status)}{" "}
           </span>
         ))}
         {queued > 0 && <span>{queued.toLocaleString()} not started</span>}
       </p>
-      {states.length > 1 && items.some((each) => threadMood(each) === "bad") && (
+      {states.length > 1 && items.some(hasFailedItself) && (
         <label class="check">
           <input type="checkbox" checked={onlyFailed} onChange={() => filter(!onlyFailed)} /> Only failed items
         </label>
       )}
       <div class="items" onKeyDown={onKeyDown}>
         {cells
-          .filter(({ thread }) => !onlyFailed || threadMood(thread) === "bad")
+          .filter(({ thread }) => !onlyFailed || hasFailedItself(thread))
           .map(({ thread, place }, index) => (
             <button
               key={thread.number}
-              class={threadMood(thread)}
-              title={`Item ${place.toLocaleString()}, ${threadStatus(thread).toLowerCase()}`}
+              class={threadMood(thread, history)}
+              title={`Item ${place.toLocaleString()}, ${statusText(threadStatus(thread, history))}`}
               aria-pressed={thread === shown}
               tabIndex={index === 0 ? 0 : -1}
               onClick={() => props.show(numberOf(thread))}

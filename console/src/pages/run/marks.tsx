@@ -1,8 +1,9 @@
 /** The colour and the note of each vertex in the picture of a run. */
 
-import { mood } from "../../components/status";
+import { mood, statusText } from "../../components/status";
 import { Elapsed, Relative, took } from "../../components/time";
 import type { NodeRun, WfSpec } from "../../contract";
+import { className } from "../../graph/labels";
 import { type Flow, flowsIn, type Vertex } from "../../graph/model";
 import type { Mark } from "../../graph/picture";
 import { type History, isOpen, itemOf, nodeOf, stepStatus, taskOf, threadMood, threadStatus } from "./history";
@@ -18,7 +19,7 @@ export function marksOf(root: Flow, spec: WfSpec, history: History, progress: Pr
     if (steps.length === 0 && inner) {
       const count = itemsOf(vertex, history).length;
       const note = count > 1 && `${count.toLocaleString()} threads`;
-      return { mood: threadMood(inner), status: threadStatus(inner).toLowerCase(), note };
+      return { mood: threadMood(inner, history), status: statusText(threadStatus(inner, history)), note };
     }
     if (steps.length === 0 && !progress.passed.has(vertex.id)) return {};
     if (vertex.kind === "undo" && steps.length === 0) return { note: "registered", status: "registered" };
@@ -31,10 +32,11 @@ export function marksOf(root: Flow, spec: WfSpec, history: History, progress: Pr
     const item =
       inner && itemOf(history.steps.find((each) => each.id?.threadRunNumber === inner.number) ?? {}, spec, history);
     const badge = times > 1 ? `${times.toLocaleString()}×` : undefined;
+    const status = isRetried ? "RETRYING" : stepStatus(last, spec, history);
     return {
-      mood: isRetried ? "still" : mood(stepStatus(last)),
-      status: [badge, isRetried ? "retrying" : stepStatus(last).toLowerCase()].filter(Boolean).join(", "),
-      note: isRetried ? currentAttempt(task) : noteOf(last, spec),
+      mood: mood(status),
+      status: [badge, statusText(status)].filter(Boolean).join(", "),
+      note: isRetried ? currentAttempt(task) : noteOf(last, status, spec),
       badges: (badge ?? item) && (
         <>
           {item && <span class="neutral">showing {item}</span>}
@@ -46,11 +48,12 @@ export function marksOf(root: Flow, spec: WfSpec, history: History, progress: Pr
   return new Map(flowsIn(root).flatMap((flow) => flow.vertices.map((vertex) => [vertex.id, markOf(vertex)])));
 }
 
-function noteOf(step: NodeRun, spec: WfSpec) {
+function noteOf(step: NodeRun, status: string, spec: WfSpec) {
   const group = step.startMultipleThreads?.group;
   if (group) return `${(group.completed ?? 0).toLocaleString()} of ${(group.count ?? 0).toLocaleString()} done`;
-  if (stepStatus(step) === "CANCELLED") return "cancelled";
-  if (step.failures?.length) return step.failures.at(-1)!.classes?.[0] ?? "failed";
+  if (["CANCELLED", "ABORTED", "TERMINATED", "TIMED_OUT"].includes(status)) return statusText(status);
+  const failure = step.failures?.at(-1);
+  if (failure) return failure.classes ? className(failure) : "failed";
   if (!isOpen(step)) return took(step.arrivalTime, step.endTime ?? step.arrivalTime);
   const end = endOf(step, nodeOf(spec, step) ?? {});
   return end ? (

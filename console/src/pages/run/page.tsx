@@ -6,7 +6,7 @@ import { failedThread } from "../../api/control";
 import { useFollowed, useLoaded } from "../../api/hooks";
 import { idOf, idText } from "../../api/ids";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
-import { mood, Status } from "../../components/status";
+import { hasFailed, outcome, Status } from "../../components/status";
 import { Elapsed, Time } from "../../components/time";
 import { Value } from "../../components/values";
 import type { NodeRun, WfRun, WfSpec } from "../../contract";
@@ -19,7 +19,7 @@ import { Source } from "../../graph/source";
 import { link } from "../../routes";
 import { Actions } from "./actions";
 import { Compensations, failurePath, Why } from "./failure";
-import { type History, historyOf, positionOf, THREADS_AT_ONCE, threadNumberOf, type Wanted } from "./history";
+import { type History, historyOf, isSame, THREADS_AT_ONCE, threadNumberOf, type Wanted } from "./history";
 import { Items } from "./items";
 import { Log } from "./log";
 import { marksOf } from "./marks";
@@ -55,7 +55,7 @@ export function Run({ id }: { id: string }) {
   );
   return (
     <main class="run">
-      <Header title={id} badge={<Status of={run.status} />} path={path}>
+      <Header title={id} badge={<Status of={outcome(run.status, run.failure?.failureName)} />} path={path}>
         <Actions run={run} spec={spec.answer} />
       </Header>
       <Summary run={run} />
@@ -110,7 +110,7 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
     const path = await failurePath(run);
     const origin = path.findLast((step) => idText(step.id?.wfRunId) === idText(run.id));
     const threads = [...wanted.threads, ...(origin ? [threadNumberOf(origin)] : [])];
-    const history = await historyOf(run, spec, flow, { ...wanted, threads });
+    const history = await historyOf(run, spec, flow, { ...wanted, threads, failurePath: path });
     const progress = progressOf(flow, spec, history);
     const own = origin ?? history.steps.findLast((step) => step.failures && threadNumberOf(step) === failedThread(run));
     return { history, progress, failed: path.at(-1) ?? own, own, marks: marksOf(flow, spec, history, progress) };
@@ -141,7 +141,7 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
   return (
     <>
       <Trouble of={trouble} />
-      {mood(run.status ?? "STARTING") === "bad" && <Why run={run} spec={spec} history={history} failed={failed} />}
+      {hasFailed(run.status) && <Why run={run} spec={spec} history={history} failed={failed} />}
       <Waits run={run} spec={spec} history={history} />
       <Compensations run={run} />
       <Dropped spec={spec} history={history} />
@@ -158,7 +158,7 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
         </section>
         <Inspector key={vertex.id} vertex={vertex} source={source}>
           {steps.length === 0 && <p class="faint">{absence(vertex, progress, history)}</p>}
-          <Executions run={run} steps={steps} history={history} />
+          <Executions run={run} spec={spec} steps={steps} history={history} />
           <Items
             frame={vertex}
             group={steps.at(-1)?.startMultipleThreads?.group}
@@ -178,10 +178,6 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
       <Children of={run.id!} version={history} />
     </>
   );
-}
-
-function isSame(one: NodeRun, other: NodeRun): boolean {
-  return threadNumberOf(one) === threadNumberOf(other) && positionOf(one) === positionOf(other);
 }
 
 /** The start of a child workflow is left out if the wait for it follows. */

@@ -2,7 +2,7 @@
 
 import type { NodeRun, WfSpec } from "../../contract";
 import { type Edge, edgeId, type Flow, flowsIn, isPassive, isUndoOf, type Vertex } from "../../graph/model";
-import { type History, nodeOf, numberOf, positionOf, threadNumberOf } from "./history";
+import { failureEdgeOf, type History, nodeOf, numberOf, positionOf, threadNumberOf } from "./history";
 
 export interface Progress {
   /** The NodeRuns of each vertex, by its id, oldest first. */
@@ -18,7 +18,7 @@ export function progressOf(root: Flow, spec: WfSpec, history: History): Progress
   const undoVertices: Vertex[] = [];
   for (const flow of flowsIn(root)) {
     const thread = history.shown.get(flow.thread);
-    if (thread) trace(flow, byThread.get(numberOf(thread)) ?? [], history, progress);
+    if (thread) trace(flow, spec, byThread.get(numberOf(thread)) ?? [], history, progress);
     undoVertices.push(...flow.vertices.filter(({ id, kind }) => kind === "undo" && progress.passed.has(id)));
   }
   for (const vertex of undoVertices) {
@@ -36,7 +36,7 @@ export function vertexOf(flow: Flow, step: NodeRun): Vertex | undefined {
   return own.find((each) => !isPassive(each) || each.lines.some((line) => line.place === place));
 }
 
-function trace(flow: Flow, steps: NodeRun[], history: History, progress: Progress): void {
+function trace(flow: Flow, spec: WfSpec, steps: NodeRun[], history: History, progress: Progress): void {
   const routes = new Routes(flow);
   const take = (edge: Edge) => (progress.taken.add(edgeId(edge)), progress.passed.add(edge.to));
   let last: { vertex: Vertex; step: NodeRun } | undefined;
@@ -47,7 +47,8 @@ function trace(flow: Flow, steps: NodeRun[], history: History, progress: Progres
     progress.passed.add(vertex.id);
     if (!progress.steps.get(vertex.id)?.push(step)) progress.steps.set(vertex.id, [step]);
     const isSecondHalf = step.nodeName === vertex.nodes[1];
-    if (last && !isSecondHalf) routes.between(last.vertex, vertex, !!last.step.failures?.length).forEach(take);
+    const handler = last?.step.failures?.length ? (failureEdgeOf(spec, last.step)?.sinkNodeName ?? "") : undefined;
+    if (last && !isSecondHalf) routes.between(last.vertex, vertex, handler).forEach(take);
     last = { vertex, step };
   });
   // The threads of LittleHorse's builder are frames that no NodeRun stands for.
@@ -70,13 +71,16 @@ class Routes {
     this.leaving = Map.groupBy(flow.edges, (edge) => edge.from);
   }
 
-  /** The edges that are on every way from one step to the next. A way without a further exception is preferred. */
-  between(from: Vertex, to: Vertex, hasFailed: boolean): Edge[] {
-    const key = JSON.stringify([from.id, to.id, hasFailed]);
-    const isCaught = hasFailed && this.leaving.get(from.id)?.some((edge) => this.isCatch(edge));
-    const starts = (this.leaving.get(from.id) ?? []).filter((edge) =>
-      isCaught ? this.isCatch(edge) : edge.kind === "next",
-    );
+  /**
+   * The edges that are on every way from one step to the next. A way without a further exception is preferred. If the
+   * first step has failed, `handler` is the node that has caught that, or empty if it is not known.
+   */
+  between(from: Vertex, to: Vertex, handler?: string): Edge[] {
+    const key = JSON.stringify([from.id, to.id, handler]);
+    const leaving = this.leaving.get(from.id) ?? [];
+    const catches = handler === undefined ? [] : leaving.filter((edge) => this.isCatch(edge));
+    const known = catches.filter((edge) => this.vertices.get(edge.to)!.nodes.includes(handler!));
+    const starts = [known, catches].find((each) => each.length > 0) ?? leaving.filter((edge) => edge.kind === "next");
     if (!this.known.has(key))
       this.known.set(key, this.certain(starts, to, false) ?? this.certain(starts, to, true) ?? []);
     return this.known.get(key)!;

@@ -3,12 +3,11 @@
 import { useState } from "preact/hooks";
 import { call, NEWEST, stream } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
-import { idText } from "../../api/ids";
 import { Panel, Trouble } from "../../components/layout";
-import { Status } from "../../components/status";
+import { RunLink } from "../../components/run_link";
+import { outcome, Status } from "../../components/status";
 import { Elapsed, Time } from "../../components/time";
 import type { AuditRecord, WfRunId } from "../../contract";
-import { link } from "../../routes";
 
 const CHILDREN_AT_ONCE = 25;
 const RECORDS_MAX = 200;
@@ -39,6 +38,7 @@ export function Children({ of, version }: { of: WfRunId; version: unknown }) {
       <table>
         <thead>
           <tr>
+            <th>Run</th>
             <th>Workflow</th>
             <th>State</th>
             <th>Started</th>
@@ -49,11 +49,11 @@ export function Children({ of, version }: { of: WfRunId; version: unknown }) {
           {runs.map((run) => (
             <tr key={run.id?.id}>
               <td>
-                <a href={link("runs", idText(run.id))}>{run.wfSpecId?.name}</a>{" "}
-                <span class="id faint">{run.id?.id}</span>
+                <RunLink id={run.id} inputs={run.inputs} label={run.id?.id} />
               </td>
+              <td>{run.wfSpecId?.name}</td>
               <td>
-                <Status of={run.status} />
+                <Status of={outcome(run.status, run.failureName)} />
               </td>
               <td>
                 <Time of={run.startTime} />

@@ -6,10 +6,10 @@ import { useLoaded, useTask } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { isPublishedMasked, isReceivedMasked } from "../../api/masking";
 import { Fact, Facts } from "../../components/layout";
-import { Status } from "../../components/status";
+import { mood, Status } from "../../components/status";
 import { Deadline, Elapsed, Time } from "../../components/time";
 import { Value } from "../../components/values";
-import type { NodeRun, TaskRun, WfRun } from "../../contract";
+import type { NodeRun, TaskRun, WfRun, WfSpec } from "../../contract";
 import { withoutNodeNames } from "../../graph/labels";
 import { link } from "../../routes";
 import { Raised } from "./failure";
@@ -19,7 +19,8 @@ import { attemptsOf, errorOf, type Numbered } from "./retries";
 const AT_ONCE = 3;
 
 /** The latest first. */
-export function Executions({ run, steps, history }: { run: WfRun; steps: NodeRun[]; history: History }) {
+export function Executions(props: { run: WfRun; spec: WfSpec; steps: NodeRun[]; history: History }) {
+  const { run, spec, steps, history } = props;
   const [count, extend] = useState(AT_ONCE);
   return (
     <>
@@ -31,6 +32,7 @@ export function Executions({ run, steps, history }: { run: WfRun; steps: NodeRun
             key={`${threadNumberOf(step)}.${positionOf(step)}`}
             run={run}
             step={step}
+            status={stepStatus(step, spec, history)}
             loaded={taskOf(step, history)}
           />
         ))}
@@ -43,7 +45,7 @@ export function Executions({ run, steps, history }: { run: WfRun; steps: NodeRun
   );
 }
 
-function Execution({ run, step, loaded }: { run: WfRun; step: NodeRun; loaded?: TaskRun }) {
+function Execution({ run, step, status, loaded }: { run: WfRun; step: NodeRun; status: string; loaded?: TaskRun }) {
   const fetched = useTask(loaded ? undefined : step);
   const task = loaded ?? fetched;
   const failure = step.failures?.at(-1);
@@ -51,9 +53,9 @@ function Execution({ run, step, loaded }: { run: WfRun; step: NodeRun; loaded?: 
   const form = step.userTask?.userTaskRunId;
   const { correlationKey, maskCorrelationKey } = step.externalEvent ?? {};
   return (
-    <article>
+    <article class={step.failures && mood(status) !== "bad" ? "harmless" : ""}>
       <p class="summary">
-        <Status of={stepStatus(step)} /> <Time of={step.arrivalTime} />{" "}
+        <Status of={status} /> <Time of={step.arrivalTime} />{" "}
         <span class="faint">
           <Elapsed from={step.arrivalTime} to={step.endTime} />
         </span>
@@ -134,7 +136,8 @@ function Attempt({ attempt, number }: Numbered) {
   return (
     <div class="attempt">
       <p class="summary">
-        <b>Attempt {number.toLocaleString()}</b> <Status of={attempt.status ?? "TASK_SCHEDULED"} />{" "}
+        <b>Attempt {number.toLocaleString()}</b>{" "}
+        <Status of={attempt.status === "TASK_EXCEPTION" ? "BUSINESS_ERROR" : (attempt.status ?? "TASK_SCHEDULED")} />{" "}
         <span class="faint">{attempt.startTime && <Elapsed from={attempt.startTime} to={attempt.endTime} />}</span>
       </p>
       {attempt.status === "TASK_PENDING" && attempt.dueTime && (

@@ -45,7 +45,7 @@ export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; se
                 <span class="faint">{note}</span>
               </button>
               <div class="track">
-                {spansOf(step, task).map(({ start, end, status }) => {
+                {spansOf(step, stepStatus(step, spec, history), task).map(({ start, end, status }) => {
                   const left = Math.min(percent(start), 100 - BAR_PERCENT_MIN);
                   const width = Math.max(BAR_PERCENT_MIN, (end ? percent(end) : 100) - left);
                   return <span class={mood(status)} style={{ left: `${left}%`, width: `${width}%` }} />;
@@ -65,13 +65,13 @@ function isAwaited(step: NodeRun, history: History): boolean {
   return history.steps.some((each) => each.waitForChildWf?.childWfRunId?.id === step.runChildWf?.childWfRunId?.id);
 }
 
-function spansOf(step: NodeRun, task?: TaskRun): { start: string; end?: string; status: string }[] {
+function spansOf(step: NodeRun, status: string, task?: TaskRun): { start: string; end?: string; status: string }[] {
   const attempts = (task?.attempts ?? []).filter((attempt) => attempt.startTime);
   if (attempts.length === 0 || task!.attempts!.length === 1)
-    return [{ start: step.arrivalTime!, end: step.endTime, status: stepStatus(step) }];
-  return attempts.map(({ startTime, endTime, status }) => ({
-    start: startTime!,
-    end: endTime,
-    status: status ?? "TASK_SCHEDULED",
+    return [{ start: step.arrivalTime!, end: step.endTime, status }];
+  return attempts.map((attempt) => ({
+    start: attempt.startTime!,
+    end: attempt.endTime,
+    status: step.failures && attempt === attempts.at(-1) ? status : (attempt.status ?? "TASK_SCHEDULED"),
   }));
 }

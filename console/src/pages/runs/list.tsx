@@ -5,7 +5,8 @@ import { call } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { idOf, idText } from "../../api/ids";
 import { Empty, Header, Panel, Trouble } from "../../components/layout";
-import { Status } from "../../components/status";
+import { RunLink } from "../../components/run_link";
+import { outcome, Status } from "../../components/status";
 import { StepName } from "../../components/step";
 import { Elapsed, Time } from "../../components/time";
 import type { CurrentStep, RunSummary } from "../../contract";
@@ -147,9 +148,7 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
                 />
               </td>
               <td>
-                <a class="id" href={link("runs", id)} title={id}>
-                  {id}
-                </a>
+                <RunLink id={run.id} inputs={run.inputs} />
               </td>
               <td class="nowrap">
                 {run.wfSpecId?.name}{" "}
@@ -158,7 +157,7 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
                 </span>
               </td>
               <td>
-                <Status of={run.status} />
+                <Status of={outcome(run.status, run.failureName)} />
               </td>
               <td>
                 <Steps of={run.steps ?? []} />

@@ -31,13 +31,12 @@ export const NO_FILTERS: Filters = {
   withChildren: false,
 };
 
-export const STATES: Record<string, LHStatus[]> = {
-  running: ["RUNNING"],
-  completed: ["COMPLETED"],
-  failed: ["ERROR", "EXCEPTION"],
-  error: ["ERROR"],
-  exception: ["EXCEPTION"],
-  halted: ["HALTED"],
+export const STATES: Record<string, LHStatus> = {
+  running: "RUNNING",
+  completed: "COMPLETED",
+  failed: "ERROR",
+  "business error or aborted": "EXCEPTION",
+  halted: "HALTED",
 };
 
 const PAGE_RUNS = 25;
@@ -63,10 +62,9 @@ export function searchFor(filters: Filters, spec: Known<WfSpec | undefined>): Se
     if (byValue instanceof Error) return byValue;
   }
   const [wfSpecMajorVersion, wfSpecRevision] = version ? version.split(".").map(Number) : [];
-  const statuses = STATES[filters.state] ?? [];
   return {
     ...byValue,
-    ...(statuses.length === 1 ? { status: statuses[0] } : { statuses }),
+    status: STATES[filters.state],
     wfSpecName: workflow,
     wfSpecMajorVersion,
     wfSpecRevision,

@@ -60,6 +60,7 @@ function Table({ rows }: { rows: UpcomingRun[] }) {
           <th>Latest run</th>
           <th class="number">Started</th>
           <th class="number">Skipped</th>
+          <th class="number">Failed</th>
           <th class="number">Failed to start</th>
           <th aria-label="Actions" />
         </tr>
@@ -85,6 +86,7 @@ function Table({ rows }: { rows: UpcomingRun[] }) {
               <td>{latest ? <Outcome of={latest} /> : <span class="faint">–</span>}</td>
               <td class="number">{Number(state.started ?? 0).toLocaleString()}</td>
               <td class="number">{skipped(state).toLocaleString()}</td>
+              <td class={state.failed ? "number trouble" : "number"}>{Number(state.failed ?? 0).toLocaleString()}</td>
               <td class={state.failedToStart ? "number trouble" : "number"}>
                 {Number(state.failedToStart ?? 0).toLocaleString()}
               </td>

@@ -8,6 +8,7 @@ import { Value } from "../../components/values";
 import type { Firing, Firing_Cause, Firing_Outcome, ScheduledWfRun } from "../../contract";
 import { link } from "../../routes";
 import { Backfill, CancelBackfill, Delete, PauseOrResume, Trigger } from "./actions";
+import { FailedRuns } from "./failed_runs";
 import { latestRun, Outcome, OVERLAPS, zoneOf } from "./parts";
 
 const CAUSES: Record<Firing_Cause, string> = { CRON: "Schedule", TRIGGER: "Manual", BACKFILL: "Backfill" };
@@ -75,6 +76,7 @@ function Details({ of: schedule }: { of: ScheduledWfRun }) {
         {tile("Skipped for overlap", state.skippedOverlap, "still")}
         {tile("Missed", state.skippedMissed, "still")}
         {tile("Skipped in a pause", state.skippedPaused, "still")}
+        {tile("Failed", state.failed, "bad")}
         {tile("Failed to start", state.failedToStart, "bad")}
       </Facts>
       {left > 0 && (
@@ -84,6 +86,7 @@ function Details({ of: schedule }: { of: ScheduledWfRun }) {
           </p>
         </Panel>
       )}
+      <FailedRuns of={state} />
       <Panel title="Latest firings">
         {state.recent?.length ? <Firings of={state.recent} /> : <Empty icon="schedules" title="It has not fired yet" />}
       </Panel>

@@ -54,5 +54,6 @@ export function Next({ isPaused, time }: { isPaused?: boolean; time?: string }) 
 export function Outcome({ of }: { of: Firing }) {
   if (isSkipped(of)) return <span class="status still">skipped</span>;
   if (of.outcome === "FAILED_TO_START") return <Status of={of.outcome} />;
+  if (of.status === "EXCEPTION") return <span class="status expected">business error or aborted</span>;
   return of.status === "HALTED" ? <span class="status neutral">deleted</span> : <Status of={of.status} />;
 }

@@ -14,6 +14,7 @@ import { Runs } from "../runs/list";
 import { Schedules } from "../schedules";
 import { Diagram } from "./diagram";
 import { Differences } from "./differences";
+import { LiveVersions } from "./live_versions";
 import { Tasks } from "./tasks";
 import { newestFirst, versionOf, VERSIONS_MAX } from "./versions";
 
@@ -72,6 +73,9 @@ export function Workflow({ name }: { name: string }) {
         {spec.answer && <Start spec={spec.answer} />}
       </Header>
       <Trouble of={versions.trouble ?? spec.trouble} />
+      {ids.length > 1 && (
+        <LiveVersions ids={ids} choose={(id) => choose(ids.findIndex((each) => versionOf(each) === versionOf(id)))} />
+      )}
       {spec.answer && before.answer && <Differences before={before.answer} after={spec.answer} />}
       {spec.answer && <Diagram key={JSON.stringify(spec.answer.id)} spec={spec.answer} before={before.answer} />}
       {spec.answer && <Tasks key={JSON.stringify(id)} spec={spec.answer} />}

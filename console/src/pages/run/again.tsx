@@ -1,0 +1,89 @@
+/** Starts another run with the inputs of one that has finished. */
+
+import { useState } from "preact/hooks";
+import { call } from "../../api/calls";
+import { useLoaded } from "../../api/hooks";
+import { idText } from "../../api/ids";
+import { Action, type Asked, Fields, valuesOf } from "../../components/dialog";
+import { askedFor, isInput } from "../../components/inputs";
+import { Trouble } from "../../components/layout";
+import { editable } from "../../components/values";
+import type { VariableValue, WfRun, WfSpec } from "../../contract";
+import { link } from "../../routes";
+import { versionOf } from "../workflows/versions";
+
+interface Earlier {
+  /** By name. A masked input has no value. */
+  values: Map<string, VariableValue | undefined>;
+  /** Whether these are the values that the run has left, because its first ones are not known. */
+  areFinal: boolean;
+}
+
+async function inputsOf(run: WfRun, spec: WfSpec): Promise<Earlier> {
+  const names = askedFor(spec)
+    .filter(isInput)
+    .map(({ name }) => name);
+  const variables = await Promise.all(
+    names.map((name) => call("littlehorse.LittleHorse/GetVariable", { wfRunId: run.id, name })),
+  );
+  return {
+    values: new Map(variables.map((each) => [each.id!.name!, readable(each.value, each.masked)])),
+    areFinal: true,
+  };
+}
+
+/** A struct can have masked fields at any depth. */
+function readable(value: VariableValue = {}, isMasked = false): VariableValue | undefined {
+  return isMasked || JSON.stringify(value).includes('"masked":true') ? undefined : value;
+}
+
+export function RunAgain({ run, spec }: { run: WfRun; spec: WfSpec }) {
+  const [isOpen, open] = useState(false);
+  const [edits, edit] = useState<Record<string, string>>({});
+  const wfSpecName = run.wfSpecId?.name;
+  const { answer, trouble } = useLoaded(
+    async () =>
+      isOpen
+        ? Promise.all([call("littlehorse.LittleHorse/GetLatestWfSpec", { name: wfSpecName }), inputsOf(run, spec)])
+        : undefined,
+    [isOpen],
+  );
+  const [latest, earlier] = answer ?? [];
+  const kept = new Map<string, VariableValue>();
+  const asked = askedFor(latest)
+    .filter(isInput)
+    .map((each): Asked => {
+      const value = earlier?.values.get(each.name);
+      if (value) kept.set(each.name, value);
+      // None and the empty string are empty fields, which must not count as missing.
+      if (value) return { ...each, hint: undefined, isRequired: each.isRequired && !!editable(value) };
+      return earlier?.values.has(each.name)
+        ? { ...each, isRequired: true, hint: "It is masked. Enter it again." }
+        : each;
+    });
+  const texts = { ...Object.fromEntries([...kept].map(([name, value]) => [name, editable(value)])), ...edits };
+  const start = async () => {
+    const unchanged = [...kept].filter(([name, value]) => texts[name] === editable(value));
+    const { majorVersion = 0, revision = 0 } = latest!.id!;
+    const variables = { ...valuesOf(asked, texts), ...Object.fromEntries(unchanged) };
+    const parentWfRunId = latest!.parentWfSpec && run.id?.parentWfRunId;
+    const request = { wfSpecName, majorVersion, revision, variables, parentWfRunId };
+    location.hash = link("runs", idText((await call("littlehorse.LittleHorse/RunWf", request)).id));
+  };
+  return (
+    <Action
+      name="Run again"
+      question={`A new run of ${wfSpecName} starts${latest ? ` in version ${versionOf(latest.id)}` : ""}, and repeats every step. This run stays as it is.`}
+      act={start}
+      opened={() => (open(true), edit({}))}
+      closed={() => open(false)}
+      isIncomplete={!answer}
+    >
+      {earlier?.areFinal && kept.size > 0 && (
+        <p class="notice still">These are the values at the end of the run. Check whether it has changed them.</p>
+      )}
+      <Fields of={asked} texts={texts} changed={edit} />
+      <Trouble of={trouble} />
+    </Action>
+  );
+}

@@ -1,0 +1,64 @@
+/** The versions of a workflow that have unfinished runs. */
+
+import { useRef } from "preact/hooks";
+import { call } from "../../api/calls";
+import { useCurrent } from "../../api/hooks";
+import { Panel, Trouble } from "../../components/layout";
+import type { WfSpecId } from "../../contract";
+import { versionOf } from "./versions";
+
+const COUNTED_MAX = 1000;
+
+/** A version without runs seldom gets one, and a workflow can have many versions. */
+const EMPTY_FOR_MS = 60_000;
+
+interface Live {
+  id: WfSpecId;
+  count: number;
+  hasMore: boolean;
+}
+
+async function liveRuns(id: WfSpecId): Promise<Live> {
+  const { results = [], bookmark } = await call("littlehorse.LittleHorse/SearchWfRun", {
+    wfSpecName: id.name,
+    wfSpecMajorVersion: id.majorVersion ?? 0,
+    wfSpecRevision: id.revision ?? 0,
+    statuses: ["RUNNING", "HALTING", "HALTED"],
+    limit: COUNTED_MAX,
+  });
+  return { id, count: results.length, hasMore: !!bookmark };
+}
+
+/** `ids` has the current version first. */
+export function LiveVersions({ ids, choose }: { ids: WfSpecId[]; choose: (id: WfSpecId) => void }) {
+  const emptyUntil = useRef(new Map<string, number>()).current;
+  const { answer, trouble } = useCurrent(async () => {
+    const found: Live[] = [];
+    for (const id of ids) {
+      if ((emptyUntil.get(versionOf(id)) ?? 0) > Date.now()) continue;
+      const live = await liveRuns(id);
+      if (live.count > 0 || live.hasMore || id === ids[0]) found.push(live);
+      else emptyUntil.set(versionOf(id), Date.now() + EMPTY_FOR_MS);
+    }
+    return found;
+  }, [ids.length]);
+  return (
+    <Panel title="Live runs" note="by version">
+      <Trouble of={trouble} />
+      <ul class="versions">
+        {(answer ?? []).map(({ id, count, hasMore }, index) => (
+          <li key={versionOf(id)}>
+            <button onClick={() => choose(id)}>
+              <span class="tag">{versionOf(id)}</span>{" "}
+              <b>
+                {count.toLocaleString()}
+                {hasMore && "+"} {count === 1 && !hasMore ? "run" : "runs"}
+              </b>
+              {index === 0 && <span class="faint"> current</span>}
+            </button>
+          </li>
+        ))}
+      </ul>
+    </Panel>
+  );
+}
