@@ -86,6 +86,10 @@ _ADDED_IN_3: Final = {
     "LHTaskError": "origins",
     "LHTaskException": "origins masked",
     "PutExternalEventDefRequest": "hides_content",
+    "WorkflowRetentionPolicy": "seconds_holding_failures",
+    "IncidentTotals": "is_failed_compensation",
+    "FailWfRunRequest": "wf_run_id",
+    "RetryCompensationsRequest": "wf_run_id",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

@@ -130,6 +130,10 @@ SCHEDULE_FAILURES: Final = Change(3)
 """A schedule counts its runs that end with ERROR, and lists the latest of them."""
 NAMED_TIMEOUTS: Final = Change(3)
 """Lists and incidents call the timeout of a `timeout` block a TimeoutError, and not by its internal class."""
+FAILURE_HOLDS: Final = Change(3)
+"""A `@workflow` can hold an error that nothing will catch, until an operator decides or its time is over."""
+REPAIR_PERMISSION: Final = Change(3)
+"""An ACL can grant the action REPAIR."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

@@ -46,14 +46,16 @@ class Step(_message.Message):
     def __init__(self, kind: _Optional[_Union[Step.Kind, str]] = ..., name: _Optional[str] = ..., place: _Optional[str] = ..., label: _Optional[str] = ..., is_failed_compensation: bool = ...) -> None: ...
 
 class CurrentStep(_message.Message):
-    __slots__ = ("step", "retried_error", "failure")
+    __slots__ = ("step", "retried_error", "failure", "held_until")
     STEP_FIELD_NUMBER: _ClassVar[int]
     RETRIED_ERROR_FIELD_NUMBER: _ClassVar[int]
     FAILURE_FIELD_NUMBER: _ClassVar[int]
+    HELD_UNTIL_FIELD_NUMBER: _ClassVar[int]
     step: Step
     retried_error: str
     failure: str
-    def __init__(self, step: _Optional[_Union[Step, _Mapping]] = ..., retried_error: _Optional[str] = ..., failure: _Optional[str] = ...) -> None: ...
+    held_until: _timestamp_pb2.Timestamp
+    def __init__(self, step: _Optional[_Union[Step, _Mapping]] = ..., retried_error: _Optional[str] = ..., failure: _Optional[str] = ..., held_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class IdentifyingInput(_message.Message):
     __slots__ = ("path", "text")
@@ -72,20 +74,22 @@ class CountStepsRequest(_message.Message):
     def __init__(self, bookmark: _Optional[bytes] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
 
 class StepCount(_message.Message):
-    __slots__ = ("thread_spec_name", "node_name", "step", "waiting", "retrying", "failed")
+    __slots__ = ("thread_spec_name", "node_name", "step", "waiting", "retrying", "failed", "held")
     THREAD_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     NODE_NAME_FIELD_NUMBER: _ClassVar[int]
     STEP_FIELD_NUMBER: _ClassVar[int]
     WAITING_FIELD_NUMBER: _ClassVar[int]
     RETRYING_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
     thread_spec_name: str
     node_name: str
     step: Step
     waiting: int
     retrying: int
     failed: int
-    def __init__(self, thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., step: _Optional[_Union[Step, _Mapping]] = ..., waiting: _Optional[int] = ..., retrying: _Optional[int] = ..., failed: _Optional[int] = ...) -> None: ...
+    held: int
+    def __init__(self, thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., step: _Optional[_Union[Step, _Mapping]] = ..., waiting: _Optional[int] = ..., retrying: _Optional[int] = ..., failed: _Optional[int] = ..., held: _Optional[int] = ...) -> None: ...
 
 class StepCountList(_message.Message):
     __slots__ = ("results", "bookmark", "wf_runs")
@@ -98,15 +102,17 @@ class StepCountList(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[StepCount, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., wf_runs: _Optional[int] = ...) -> None: ...
 
 class Incident(_message.Message):
-    __slots__ = ("id", "wf_spec_name", "state", "step", "pattern", "wf_runs", "rescuable", "first_time", "latest", "is_business_error")
+    __slots__ = ("id", "wf_spec_name", "state", "step", "pattern", "wf_runs", "rescuable", "first_time", "latest", "is_business_error", "held_until")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         FAILED: _ClassVar[Incident.State]
         RETRYING: _ClassVar[Incident.State]
         STUCK: _ClassVar[Incident.State]
+        HELD: _ClassVar[Incident.State]
     FAILED: Incident.State
     RETRYING: Incident.State
     STUCK: Incident.State
+    HELD: Incident.State
     ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -117,6 +123,7 @@ class Incident(_message.Message):
     FIRST_TIME_FIELD_NUMBER: _ClassVar[int]
     LATEST_FIELD_NUMBER: _ClassVar[int]
     IS_BUSINESS_ERROR_FIELD_NUMBER: _ClassVar[int]
+    HELD_UNTIL_FIELD_NUMBER: _ClassVar[int]
     id: str
     wf_spec_name: str
     state: Incident.State
@@ -127,21 +134,24 @@ class Incident(_message.Message):
     first_time: _timestamp_pb2.Timestamp
     latest: IncidentRun
     is_business_error: bool
-    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., state: _Optional[_Union[Incident.State, str]] = ..., step: _Optional[_Union[Step, _Mapping]] = ..., pattern: _Optional[str] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest: _Optional[_Union[IncidentRun, _Mapping]] = ..., is_business_error: bool = ...) -> None: ...
+    held_until: _timestamp_pb2.Timestamp
+    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., state: _Optional[_Union[Incident.State, str]] = ..., step: _Optional[_Union[Step, _Mapping]] = ..., pattern: _Optional[str] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest: _Optional[_Union[IncidentRun, _Mapping]] = ..., is_business_error: bool = ..., held_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class IncidentRun(_message.Message):
-    __slots__ = ("wf_run_id", "time", "error", "rescuable", "inputs")
+    __slots__ = ("wf_run_id", "time", "error", "rescuable", "inputs", "held_until")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     RESCUABLE_FIELD_NUMBER: _ClassVar[int]
     INPUTS_FIELD_NUMBER: _ClassVar[int]
+    HELD_UNTIL_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     time: _timestamp_pb2.Timestamp
     error: str
     rescuable: bool
     inputs: _containers.RepeatedCompositeFieldContainer[IdentifyingInput]
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[str] = ..., rescuable: bool = ..., inputs: _Optional[_Iterable[_Union[IdentifyingInput, _Mapping]]] = ...) -> None: ...
+    held_until: _timestamp_pb2.Timestamp
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[str] = ..., rescuable: bool = ..., inputs: _Optional[_Iterable[_Union[IdentifyingInput, _Mapping]]] = ..., held_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class ListIncidentsRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "wf_spec_name")
@@ -191,10 +201,12 @@ class ResolveIncidentRequest(_message.Message):
         RESCUE: _ClassVar[ResolveIncidentRequest.Action]
         SKIP: _ClassVar[ResolveIncidentRequest.Action]
         ABORT: _ClassVar[ResolveIncidentRequest.Action]
+        FAIL: _ClassVar[ResolveIncidentRequest.Action]
     UNSPECIFIED: ResolveIncidentRequest.Action
     RESCUE: ResolveIncidentRequest.Action
     SKIP: ResolveIncidentRequest.Action
     ABORT: ResolveIncidentRequest.Action
+    FAIL: ResolveIncidentRequest.Action
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
@@ -208,14 +220,16 @@ class ResolveIncidentRequest(_message.Message):
     def __init__(self, wf_spec_name: _Optional[str] = ..., id: _Optional[str] = ..., action: _Optional[_Union[ResolveIncidentRequest.Action, str]] = ..., reason: _Optional[str] = ..., totals: _Optional[_Union[IncidentTotals, _Mapping]] = ...) -> None: ...
 
 class IncidentTotals(_message.Message):
-    __slots__ = ("state", "wf_runs", "rescuable")
+    __slots__ = ("state", "wf_runs", "rescuable", "is_failed_compensation")
     STATE_FIELD_NUMBER: _ClassVar[int]
     WF_RUNS_FIELD_NUMBER: _ClassVar[int]
     RESCUABLE_FIELD_NUMBER: _ClassVar[int]
+    IS_FAILED_COMPENSATION_FIELD_NUMBER: _ClassVar[int]
     state: Incident.State
     wf_runs: int
     rescuable: int
-    def __init__(self, state: _Optional[_Union[Incident.State, str]] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ...) -> None: ...
+    is_failed_compensation: bool
+    def __init__(self, state: _Optional[_Union[Incident.State, str]] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., is_failed_compensation: bool = ...) -> None: ...
 
 class IncidentResolution(_message.Message):
     __slots__ = ("request", "total", "reached", "succeeded", "refused", "skipped", "refusals", "state")

@@ -488,7 +488,7 @@ class IndexFilling(_message.Message):
     def __init__(self, index: _Optional[bytes] = ..., begin: _Optional[bytes] = ...) -> None: ...
 
 class Timer(_message.Message):
-    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "subject_created_ms")
+    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "subject_created_ms")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     SLEEP_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
@@ -512,6 +512,7 @@ class Timer(_message.Message):
     REST_IS_OVER_FIELD_NUMBER: _ClassVar[int]
     INCIDENT_FILLING_FIELD_NUMBER: _ClassVar[int]
     WF_RUN_DEADLINE_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_HOLD_FIELD_NUMBER: _ClassVar[int]
     SUBJECT_CREATED_MS_FIELD_NUMBER: _ClassVar[int]
     tenant: str
     sleep: _ids_pb2.NodeRunId
@@ -536,5 +537,6 @@ class Timer(_message.Message):
     rest_is_over: _empty_pb2.Empty
     incident_filling: IncidentFilling
     wf_run_deadline: _ids_pb2.WfRunId
+    failure_hold: _ids_pb2.NodeRunId
     subject_created_ms: int
-    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., subject_created_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., subject_created_ms: _Optional[int] = ...) -> None: ...

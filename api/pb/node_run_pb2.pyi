@@ -14,7 +14,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class NodeRun(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "failure_handler_ids", "status", "arrival_time", "end_time", "thread_spec_name", "node_name", "error_message", "failures", "task", "external_event", "entrypoint", "exit", "start_thread", "wait_for_threads", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "logs", "timeout", "deadline", "cancellation", "turn", "has_turn", "sequence", "repairs", "children_aborted", "keeps_result")
+    __slots__ = ("id", "wf_spec_id", "failure_handler_ids", "status", "arrival_time", "end_time", "thread_spec_name", "node_name", "error_message", "failures", "task", "external_event", "entrypoint", "exit", "start_thread", "wait_for_threads", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "logs", "timeout", "deadline", "cancellation", "turn", "has_turn", "sequence", "repairs", "children_aborted", "keeps_result", "hold")
     ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     FAILURE_HANDLER_IDS_FIELD_NUMBER: _ClassVar[int]
@@ -48,6 +48,7 @@ class NodeRun(_message.Message):
     REPAIRS_FIELD_NUMBER: _ClassVar[int]
     CHILDREN_ABORTED_FIELD_NUMBER: _ClassVar[int]
     KEEPS_RESULT_FIELD_NUMBER: _ClassVar[int]
+    HOLD_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.NodeRunId
     wf_spec_id: _ids_pb2.WfSpecId
     failure_handler_ids: _containers.RepeatedScalarFieldContainer[int]
@@ -81,7 +82,30 @@ class NodeRun(_message.Message):
     repairs: _containers.RepeatedCompositeFieldContainer[Repair]
     children_aborted: bool
     keeps_result: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., failure_handler_ids: _Optional[_Iterable[int]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., arrival_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., error_message: _Optional[str] = ..., failures: _Optional[_Iterable[_Union[Failure, _Mapping]]] = ..., task: _Optional[_Union[TaskNodeRun, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNodeRun, _Mapping]] = ..., entrypoint: _Optional[_Union[EntrypointRun, _Mapping]] = ..., exit: _Optional[_Union[ExitRun, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadRun, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsRun, _Mapping]] = ..., sleep: _Optional[_Union[SleepNodeRun, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNodeRun, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsRun, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNodeRun, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionRun, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNodeRun, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNodeRun, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[LogLine, _Mapping]]] = ..., timeout: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cancellation: _Optional[_Union[Failure, _Mapping]] = ..., turn: _Optional[bytes] = ..., has_turn: bool = ..., sequence: _Optional[int] = ..., repairs: _Optional[_Iterable[_Union[Repair, _Mapping]]] = ..., children_aborted: bool = ..., keeps_result: bool = ...) -> None: ...
+    hold: FailureHold
+    def __init__(self, id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., failure_handler_ids: _Optional[_Iterable[int]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., arrival_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., error_message: _Optional[str] = ..., failures: _Optional[_Iterable[_Union[Failure, _Mapping]]] = ..., task: _Optional[_Union[TaskNodeRun, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNodeRun, _Mapping]] = ..., entrypoint: _Optional[_Union[EntrypointRun, _Mapping]] = ..., exit: _Optional[_Union[ExitRun, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadRun, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsRun, _Mapping]] = ..., sleep: _Optional[_Union[SleepNodeRun, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNodeRun, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsRun, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNodeRun, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionRun, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNodeRun, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNodeRun, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[LogLine, _Mapping]]] = ..., timeout: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cancellation: _Optional[_Union[Failure, _Mapping]] = ..., turn: _Optional[bytes] = ..., has_turn: bool = ..., sequence: _Optional[int] = ..., repairs: _Optional[_Iterable[_Union[Repair, _Mapping]]] = ..., children_aborted: bool = ..., keeps_result: bool = ..., hold: _Optional[_Union[FailureHold, _Mapping]] = ...) -> None: ...
+
+class FailureHold(_message.Message):
+    __slots__ = ("until", "outcome")
+    class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        UNDECIDED: _ClassVar[FailureHold.Outcome]
+        RETRIED: _ClassVar[FailureHold.Outcome]
+        SKIPPED: _ClassVar[FailureHold.Outcome]
+        RELEASED: _ClassVar[FailureHold.Outcome]
+        EXPIRED: _ClassVar[FailureHold.Outcome]
+        CANCELLED: _ClassVar[FailureHold.Outcome]
+    UNDECIDED: FailureHold.Outcome
+    RETRIED: FailureHold.Outcome
+    SKIPPED: FailureHold.Outcome
+    RELEASED: FailureHold.Outcome
+    EXPIRED: FailureHold.Outcome
+    CANCELLED: FailureHold.Outcome
+    UNTIL_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    until: _timestamp_pb2.Timestamp
+    outcome: FailureHold.Outcome
+    def __init__(self, until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., outcome: _Optional[_Union[FailureHold.Outcome, str]] = ...) -> None: ...
 
 class Repair(_message.Message):
     __slots__ = ("kind", "time", "wf_spec_id")
@@ -90,9 +114,11 @@ class Repair(_message.Message):
         RESCUE: _ClassVar[Repair.Kind]
         SKIP: _ClassVar[Repair.Kind]
         MIGRATION: _ClassVar[Repair.Kind]
+        RELEASE: _ClassVar[Repair.Kind]
     RESCUE: Repair.Kind
     SKIP: Repair.Kind
     MIGRATION: Repair.Kind
+    RELEASE: Repair.Kind
     KIND_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]

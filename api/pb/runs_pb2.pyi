@@ -31,6 +31,18 @@ class TerminateWfRunRequest(_message.Message):
     reason: str
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
+class FailWfRunRequest(_message.Message):
+    __slots__ = ("wf_run_id",)
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+
+class RetryCompensationsRequest(_message.Message):
+    __slots__ = ("wf_run_id",)
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+
 class PutRequestRequest(_message.Message):
     __slots__ = ("wf_run_id", "external_event_def_id", "guid", "content")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]

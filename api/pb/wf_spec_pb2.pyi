@@ -109,12 +109,14 @@ class IndexedInput(_message.Message):
     def __init__(self, path: _Optional[str] = ..., keys: _Optional[_Iterable[str]] = ..., form: _Optional[_Union[IndexedInput.Form, str]] = ..., default_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
 
 class WorkflowRetentionPolicy(_message.Message):
-    __slots__ = ("seconds_after_wf_termination", "steps_kept")
+    __slots__ = ("seconds_after_wf_termination", "steps_kept", "seconds_holding_failures")
     SECONDS_AFTER_WF_TERMINATION_FIELD_NUMBER: _ClassVar[int]
     STEPS_KEPT_FIELD_NUMBER: _ClassVar[int]
+    SECONDS_HOLDING_FAILURES_FIELD_NUMBER: _ClassVar[int]
     seconds_after_wf_termination: int
     steps_kept: int
-    def __init__(self, seconds_after_wf_termination: _Optional[int] = ..., steps_kept: _Optional[int] = ...) -> None: ...
+    seconds_holding_failures: int
+    def __init__(self, seconds_after_wf_termination: _Optional[int] = ..., steps_kept: _Optional[int] = ..., seconds_holding_failures: _Optional[int] = ...) -> None: ...
 
 class SourceText(_message.Message):
     __slots__ = ("name", "file", "first_line", "text")

@@ -6,10 +6,11 @@ export type AllowedUpdateType = "ALL_UPDATES" | "MINOR_REVISION_UPDATES" | "NO_U
 export type BulkJobStatus = "BULK_JOB_RUNNING" | "BULK_JOB_COMPLETED" | "BULK_JOB_FAILED";
 export type Comparator = "LESS_THAN" | "GREATER_THAN" | "LESS_THAN_EQ" | "GREATER_THAN_EQ" | "EQUALS" | "NOT_EQUALS" | "IN" | "NOT_IN";
 export type FailureHandlerDef_LHFailureType = "FAILURE_TYPE_ERROR" | "FAILURE_TYPE_EXCEPTION";
+export type FailureHold_Outcome = "UNDECIDED" | "RETRIED" | "SKIPPED" | "RELEASED" | "EXPIRED" | "CANCELLED";
 export type Firing_Cause = "CRON" | "TRIGGER" | "BACKFILL";
 export type Firing_Outcome = "STARTED" | "SKIPPED_OVERLAP" | "SKIPPED_MISSED" | "SKIPPED_PAUSED" | "FAILED_TO_START";
 export type IfExists = "IF_EXISTS_FAIL" | "IF_EXISTS_USE" | "IF_EXISTS_REPLACE" | "IF_EXISTS_USE_RUNNING";
-export type Incident_State = "FAILED" | "RETRYING" | "STUCK";
+export type Incident_State = "FAILED" | "RETRYING" | "STUCK" | "HELD";
 export type IndexedInput_Form = "TEXT" | "NUMBER" | "BOOLEAN" | "UUID";
 export type LHErrorType = "CHILD_FAILURE" | "VAR_SUB_ERROR" | "VAR_MUTATION_ERROR" | "USER_TASK_CANCELLED" | "TIMEOUT" | "TASK_FAILURE" | "VAR_ERROR" | "TASK_ERROR" | "INTERNAL_ERROR";
 export type LHStatus = "STARTING" | "RUNNING" | "COMPLETED" | "HALTING" | "HALTED" | "ERROR" | "EXCEPTION";
@@ -20,9 +21,9 @@ export type OutputTopicConfig_OutputTopicRecordingLevel = "ALL_ENTITY_EVENTS" | 
 export type Overlap = "OVERLAP_ALLOW" | "OVERLAP_SKIP" | "OVERLAP_QUEUE" | "OVERLAP_REPLACE";
 export type PutCheckpointResponse_FlowControlContinue = "CONTINUE_TASK" | "STOP_TASK";
 export type RebalanceRequest_Action = "SHOW" | "START" | "STOP";
-export type Repair_Kind = "RESCUE" | "SKIP" | "MIGRATION";
+export type Repair_Kind = "RESCUE" | "SKIP" | "MIGRATION" | "RELEASE";
 export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
-export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT";
+export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
 export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FAIL_IF_CLAIMED_BY_OTHER" | "IGNORE_CLAIM";
 export type Split_Phase = "PREPARING" | "STARTING" | "CLEANING" | "DONE" | "ROLLED_BACK";
@@ -285,6 +286,7 @@ export interface CurrentStep {
   step?: Step;
   retriedError?: string;
   failure?: string;
+  heldUntil?: string;
 }
 
 export interface DeleteBulkJobRequest {
@@ -459,6 +461,10 @@ export interface ExternalEventRetentionPolicy {
   secondsAfterPut?: string;
 }
 
+export interface FailWfRunRequest {
+  wfRunId?: WfRunId;
+}
+
 export interface Failure {
   failureName?: string;
   message?: string;
@@ -497,6 +503,11 @@ export interface FailureHandlerDef {
   handlerSpecName?: string;
   specificFailure?: string;
   anyFailureOfType?: FailureHandlerDef_LHFailureType;
+}
+
+export interface FailureHold {
+  until?: string;
+  outcome?: FailureHold_Outcome;
 }
 
 export interface Finding {
@@ -580,6 +591,7 @@ export interface Incident {
   firstTime?: string;
   latest?: IncidentRun;
   isBusinessError?: boolean;
+  heldUntil?: string;
 }
 
 export interface IncidentList {
@@ -610,6 +622,7 @@ export interface IncidentRun {
   error?: string;
   rescuable?: boolean;
   inputs?: IdentifyingInput[];
+  heldUntil?: string;
 }
 
 export interface IncidentRunList {
@@ -621,6 +634,7 @@ export interface IncidentTotals {
   state?: Incident_State;
   wfRuns?: string;
   rescuable?: string;
+  isFailedCompensation?: boolean;
 }
 
 export interface IndexedInput {
@@ -978,6 +992,7 @@ export interface NodeRun {
   repairs?: Repair[];
   childrenAborted?: boolean;
   keepsResult?: boolean;
+  hold?: FailureHold;
 }
 
 export interface NodeRunId {
@@ -1324,6 +1339,10 @@ export interface ResolveIncidentRequest {
 export interface ResumeWfRunRequest {
   wfRunId?: WfRunId;
   threadRunNumber?: number;
+}
+
+export interface RetryCompensationsRequest {
+  wfRunId?: WfRunId;
 }
 
 export interface ReturnType {
@@ -1706,6 +1725,7 @@ export interface StepCount {
   waiting?: number;
   retrying?: number;
   failed?: number;
+  held?: number;
 }
 
 export interface StepCountList {
@@ -2010,6 +2030,7 @@ export interface ThreadRun {
   repeatedStops?: number;
   isUnraised?: boolean;
   droppedSteps?: number;
+  isUnwinding?: boolean;
 }
 
 export interface ThreadRunList {
@@ -2438,6 +2459,7 @@ export interface WfRun {
   abortedHandlers?: number[];
   compensationsUnresolved?: number;
   isOverdueForDeletion?: boolean;
+  threadsHeld?: number;
 }
 
 export interface WfRunId {
@@ -2580,6 +2602,7 @@ export interface WorkflowMigrationPlanIdList {
 export interface WorkflowRetentionPolicy {
   secondsAfterWfTermination?: string;
   stepsKept?: number;
+  secondsHoldingFailures?: string;
 }
 
 /** By the path of each method, what it takes and what it answers. */
@@ -2702,6 +2725,8 @@ export interface Methods {
   "konik.v1.Overview/GetMachineVersion": [Record<string, never>, MachineVersion];
   "konik.v1.Runs/AbortWfRun": [AbortWfRunRequest, Record<string, never>];
   "konik.v1.Runs/TerminateWfRun": [TerminateWfRunRequest, Record<string, never>];
+  "konik.v1.Runs/FailWfRun": [FailWfRunRequest, Record<string, never>];
+  "konik.v1.Runs/RetryCompensations": [RetryCompensationsRequest, Record<string, never>];
   "konik.v1.Runs/ResolveIncident": [ResolveIncidentRequest, BulkJob];
   "konik.v1.Runs/ListThreadRuns": [ListThreadRunsRequest, ThreadRunList];
   "konik.v1.Runs/AwaitWfRun": [WfRunId, WfRun];

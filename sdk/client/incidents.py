@@ -24,21 +24,26 @@ log = logging.getLogger(__name__)
 _POLL_S = 0.2
 
 
-_STATES: dict[int, Literal["retrying", "stuck"]] = {pb.Incident.RETRYING: "retrying", pb.Incident.STUCK: "stuck"}
+_STATES: dict[int, Literal["retrying", "stuck", "held"]] = {
+    pb.Incident.RETRYING: "retrying",
+    pb.Incident.STUCK: "stuck",
+    pb.Incident.HELD: "held",
+}
 
 
 @dataclass(frozen=True, slots=True)
 class Incident:
-    """The runs of one workflow that have failed, are retrying a task or are stuck, at one step with one error.
+    """The runs of one workflow that have failed, or are held, retrying or stuck, at one step with one error.
 
     `step` is a task's name or a description such as "event paid", and `place` is its source line. `error` is the
     message of the latest run. `pattern` is what all of the messages share: it has `#` in place of ids and numbers.
     `runs` counts the runs, and `rescuable` those of them that have failed at a step that can be retried.
+    `held_until` is when the oldest of them fails if nobody acts. It is None unless the state is "held".
     """
 
     id: str
     workflow: str
-    state: Literal["failed", "retrying", "stuck"]
+    state: Literal["failed", "retrying", "stuck", "held"]
     step: str
     place: str
     error: str
@@ -48,6 +53,7 @@ class Incident:
     first_time: datetime
     latest_time: datetime
     latest_run: str
+    held_until: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,8 +76,8 @@ class Resolution:
 class StepCount:
     """The number of runs at one step of one version of a workflow.
 
-    `waiting` counts unfinished runs, and includes the `retrying` ones. `failed` counts those that have ended at the
-    step with a technical error.
+    `waiting` counts unfinished runs, and includes the `retrying` and the `held` ones. `failed` counts those that have
+    ended at the step with a technical error.
     """
 
     version: str
@@ -80,6 +86,7 @@ class StepCount:
     waiting: int
     retrying: int
     failed: int
+    held: int = 0
 
 
 OnProgress = Callable[[Resolution], object]
@@ -117,6 +124,7 @@ def _incident(found: pb.Incident) -> Incident:
         first_time=found.first_time.ToDatetime(UTC),
         latest_time=found.latest.time.ToDatetime(UTC),
         latest_run=wf_run_id_text(found.latest.wf_run_id),
+        held_until=found.held_until.ToDatetime(UTC) if found.HasField("held_until") else None,
     )
 
 
@@ -196,10 +204,11 @@ async def _step_counts(client: ApiClient, spec: WfSpecId) -> list[StepCount]:
         total.waiting += count.waiting
         total.retrying += count.retrying
         total.failed += count.failed
+        total.held += count.held
     version = version_text(spec)
     ordered = sorted(sums.values(), key=lambda each: _source_order(each.step.place))
     return [
-        StepCount(version, each.step.label, each.step.place, each.waiting, each.retrying, each.failed)
+        StepCount(version, each.step.label, each.step.place, each.waiting, each.retrying, each.failed, each.held)
         for each in ordered
     ]
 

@@ -18,6 +18,9 @@ if TYPE_CHECKING:
 PROGRAMS: Final = 2
 """The first version of the state machine that runs programs, and the language version of a module that states none."""
 
+REPAIRS: Final = 3
+"""The first version of the state machine that holds failures and repairs runs."""
+
 LANGUAGE: Final = 3
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

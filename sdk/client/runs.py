@@ -12,8 +12,8 @@ from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, LHStatus
 from konik.api.pb.event_requests_pb2 import AwaitWorkflowEventRequest
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId, WorkflowEventDefId
 from konik.api.pb.node_run_pb2 import NodeRun
-from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, StopWfRunRequest
-from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
+from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, ResumeWfRunRequest, StopWfRunRequest
+from konik.api.pb.runs_pb2 import AbortWfRunRequest, FailWfRunRequest, RetryCompensationsRequest, TerminateWfRunRequest
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -30,6 +30,7 @@ from konik.sdk.client.long_polls import (
     send_request,
     stream,
 )
+from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, ValueConversionError, WorkflowError
 from konik.sdk.ids import wf_run_id_text
@@ -102,6 +103,10 @@ class Run(Generic[R]):
         error or an abort.
         """
         return LHStatus.Name((await self._read()).status)
+
+    async def is_held(self) -> bool:
+        """Returns whether the run holds a failure, as `@workflow(hold_failures=…)` asks. Its status does not change."""
+        return (await self._read()).threads_held > 0
 
     async def result(self, timeout: timedelta | float | None = None) -> R:
         """Waits until the run has finished, and returns the workflow's result.
@@ -260,6 +265,35 @@ class Run(Generic[R]):
         """Continues a paused run."""
         await self._check()
         await self._client.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=self._id), Empty)
+
+    async def rescue(self, *, skip: bool = False) -> None:
+        """Retries the step at which the run is held or has ended with ERROR. A task keeps its idempotency key.
+
+        With `skip`, the run continues as if the step had returned None. If several branches are held, all are retried,
+        or the first is skipped. Raises FailedPrecondition if there is no such step, as when the workflow's own code has
+        raised the error.
+        """
+        await self._check()
+        request = RescueThreadRunRequest(wf_run_id=self._id, skip_current_node=skip)
+        await self._client.call("RescueThreadRun", request, WfRun)
+
+    async def fail(self) -> None:
+        """Lets a held run fail, so that its `finally` blocks and compensations run. Does not wait for them.
+
+        Needs the permission REPAIR. Raises FailedPrecondition if the run is not held.
+        """
+        await self._check()
+        await require_version(self._client, "fail()", needed=REPAIRS)
+        await self._client.call("FailWfRun", FailWfRunRequest(wf_run_id=self._id), Empty)
+
+    async def retry_compensations(self) -> None:
+        """Retries the run's failed compensations, each with its idempotency key. Does not wait for them.
+
+        Needs the permission REPAIR. Raises FailedPrecondition if none has failed.
+        """
+        await self._check()
+        await require_version(self._client, "retry_compensations()", needed=REPAIRS)
+        await self._client.call("RetryCompensations", RetryCompensationsRequest(wf_run_id=self._id), Empty)
 
     async def cancel(self) -> None:
         """A deprecated name of `pause()`. To end a run, use `abort()`."""

@@ -255,6 +255,11 @@ class SyncRun(Generic[R]):
         """
         return self._client.wait_for(self._run.status())
 
+    @property
+    def is_held(self) -> bool:
+        """Whether the run holds a failure, as `@workflow(hold_failures=…)` asks. Its status does not change."""
+        return self._client.wait_for(self._run.is_held())
+
     def result(self, timeout: timedelta | float | None = None) -> R:
         """Waits until the run has finished, and returns the workflow's result. Raises RunFailed or TimeoutError."""
         return self._client.wait_for(self._run.result(timeout))
@@ -308,6 +313,18 @@ class SyncRun(Generic[R]):
     def resume(self) -> None:
         """Continues a paused run."""
         self._client.wait_for(self._run.resume())
+
+    def rescue(self, *, skip: bool = False) -> None:
+        """Retries or skips the step at which the run is held or has ended with ERROR, like `Run.rescue`."""
+        self._client.wait_for(self._run.rescue(skip=skip))
+
+    def fail(self) -> None:
+        """Lets a held run fail, so that its `finally` blocks and compensations run. Does not wait for them."""
+        self._client.wait_for(self._run.fail())
+
+    def retry_compensations(self) -> None:
+        """Retries the run's failed compensations, each with its idempotency key. Does not wait for them."""
+        self._client.wait_for(self._run.retry_compensations())
 
     def cancel(self) -> None:
         """A deprecated name of `pause()`. To end a run, use `abort()`."""

@@ -46,6 +46,7 @@ class WorkflowOptions(TypedDict, total=False):
     searchable: Sequence[str] | None
     retention: timedelta | None
     keep_steps: int | None
+    hold_failures: timedelta | None
 
 
 class WorkflowFunction(Callee, Generic[P, R]):
@@ -64,6 +65,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         searchable: Sequence[str] | None = None,
         retention: timedelta | None = None,
         keep_steps: int | None = None,
+        hold_failures: timedelta | None = None,
     ) -> None:
         if searchable is not None and not _is_list_of_strings(searchable):
             raise WorkflowError(f"searchable is a list of paths, such as ['order.customer'], not {searchable!r}")
@@ -79,7 +81,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         functools.update_wrapper(self, function)
         self.deadline = deadline
         self.searchable = searchable
-        self._retention = retention_policy(retention, keep_steps)
+        self._retention = retention_policy(retention, keep_steps, hold_failures)
         self._defining_thread, self._decimal_context = threading.get_ident(), decimal.getcontext()
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -209,6 +211,10 @@ def workflow(function: Any = None, /, **options: Unpack[WorkflowOptions]) -> Any
     A finished run is deleted after its `retention`, with the child workflows that it has waited for. With `keep_steps`,
     a run keeps only that many of its latest steps, so it can loop for ever. By default everything is kept.
 
+    With `hold_failures`, an error that no `except` will catch holds the run for that long, before any `finally` block
+    or compensation runs. An operator can then retry the step, repair the run, or let it fail. Business errors and
+    aborts are not held.
+
     The function is compiled on first use, so the order of definitions in a module does not matter.
     """
 
@@ -226,8 +232,10 @@ def _is_positive_timedelta(value: object) -> bool:
     return isinstance(value, timedelta) and value > timedelta()
 
 
-def retention_policy(retention: object, keep_steps: object) -> WorkflowRetentionPolicy | None:
-    """Returns None if everything is kept. Raises WorkflowError for an invalid option."""
+def retention_policy(
+    retention: object, keep_steps: object, hold_failures: object = None
+) -> WorkflowRetentionPolicy | None:
+    """Returns None if all options have their defaults. Raises WorkflowError for an invalid option."""
     policy = WorkflowRetentionPolicy()
     if retention is not None:
         if not isinstance(retention, timedelta) or retention <= timedelta():
@@ -240,4 +248,10 @@ def retention_policy(retention: object, keep_steps: object) -> WorkflowRetention
         if not isinstance(keep_steps, int) or not STEPS_KEPT_MIN <= keep_steps <= STEPS_KEPT_MAX:
             raise WorkflowError(f"keep_steps is an int of at least {STEPS_KEPT_MIN}, not {keep_steps!r}")
         policy.steps_kept = keep_steps
+    if hold_failures is not None:
+        if not isinstance(hold_failures, timedelta) or hold_failures <= timedelta():
+            raise WorkflowError(
+                f"hold_failures is a positive timedelta, such as timedelta(days=3), not {hold_failures!r}"
+            )
+        policy.seconds_holding_failures = math.ceil(hold_failures.total_seconds())
     return policy if policy.ByteSize() else None

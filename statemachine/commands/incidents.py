@@ -3,7 +3,7 @@
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import BulkJobId
 from konik.api.pb.incidents_pb2 import Incident, IncidentTotals, ResolveIncidentRequest
-from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR, RUN
 from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context, Reader
@@ -23,14 +23,20 @@ def _own_totals(reader: Reader, request: ResolveIncidentRequest) -> IncidentTota
     incident = reader.load(INCIDENTS, records.incident_key(reader.tenant, request.wf_spec_name, request.id))
     if incident is None:
         return IncidentTotals()
-    return IncidentTotals(state=incident.state, wf_runs=incident.wf_runs, rescuable=incident.rescuable)
+    return IncidentTotals(
+        state=incident.state,
+        wf_runs=incident.wf_runs,
+        rescuable=incident.rescuable,
+        is_failed_compensation=incident.step.is_failed_compensation,
+    )
 
 
 @command("ResolveIncident", ResolveIncidentRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", since=version.INCIDENTS)
 def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJob:
     """Starts the job. Raises INVALID_ARGUMENT, NOT_FOUND, or FAILED_PRECONDITION if there is nothing to rescue."""
     routing.require_slot(context.txn, slots.of_bulk_jobs(context.tenant))
-    if request.action not in _ACTIONS:
+    is_release = request.action == ResolveIncidentRequest.FAIL and version.FAILURE_HOLDS.is_active(context.txn)
+    if request.action not in _ACTIONS and not is_release:
         raise invalid("action must be RESCUE, SKIP or ABORT")
     if not request.wf_spec_name or not request.id:
         raise invalid("an incident is identified by wf_spec_name and id; pass both")
@@ -40,9 +46,16 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
         raise not_found(
             f"workflow {request.wf_spec_name} has no incident {request.id}; its runs may have recovered since"
         )
+    if is_release or incident.is_failed_compensation:
+        context.require((ACL_WORKFLOW, REPAIR), request.wf_spec_name)
     if incident.state == Incident.STUCK and request.action != ResolveIncidentRequest.ABORT:
         raise failed_precondition(f"incident {request.id} has no failed step: its runs are stuck. Abort them instead")
-    if incident.state == Incident.RETRYING:
+    if is_release:
+        if incident.state != Incident.HELD:
+            raise failed_precondition(f"the runs of incident {request.id} hold no failure that could be released")
+    elif incident.state == Incident.HELD:
+        pass  # Each run decides: it may hold the failure of a child workflow, which can be skipped but not retried.
+    elif incident.state == Incident.RETRYING:
         if request.action == ResolveIncidentRequest.SKIP:
             raise failed_precondition(f"incident {request.id} has no failed step to skip: its runs are still retrying")
     elif request.action != ResolveIncidentRequest.ABORT and not incident.rescuable:

@@ -10,7 +10,9 @@ from konik.api.pb.security_pb2 import (
     ACL_QUOTA,
     ACL_TENANT,
     ALL_ACTIONS,
+    REPAIR,
     WRITE_METADATA,
+    ACLAction,
     DeletePrincipalRequest,
     DeleteQuotaRequest,
     Principal,
@@ -20,6 +22,7 @@ from konik.api.pb.security_pb2 import (
     Quota,
     Tenant,
 )
+from konik.statemachine import version
 from konik.statemachine.context import Context, Plans
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PRINCIPAL_BYTES_MAX
@@ -32,6 +35,8 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import PRINCIPALS, QUOTAS, TENANTS, principal_key, quota_key, tenant_key
 from konik.statemachine.storage.transaction import View
+
+_REPAIR = ACLAction.DESCRIPTOR.values_by_number[REPAIR]
 
 # The initial state: the tenant `default`, and the principal `anonymous` with all permissions.
 #
@@ -89,7 +94,8 @@ def put_principal(context: Context, request: PutPrincipalRequest) -> Principal:
     left.
     """
     require_principal_id(request.id)
-    request = admitted(request, f"Principal {request.id}", context)
+    inactive = () if version.REPAIR_PERMISSION.is_active(context.txn) else (_REPAIR,)
+    request = admitted(request, f"Principal {request.id}", context, inactive)
     key = principal_key(request.id)
     stored = context.load(PRINCIPALS, key)
     if stored is not None and not request.overwrite:

@@ -1,17 +1,20 @@
-"""Operators' commands on a running or failed WfRun: stop, resume, abort, terminate and rescue."""
+"""Operators' commands on a running or failed WfRun: stop, resume, abort, terminate, rescue and fail."""
 
 from google.protobuf.empty_pb2 import Empty
 
+from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, ResumeWfRunRequest, StopWfRunRequest
-from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
-from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
+from konik.api.pb.runs_pb2 import AbortWfRunRequest, FailWfRunRequest, RetryCompensationsRequest, TerminateWfRunRequest
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR, RUN
 from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import StoredAnswer, command
-from konik.statemachine.rejection import invalid
+from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.incidents import compensations, holds
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 
 
@@ -61,12 +64,37 @@ def terminate_wf_run(context: Context, request: TerminateWfRunRequest) -> Empty:
 def rescue_thread_run(context: Context, request: RescueThreadRunRequest) -> StoredAnswer:
     """Resumes a thread that ended with ERROR, and every thread that failed because of it.
 
+    It also retries or skips a step whose failure is held.
     Raises NOT_FOUND, INVALID_ARGUMENT, or FAILED_PRECONDITION if it cannot be rescued.
     """
     run = wf_runs.require(context, request.wf_run_id)
     _require_thread(run, request.thread_run_number)
     engine_of(run.plan).rescue(run, request.thread_run_number, skip=request.skip_current_node)
     return StoredAnswer(WF_RUNS, wf_run_key(context.tenant, request.wf_run_id))
+
+
+@command("FailWfRun", FailWfRunRequest, (ACL_WORKFLOW, REPAIR), "wf_run_id", since=version.FAILURE_HOLDS)
+def fail_wf_run(context: Context, request: FailWfRunRequest) -> Empty:
+    """Lets the failures that the run holds take their course. Raises NOT_FOUND or FAILED_PRECONDITION."""
+    run = wf_runs.require(context, request.wf_run_id)
+    if not run.wf_run.threads_held:
+        id = keys.wf_run_text(run.wf_run.id)
+        raise failed_precondition(f"WfRun {id} holds no failure. To end a live run, abort or terminate it")
+    holds.decide(run, ResolveIncidentRequest.FAIL)
+    return Empty()
+
+
+@command(
+    "RetryCompensations",
+    RetryCompensationsRequest,
+    (ACL_WORKFLOW, REPAIR),
+    "wf_run_id",
+    since=version.COMPENSATION_INCIDENTS,
+)
+def retry_compensations(context: Context, request: RetryCompensationsRequest) -> Empty:
+    """Retries the run's failed compensations. Raises NOT_FOUND or FAILED_PRECONDITION."""
+    compensations.retry_all(wf_runs.require(context, request.wf_run_id))
+    return Empty()
 
 
 def _require_thread(run: Run, number: int) -> None:

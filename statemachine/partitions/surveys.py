@@ -39,6 +39,7 @@ def conclude(method: str, request: bytes, answers: Sequence[Result]) -> bytes | 
             state=next((share.state for share in shares if share.wf_runs), None),
             wf_runs=sum(share.wf_runs for share in shares),
             rescuable=sum(share.rescuable for share in shares),
+            is_failed_compensation=any(share.is_failed_compensation for share in shares),
         )
     )
     return surveyed.SerializeToString(deterministic=True)

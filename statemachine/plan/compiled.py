@@ -137,6 +137,8 @@ class Plan:
         self.has_retention = any(thread.retention_ms is not None for thread in self.threads.values())
         self.has_indexed_documents = any(thread.indexed_documents for thread in self.threads.values())
         self.steps_kept = spec.retention_policy.steps_kept
+        self.hold_ms = spec.retention_policy.seconds_holding_failures * 1000
+        """How long a thread holds an error that nothing will catch. 0: not at all."""
         self.semantics = PYTHON if spec.module else LITTLEHORSE
         self.programs = Programs(spec)
 

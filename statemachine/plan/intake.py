@@ -5,10 +5,10 @@ normalised, and references to the latest StructDef are pinned to its current ver
 reflection, so that no field can be missed.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from typing import Any, Final, TypeVar
 
-from google.protobuf.descriptor import EnumDescriptor, FieldDescriptor
+from google.protobuf.descriptor import EnumDescriptor, EnumValueDescriptor, FieldDescriptor
 from google.protobuf.message import Message
 
 from konik.api.pb.expressions_pb2 import StructBuilder, VariableDef
@@ -37,11 +37,14 @@ Where = tuple[str, ...]
 M = TypeVar("M", bound=Message)
 
 
-def admitted(definition: M, what: str, struct_defs: StructDefs) -> M:
-    """Returns a normalised copy of the definition. `what` names it in errors. Raises INVALID_ARGUMENT."""
+def admitted(definition: M, what: str, struct_defs: StructDefs, inactive: Container[EnumValueDescriptor] = ()) -> M:
+    """Returns a normalised copy of the definition. `what` names it in errors. Raises INVALID_ARGUMENT.
+
+    `inactive` has the enum values of later versions. They are refused as a replica that lacks them would refuse them.
+    """
     normalised = type(definition)()
     normalised.CopyFrom(definition)
-    _Intake(struct_defs).message(normalised, (what,), 1)
+    _Intake(struct_defs, inactive).message(normalised, (what,), 1)
     return normalised
 
 
@@ -56,8 +59,9 @@ def admitted_schema(schema: InlineStructDef, what: str, struct_defs: StructDefs)
 
 
 class _Intake:
-    def __init__(self, struct_defs: StructDefs) -> None:
+    def __init__(self, struct_defs: StructDefs, inactive: Container[EnumValueDescriptor]) -> None:
         self.struct_defs = struct_defs
+        self.inactive = inactive
         self.seen = 0
         self.depths: dict[bytes, int] = {}
 
@@ -67,7 +71,7 @@ class _Intake:
         for field, value in message.ListFields():
             if field.enum_type is not None:
                 for number in value if field.is_repeated else (value,):
-                    _require_known(field.enum_type, number, where)
+                    _require_known(field.enum_type, number, where, self.inactive)
             elif field.message_type is not None:
                 for inner_where, inner in _children(field, value, where):
                     self.message(inner, inner_where, depth + 1)
@@ -112,6 +116,6 @@ def _children(field: FieldDescriptor, value: Any, where: Where) -> Iterator[tupl
         yield where, value
 
 
-def _require_known(enum: EnumDescriptor, number: int, where: Where) -> None:
-    if number not in enum.values_by_number:
+def _require_known(enum: EnumDescriptor, number: int, where: Where, inactive: Container[EnumValueDescriptor]) -> None:
+    if number not in enum.values_by_number or enum.values_by_number[number] in inactive:
         raise invalid(f"{': '.join(where)}: {number} is no {enum.name}")

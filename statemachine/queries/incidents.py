@@ -33,7 +33,10 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
         prefix = records.wf_runs_prefix(reader.tenant, incident.wf_spec_name, incident.id)
         _, first = next(reader.scan(prefix, keys.after(prefix)))
         _, last = next(reader.scan_back(prefix, keys.after(prefix)))
-        incident.first_time.CopyFrom(IncidentRun.FromString(first).time)
+        oldest = IncidentRun.FromString(first)
+        incident.first_time.CopyFrom(oldest.time)
+        if oldest.HasField("held_until"):
+            incident.held_until.CopyFrom(oldest.held_until)
         incident.latest.ParseFromString(last)
         incident.is_business_error = _is_business_error(reader, incident)
         return incident.SerializeToString()

@@ -62,6 +62,7 @@ def added_up(wf_runs: Sequence[Iterable[StepCount]], bookmark: bytes | None) -> 
             total.waiting += count.waiting
             total.retrying += count.retrying
             total.failed += count.failed
+            total.held += count.held
     return StepCountList(results=[totals[node] for node in sorted(totals)], bookmark=bookmark, wf_runs=len(wf_runs))
 
 
@@ -95,6 +96,7 @@ def _count(reader: Reader, wf_run: WfRun, described: dict[_Node, Step]) -> list[
             count.failed = 1
             continue
         count.waiting = 1
+        count.held |= steps.is_held(node_run)
         if not count.retrying and steps.retried_attempt(steps.task_run_of(reader, node_run)) is not None:
             count.retrying = 1
     return list(counts.values())
@@ -108,7 +110,7 @@ def _node_runs(reader: Reader, wf_run: WfRun) -> list[NodeRun]:
 
 
 def current_steps(reader: Reader, wf_run: WfRun) -> list[CurrentStep]:
-    """Returns the distinct steps at which a WfRun waits, retried tasks first, or the step at which it has failed.
+    """Returns the distinct steps at which a WfRun waits, held and retried ones first, or the step where it has failed.
 
     A thread that only waits for other threads is left out if those are at steps of their own.
     """
@@ -118,8 +120,14 @@ def current_steps(reader: Reader, wf_run: WfRun) -> list[CurrentStep]:
         current = found.setdefault(step.label, CurrentStep(step=step))
         if wf_run.status in FAILED:
             current.failure = patterns.excerpt(steps.failure_of(reader, wf_run, node_run)[1])
+        elif steps.is_held(node_run):
+            current.failure = patterns.excerpt(steps.held_failure_of(reader, node_run)[1])
+            current.held_until.CopyFrom(node_run.hold.until)
         elif (task_run := steps.task_run_of(reader, node_run)) and (attempt := steps.retried_attempt(task_run)):
             current.retried_error = patterns.excerpt(steps.error_of(attempt, task_run, wf_run))
-    own = [each for each in found.values() if each.step.kind not in (Step.BRANCHES, Step.CODE)]
-    ordered = sorted(own or found.values(), key=lambda each: not each.HasField("retried_error"))
+    passing = (Step.BRANCHES, Step.CODE)
+    own = [each for each in found.values() if each.step.kind not in passing or each.HasField("held_until")]
+    ordered = sorted(
+        own or found.values(), key=lambda each: (not each.HasField("held_until"), not each.HasField("retried_error"))
+    )
     return ordered[: limits.STEPS_SUMMARISED_MAX]

@@ -7,7 +7,7 @@ from typing import Any
 from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.internal_pb2 import Timer
-from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.node_run_pb2 import FailureHold, NodeRun
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
@@ -109,10 +109,16 @@ def _has_expired(run: Run) -> bool:
 
 
 def _is_awaited(child: Run) -> bool:
-    """Whether the parent has yet to read the outcome of its finished child, for example because it is paused."""
+    """Whether the parent has yet to read the outcome of its finished child, for example because it is paused.
+
+    A parent that holds the failure of its child needs the child for a retry.
+    """
     parent, id = wf_runs.awaiting_parent(child), child.wf_run.parent_trigger.waiting_node_run
     waiting = None if parent is None else parent.find_node_run(id.thread_run_number, id.position)
-    return waiting is not None and (waiting.status not in TERMINAL or waiting.keeps_result)
+    if waiting is None:
+        return False
+    is_held = waiting.HasField("hold") and waiting.hold.outcome in (FailureHold.UNDECIDED, FailureHold.RETRIED)
+    return waiting.status not in TERMINAL or waiting.keeps_result or is_held
 
 
 @wf_runs.DELETE_WITH_CHILDREN.on_receipt()

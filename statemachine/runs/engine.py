@@ -11,7 +11,7 @@ from typing import ClassVar
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEvent
-from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -100,6 +100,13 @@ class Engine(ABC):
 
         None stands for the thread in which the run's failure began, which may be in a child workflow. `skip` continues
         after the failed step. Raises FAILED_PRECONDITION.
+        """
+
+    @abstractmethod
+    def end_hold(self, run: Run, thread: int, outcome: FailureHold.Outcome) -> None:
+        """Retries, skips or releases the failure that a thread holds.
+
+        Raises FAILED_PRECONDITION, and has then changed nothing.
         """
 
     @abstractmethod

@@ -116,6 +116,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         GetNodeRun ListNodeRuns GetTaskRun ListTaskRuns GetUserTaskRun ListUserTaskRuns GetVariable ListVariables
         PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply
         GetWorkflowEvent ListWorkflowEvents AwaitWorkflowEvent AwaitWorkflowEvents
+        FailWfRun RetryCompensations
     """,
     _by(slots.of_wf_run, "user_task_run_id.wf_run_id"): """
         AssignUserTaskRun CompleteUserTaskRun CancelUserTaskRun SaveUserTaskRunProgress

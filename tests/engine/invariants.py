@@ -28,7 +28,7 @@ from konik.statemachine.context import Context, Plans
 from konik.statemachine.engines.littlehorse import advance, halts
 from konik.statemachine.indexing import index_entries, indexes
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.incidents import membership, records
+from konik.statemachine.runs.incidents import holds, membership, records, steps
 from konik.statemachine.runs.tasks import history
 from konik.statemachine.runs.user_tasks import OPEN
 from konik.statemachine.runs.wf_runs import TERMINAL
@@ -298,7 +298,14 @@ def check_incidents(view: MemoryView) -> None:
         for key, task in objects(view, TASK_RUNS)
         if task.is_failed_compensation and task.status not in (TASK_PENDING, TASK_SCHEDULED, TASK_RUNNING)
     }
-    assert causes.keys() - may_be_stuck == failed | retrying | compensations
+    holding = [(key, node_run) for key, node_run in objects(view, NODE_RUNS) if steps.is_held(node_run)]
+    holders = {
+        key[: keys.end_of_wf_run(key)] + holds.THREADS + keys.number(node_run.id.thread_run_number)
+        for key, node_run in holding
+    }
+    counted = Counter({key[:-1]: run.threads_held for key, run in objects(view, WF_RUNS)})
+    assert counted == Counter(key[: keys.end_of_wf_run(key)] for key, _ in holding), "held threads are miscounted"
+    assert causes.keys() - may_be_stuck == failed | retrying | compensations | holders
 
 
 OWN_TABLES: dict[Table[Message], bytes] = {

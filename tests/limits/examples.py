@@ -147,6 +147,13 @@ def world():
     cluster.call("PutWfSpec", spec)
     cluster.start("failed", "python")
     cluster.fail_task("work")
+    holding = python(specs.task("work", 1), name="holding")
+    holding.retention_policy.seconds_holding_failures = 3_600
+    cluster.call("PutWfSpec", holding)
+    cluster.call("PutWfSpec", python(specs.task("work", 1, shielded=True, compensates=True), name="undoing"))
+    for name in ("holding", "undoing"):
+        cluster.start(name, name)
+        cluster.fail_task("work")
     for id, name in [("python-run", "python"), ("run", "wf"), ("form", "forms"), ("waiter", "waiting")]:
         cluster.start(id, name)
     tasks = [cluster.poll("work").task_run_id for _ in range(2)]
@@ -168,7 +175,7 @@ def world():
         "user_id": "ada",
     }
     call("PutUserTaskRunComment", **form, comment="first")
-    incident = cluster.get("ListIncidents", request("ListIncidents"), IncidentList).results[0]
+    incident = cluster.get("ListIncidents", request("ListIncidents", wf_spec_name="python"), IncidentList).results[0]
 
     values = {name: default for name, (_, default) in VARIABLES.items()}
     paid, answers = {"external_event_def_id": {"name": "paid"}}, {"results": {"answer": {"str": "yes"}}}
@@ -191,6 +198,8 @@ def world():
         ("DeleteScheduledWfRun", {"id": SCHEDULE}),
         ("DeleteWfRun", {"id": RUN}),
         ("RescueThreadRun", {"wf_run_id": {"id": "failed"}}),
+        ("FailWfRun", {"wf_run_id": {"id": "holding"}}),
+        ("RetryCompensations", {"wf_run_id": {"id": "undoing"}}),
         ("ResolveIncident", {"wf_spec_name": "python", "id": incident.id, "action": "ABORT"}),
         ("ReportTask", {"task_run_id": tasks[1], "status": "TASK_SUCCESS"}),
         ("ReportTask", {"task_run_id": tasks[0], "status": "TASK_FAILED", "error": {"message": "m", "text": "t"}}),

@@ -146,7 +146,7 @@ def test_a_run_with_a_failed_compensation_is_not_replaced_until_that_is_resolved
     cluster.abort(cluster.start(start.with_event(queued, "pen")))
     with pytest.raises(FailedPrecondition, match="has a failed compensation.*konik incidents owing"):
         cluster.start(start.with_event(queued, "ink"))
-    with pytest.raises(Refused, match="is rescued through its incident"):
+    with pytest.raises(Refused, match="only compensations have failed: .*konik rescue o --compensations"):
         cluster.engine.call("RescueThreadRun", RescueThreadRunRequest(wf_run_id={"id": "o"}))
     (incident,) = cluster.incidents()
     cluster.replace(refund, lambda item: None)

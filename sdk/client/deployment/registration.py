@@ -24,7 +24,14 @@ from konik.sdk.client.deployment.contracts import Contract, retention_of
 from konik.sdk.client.deployment.signatures import Signature, digest
 from konik.sdk.client.deployment.specs import latest_version, nodes_of, task_calls, version_text
 from konik.sdk.client.deployment.tasks import is_stub, register_call, register_task
-from konik.sdk.client.machine_version import PROGRAMS, active_language, language_of, require_version, with_language
+from konik.sdk.client.machine_version import (
+    PROGRAMS,
+    REPAIRS,
+    active_language,
+    language_of,
+    require_version,
+    with_language,
+)
 from konik.sdk.errors import DeployError, PermissionDenied
 from konik.sdk.language.tasks import Task
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
@@ -141,6 +148,8 @@ async def for_cluster(client: ApiClient, workflows: Sequence[CompiledWorkflow]) 
         await require_version(client, subject, ", or write the workflow with the builder")
         for feature, needed in workflow.needs.items() if workflow.uncorrected is None else ():
             await require_version(client, f"{feature} in {subject}", needed=needed)
+        if workflow.request.retention_policy.seconds_holding_failures:
+            await require_version(client, f"hold_failures in {subject}", ", or remove the option", needed=REPAIRS)
     language, fitting = await active_language(client), list(workflows)
     for index, workflow in enumerate(workflows):
         if language == PROGRAMS and workflow.uncorrected is not None:

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEvent
-from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -81,6 +81,9 @@ class LittleHorseEngine(Engine):
 
     def rescue(self, run: Run, thread: int | None, *, skip: bool) -> None:
         rescue.rescue(run, thread, skip=skip)
+
+    def end_hold(self, run: Run, thread: int, outcome: FailureHold.Outcome) -> None:
+        raise AssertionError("a WfSpec without a module holds no failures")
 
     def on_child_rescued(self, parent: Run, child: Run) -> None:
         rescue.on_child_rescued(parent, child)

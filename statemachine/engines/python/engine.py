@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import NodeRunId
-from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -16,7 +16,7 @@ from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.plan.compiled import PYTHON, Plan
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.engine import Engine
-from konik.statemachine.runs.node_type import at_node
+from konik.statemachine.runs.node_type import at_node, current_node
 from konik.statemachine.runs.wf_runs import Run
 
 
@@ -62,6 +62,9 @@ class PythonEngine(Engine):
 
     def rescue(self, run: Run, thread: int | None, *, skip: bool) -> None:
         rescue.rescue(run, thread or 0, skip=skip)
+
+    def end_hold(self, run: Run, thread: int, outcome: FailureHold.Outcome) -> None:
+        rescue.end_hold(current_node(run, run.thread(thread)), outcome)
 
     def on_child_rescued(self, parent: Run, child: Run) -> None:
         rescue.on_child_rescued(child)

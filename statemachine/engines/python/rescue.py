@@ -3,22 +3,25 @@
 That is sound only if no code has reacted to the failure. A thread that has run an `except` or `finally` block, or a
 compensation, fails at a program node, and is not rescued. A failure travels up from handlers, and through groups and
 child workflows, so a rescue starts at the top of that chain and resumes everything that failed or was aborted below it.
+
+A thread that holds its failure (`control/failure_holds.py`) has not ended, and nothing above it has seen the failure.
 """
 
 from functools import partial
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
-from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
+from konik.api.pb.node_run_pb2 import FailureHold, Repair
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import version
 from konik.statemachine.engines.python import pruning, threads, transitions, wakeups
-from konik.statemachine.engines.python.control import abort, deadline, handler_failures, interrupts
+from konik.statemachine.engines.python.control import abort, deadline, failure_holds, handler_failures, interrupts
 from konik.statemachine.engines.python.steps import child_wf, group, task
 from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.runs import node_type, repairs, wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.incidents import compensations
+from konik.statemachine.runs.incidents import compensations, holds
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
@@ -38,7 +41,7 @@ def _obstacle(at: At) -> str | None:
     if is_code or failure.failure_name == "VAR_ERROR":
         return "the workflow's own code raised the failure, or has already handled or compensated it"
     if at.plan.node.compensates and version.COMPENSATION_INCIDENTS.is_active(at.run.context.txn):
-        return "a failed compensation is rescued through its incident"
+        return "it is a compensation, which is retried with RetryCompensations or through its incident"
     if handler is not None and not is_handler_rescued:
         return "an interrupt handler failed"
     if handler is not None and not handler.rescuable:
@@ -63,10 +66,13 @@ def rescue(run: Run, number: int, *, skip: bool) -> None:
     """Rescues a thread with all that failed because of it. `skip` skips the step at which the failure began."""
     if (thread := run.active_thread(number)) is None:
         raise failed_precondition(f"thread {number} has ended and was dropped from the history")
+    if run.wf_run.threads_held and (number == 0 or failure_holds.is_held(node_type.current_node(run, thread))):
+        _rescue_held(run, number, skip=skip)
+        return
     if thread.status != ERROR and compensations.is_owed(run):
-        workflow = run.wf_run.wf_spec_id.name
+        id = keys.wf_run_text(run.wf_run.id)
         raise failed_precondition(
-            f"a failed compensation is rescued through its incident: `konik incidents {workflow}`"
+            f"only compensations have failed: retry them with `konik rescue {id} --compensations`"
         )
     if thread.status != ERROR:
         raise failed_precondition(f"thread {thread.number} did not end with ERROR: there is nothing to rescue")
@@ -76,6 +82,45 @@ def rescue(run: Run, number: int, *, skip: bool) -> None:
     _rescue_chain(origin, skip=skip)
     if not skip and (again := origin.run.node_run(origin.thread).failures):
         raise _refusal(origin, f"it fails again at once: {again[-1].message}")
+
+
+def _rescue_held(run: Run, number: int, *, skip: bool) -> None:
+    """Thread 0 stands for the run: all held steps are retried, or the first one is skipped."""
+    if number == 0 and not skip:
+        holds.decide(run, ResolveIncidentRequest.RESCUE)
+    else:
+        held, _ = next(holds.threads(run, number))
+        end_hold(node_type.current_node(run, run.thread(held)), FailureHold.SKIPPED if skip else FailureHold.RETRIED)
+
+
+def end_hold(at: At, outcome: FailureHold.Outcome) -> None:
+    """Records an operator's decision about a held failure. Raises FAILED_PRECONDITION before it changes anything."""
+    if outcome == FailureHold.RELEASED:
+        repairs.record(at.run, at.node_run, Repair(kind=Repair.RELEASE))
+    elif (obstacle := _obstacle_after_hold(at, skip=outcome == FailureHold.SKIPPED)) is not None:
+        raise _refusal(at, f"{obstacle}. It stays held: deploy a fix with --migrate, repair the run, or let it fail")
+    failure_holds.end(at, outcome)
+
+
+def _obstacle_after_hold(at: At, *, skip: bool) -> str | None:
+    is_from_handler = handler_failures.origin_of(at) is not None
+    if skip and (is_from_handler or at.node_run.start_multiple_threads.HasField("group")):
+        return "the failure began in another thread, so there is no step to skip"
+    if skip and at.plan.kind == "wait_for_child_wf":
+        return None
+    if at.plan.kind == "nop" and not is_from_handler:
+        return "the workflow's own code raised the failure, so there is no step to repeat or skip"
+    return _obstacle(at)
+
+
+def continue_after_hold(at: At) -> bool:
+    """Repeats or skips the step if an operator has decided so, and that is still possible. Returns whether it has."""
+    outcome = at.node_run.hold.outcome
+    skip = outcome == FailureHold.SKIPPED
+    if not (skip or outcome == FailureHold.RETRIED) or _obstacle_after_hold(at, skip=skip) is not None:
+        return False
+    _revive(at, skip=skip)
+    return True
 
 
 def _rescue_chain(origin: At, *, skip: bool) -> None:
@@ -98,12 +143,14 @@ def _rescue_chain(origin: At, *, skip: bool) -> None:
 
 
 def on_child_rescued(child: Run) -> None:
-    """Rescues the thread that failed while it waited for a child workflow of the other engine."""
+    """Rescues the thread that holds the failure of a child workflow, or has failed with one of the other engine."""
     waiting = at_node(child.context, child.wf_run.parent_trigger.waiting_node_run)
     if waiting is None:
         raise failed_precondition("the WfRun that waited for this one has handled its failure")
     if waiting.thread.status in FAILED:
         _rescue_chain(waiting, skip=False)
+    elif failure_holds.is_held(waiting):
+        failure_holds.end(waiting, FailureHold.RETRIED)
 
 
 def _refusal(at: At, reason: str) -> Rejection:
@@ -156,6 +203,8 @@ def _waiting_for(at: At) -> At | None:
     waiting = at_node(run.context, id)
     if waiting is None:
         raise _refusal(at, "the thread that waited for it has handled or compensated the failure")
+    if thread.number == 0 and failure_holds.is_held(waiting):
+        return None
     if waiting.thread.status not in FAILED:
         raise _refusal(at, "the thread that waits for it has not ended yet")
     return waiting
@@ -171,16 +220,10 @@ def _revive(at: At, *, skip: bool) -> None:
     if (handler := _rescued_handler(at)) is not None:
         revive(run, handler)
     repairs.record(run, node_run, Repair(kind=Repair.SKIP if skip else Repair.RESCUE))
-    threads.reopen(run, thread)
-    wakeups.wake(run, thread.number)
-    if thread.type == INTERRUPT:
-        interrupts.on_handler_rescued(run, thread)
-        pruning.on_handler_rescued(run, thread)
-        deadline.watch(run)
-    elif thread.type == CHILD:
-        group_node = group.node_run_of(run, thread)
-        group_node.start_multiple_threads.group.failed -= 1
-        run.save_node_run(group_node)
+    if has_ended := thread.status in FAILED:
+        _reopen_thread(run, thread)
+    else:
+        wakeups.wake(run, thread.number)
     if skip:
         _skip(at)
     elif node_run.keeps_result:
@@ -191,11 +234,24 @@ def _revive(at: At, *, skip: bool) -> None:
         transitions.arrive(run, thread, at.plan, partial(task.repeat, earlier=task.task_of(at).task_run))
     else:
         transitions.arrive(run, thread, at.plan)
-    if thread.number == 0:
+    if thread.number == 0 and has_ended:
         handler_failures.make_next_pending(run)
         for each in _aborted_handlers(run):
             revive(run, each)
         run.wf_run.ClearField("aborted_handlers")
+
+
+def _reopen_thread(run: Run, thread: ThreadRun) -> None:
+    threads.reopen(run, thread)
+    wakeups.wake(run, thread.number)
+    if thread.type == INTERRUPT:
+        interrupts.on_handler_rescued(run, thread)
+        pruning.on_handler_rescued(run, thread)
+        deadline.watch(run)
+    elif thread.type == CHILD:
+        group_node = group.node_run_of(run, thread)
+        group_node.start_multiple_threads.group.failed -= 1
+        run.save_node_run(group_node)
 
 
 def _skip(at: At) -> None:
@@ -207,7 +263,7 @@ def _skip(at: At) -> None:
 
 def _reopen(at: At, *cleared: str) -> None:
     at.node_run.status = RUNNING
-    for field in ("failures", "error_message", "end_time", *cleared):
+    for field in ("failures", "error_message", "end_time", "hold", *cleared):
         at.node_run.ClearField(field)
     at.run.save_node_run(at.node_run)
 

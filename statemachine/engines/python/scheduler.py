@@ -24,7 +24,15 @@ from konik.statemachine.engines.python import (
     threads,
     transitions,
 )
-from konik.statemachine.engines.python.control import abort, deadline, discarding, interrupts, pause, termination
+from konik.statemachine.engines.python.control import (
+    abort,
+    deadline,
+    discarding,
+    failure_holds,
+    interrupts,
+    pause,
+    termination,
+)
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.engines.python.steps import STEPS, group
 from konik.statemachine.runs import failures, node_type
@@ -99,7 +107,8 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
     The thread always stands at a stored NodeRun, so the loop can stop after any round, and a later wake-up resumes it
     from the state alone. Each round finds that NodeRun in one of three states:
 
-    * Failed. A failure edge leads to the next NodeRun, or else the thread ends with the failure.
+    * Failed. The thread holds the failure, or repeats the step after a hold. Otherwise a failure edge leads to the next
+      NodeRun, or else the thread ends with the failure.
     * Succeeded. It is completed, and the programs after it lead to the next NodeRun. At EXIT the thread ends.
     * Waiting. The thread stops here. A group first starts one member, and asks for another turn after that member's,
       so that members start in order and each pays for its own fuel.
@@ -118,8 +127,11 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
         at.turn = turn
     while True:
         if at.node_run.failures:
-            if not transitions.recover(at):
-                return _end(at)
+            if not rescue.continue_after_hold(at):
+                if _holds_failure(at):
+                    return []
+                if not transitions.recover(at):
+                    return _end(at)
         elif (output := _outcome(at)) is not None:
             node_runs.complete(at)
             if at.plan.kind == "exit":
@@ -137,6 +149,23 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
         # A pause or an abort reaches a child workflow through the node that waits for it, so the thread must get there.
         if at.plan.kind != "run_child_wf" and not backlog.has_fuel(run.context) and not discarding.is_committed(at):
             return [thread.number]
+
+
+def _holds_failure(at: At) -> bool:
+    """Returns whether the thread stays at its failed NodeRun. Starts the hold, or ends it for a pending failure."""
+    failure_holds.follow_unwinding(at)
+    if failure_holds.is_held(at):
+        failure_holds.lift_if_caught(at)
+    if not failure_holds.is_held(at):
+        if not failure_holds.is_wanted(at.run, at.thread, at.plan, at.node_run.failures[-1]):
+            return False
+        failure_holds.begin(at, rescuable=rescue.is_possible(at))
+    if (pending := abort.due_at(at)) is not None:
+        failure_holds.cancel(at)
+        transitions.fail(at, pending)
+        return _holds_failure(at)
+    failure_holds.release_if_aborted(at)
+    return failure_holds.is_held(at)
 
 
 def _outcome(at: At) -> VariableValue | None:

@@ -13,7 +13,7 @@ from konik.api.pb.internal_pb2 import Turn
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python import node_runs, threads, wakeups
-from konik.statemachine.engines.python.control import interrupts
+from konik.statemachine.engines.python.control import failure_holds, interrupts
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.incidents import membership, records
 from konik.statemachine.runs.node_type import At, current_node
@@ -56,7 +56,7 @@ def _blocked(run: Run) -> list[At]:
     for number in numbers:  # The loop appends the members of groups.
         at = current_node(run, run.thread(number))
         has_hope = at.thread.status != RUNNING or at.node_run.turn or node_runs.due_ms(at.node_run) is not None
-        if has_hope or len(numbers) > limits.THREADS_REVIEWED_MAX:
+        if has_hope or failure_holds.is_held(at) or len(numbers) > limits.THREADS_REVIEWED_MAX:
             return []
         if at.plan.kind == "exit" or at.node_run.failures:
             continue  # The body waits for its concurrent handlers.

@@ -112,6 +112,7 @@ def reopen(run: Run, thread: ThreadRun) -> None:
     thread.status = RUNNING
     for field in ("end_time", "error_message", "failure", "rescuable", "aborted", "aborted_by_parent", "aborted_again"):
         thread.ClearField(field)
+    thread.is_unwinding = False
     save(run, thread)
     if thread.number == 0:
         run.set_status(RUNNING)

@@ -7,7 +7,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import backlog, migration, node_runs, pruning, threads, timeouts
-from konik.statemachine.engines.python.control import abort, discarding, handler_failures
+from konik.statemachine.engines.python.control import abort, discarding, failure_holds, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.retracing import kept
 from konik.statemachine.engines.python.steps import STEPS
@@ -105,8 +105,9 @@ def _continue_at(
     * It is about to leave the `try` body of `clause`, which is to catch the pending failure. That is raised now.
 
     A failure that is caught needs no NodeRun, so `try` in a loop does not fill the history. The program gets one only
-    if something must be stored: its log lines, a failure that ends the thread, or the position of a thread whose tenant
-    is out of fuel. The scheduler then finds a failed NodeRun and calls `recover`. That also bounds this loop.
+    if something must be stored: its log lines, a failure that ends the thread or is to be held, or the position of a
+    thread whose tenant is out of fuel. The scheduler then finds a failed NodeRun and calls `recover`. That also bounds
+    this loop.
     """
     nodes = run.thread_plan(thread).nodes
     while True:
@@ -130,7 +131,8 @@ def _continue_at(
                 arrive(run, thread, target.node, preamble=target.carryover.preamble)
             return
         sink = _failure_sink(run, thread, node, failure)
-        if sink is None or programs.logs or not backlog.has_fuel(run.context):
+        is_stored = programs.logs or failure_holds.is_wanted(run, thread, node, failure)
+        if sink is None or is_stored or not backlog.has_fuel(run.context):
             at = _enter(run, thread, node)
             programs.move_logs_to(at.node_run)
             node_runs.fail(at, failure)
@@ -200,6 +202,8 @@ def arrive(
         try:
             if preamble is not None:
                 programs.run_preamble(preamble)
+            if thread.is_unwinding:
+                failure_holds.on_step_while_unwinding(at)
             admit(at)
             (start or STEPS[node.kind].arrive)(at)
         except failures.NODE_ERRORS as error:

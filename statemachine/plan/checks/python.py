@@ -31,6 +31,8 @@ def check_python(spec: WfSpec, definitions: Definitions, active: int) -> None:
     """Raises INVALID_ARGUMENT, naming the place."""
     if (kept := spec.retention_policy.steps_kept) and kept < limits.STEPS_KEPT_MIN:
         raise invalid(f"steps_kept must be 0, or at least {limits.STEPS_KEPT_MIN}, but is {kept}")
+    if (held := spec.retention_policy.seconds_holding_failures) < 0:
+        raise invalid(f"seconds_holding_failures must not be negative, but is {held}")
     programs = Programs(spec, active)
     with _linking("The module"):
         programs.statements("")

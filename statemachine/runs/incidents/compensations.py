@@ -16,6 +16,7 @@ from konik.api.pb.internal_pb2 import IncidentAction
 from konik.api.pb.node_run_pb2 import Failure, Repair
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
+from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import repairs, wf_runs
 from konik.statemachine.runs.incidents import patterns, records, steps
 from konik.statemachine.runs.node_type import At
@@ -116,14 +117,28 @@ def _resolve(run: Run, task: Task) -> None:
     _delete_if_overdue(run)
 
 
+def retry_all(run: Run) -> None:
+    """Retries the run's failed compensations, whatever their incidents. Raises FAILED_PRECONDITION if it has none."""
+    id, causes = keys.wf_run_text(run.wf_run.id), run.prefix + keys.PART_INCIDENT_CAUSE + _CAUSE
+    has_failed = run.context.txn.first(causes, keys.after(causes)) is not None
+    if not run.wf_run.compensations_unresolved:
+        cannot = "could not start, so there is no call to repeat; undo it by hand"
+        problem = f"has a compensation that {cannot}" if has_failed else "has no failed compensation to retry"
+        raise failed_precondition(f"WfRun {id} {problem}")
+    if not has_failed:
+        raise failed_precondition(f"the failed compensations of WfRun {id} are already being retried")
+    request = ResolveIncidentRequest(action=ResolveIncidentRequest.RESCUE)
+    run.context.send(act, IncidentAction(wf_run_id=run.wf_run.id, request=request))
+
+
 @messages.on("ActOnFailedCompensations", IncidentAction)
 def act(context: Context, action: IncidentAction) -> None:
-    """Retries or dismisses the run's compensations that are in the incident, in portions."""
+    """Retries or dismisses the run's compensations in portions: those of the request's incident, or else all."""
     causes = keys.wf_run(context.tenant, action.wf_run_id) + keys.PART_INCIDENT_CAUSE + _CAUSE
     portion = list(islice(context.scan(causes + action.begin, keys.after(causes)), limits.DROPPED_PER_TRANSACTION_MAX))
     handler = _on_retry if action.request.action == ResolveIncidentRequest.RESCUE else _on_dismissed
     for key, id in portion:
-        if id.decode() == action.request.id:
+        if action.request.id in ("", id.decode()):
             context.send(handler, TaskRunId(wf_run_id=action.wf_run_id, task_guid=keys.shown(key.removeprefix(causes))))
     if len(portion) == limits.DROPPED_PER_TRANSACTION_MAX:
         rest = IncidentAction()

@@ -7,14 +7,14 @@ from itertools import islice
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import TaskRunId
-from konik.api.pb.incidents_pb2 import IncidentRun, ResolveIncidentRequest
+from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentMembership, IncidentOutcome
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.incidents import compensations, membership, records, steps
+from konik.statemachine.runs.incidents import compensations, holds, membership, records, steps
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
@@ -55,7 +55,9 @@ def _on_action(context: Context, action: IncidentAction) -> None:
     joined = None if run is None else context.load(INCIDENT_MEMBERSHIPS, records.membership_key(run.prefix, request.id))
     if run is None or joined is None or joined.entry != action.entry:
         outcome.skipped = True
-    elif _is_of_compensations(context, joined):
+    elif (incident := _incident(context, joined)).state == Incident.HELD and not is_abort:
+        holds.decide(run, request.action, request.id)
+    elif incident.step.is_failed_compensation:
         if request.action == ResolveIncidentRequest.RESCUE and not joined.rescuable:
             raise failed_precondition(
                 "its compensation could not start, so there is no call to repeat; undo it by hand"
@@ -73,9 +75,10 @@ def _on_action(context: Context, action: IncidentAction) -> None:
     context.send(_on_outcome, outcome)
 
 
-def _is_of_compensations(context: Context, joined: IncidentMembership) -> bool:
+def _incident(context: Context, joined: IncidentMembership) -> Incident:
     incident = context.load(INCIDENTS, joined.incident)
-    return incident is not None and incident.step.is_failed_compensation
+    assert incident is not None, "a membership without its incident"
+    return incident
 
 
 def _retry_now(run: Run, incident: str) -> None:

@@ -6,7 +6,7 @@ from typing import Final
 
 from konik.api.pb.enums_pb2 import TASK_EXCEPTION, TASK_FAILED, TASK_TIMEOUT
 from konik.api.pb.incidents_pb2 import Step
-from konik.api.pb.node_run_pb2 import NodeRun, WaitForThreadsRun
+from konik.api.pb.node_run_pb2 import Failure, FailureHold, NodeRun, WaitForThreadsRun
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.statemachine import limits, version
@@ -202,6 +202,20 @@ def failure_of(reader: Reader, wf_run: WfRun, origin: NodeRun) -> tuple[str, str
         failure = origin.failures[-1]
     else:
         return "", wf_run.thread_runs[0].error_message
+    return _class_and_message(reader, failure, task_run)
+
+
+def is_held(node_run: NodeRun) -> bool:
+    """Returns whether the NodeRun's thread holds its failure, and nothing has been decided."""
+    return node_run.HasField("hold") and node_run.hold.outcome == FailureHold.UNDECIDED
+
+
+def held_failure_of(reader: Reader, node_run: NodeRun) -> tuple[str, str]:
+    """Like `failure_of`, for the failure that a NodeRun holds."""
+    return _class_and_message(reader, node_run.failures[-1], task_run_of(reader, node_run))
+
+
+def _class_and_message(reader: Reader, failure: Failure, task_run: TaskRun | None) -> tuple[str, str]:
     error_class, message = failure.classes[0] if failure.classes else failure.failure_name, failure.message
     if error_class == "NotInTime" and version.NAMED_TIMEOUTS.is_active(reader.txn):
         error_class, message = "TimeoutError", message.replace("NotInTime:", "TimeoutError:", 1)

@@ -82,9 +82,9 @@ def test_a_thread_is_not_rescued_after_its_parent_has_handled_the_failure(engine
         engine.rescue_run(thread_run_number=1)
 
 
-def test_a_compensation_that_has_failed_its_thread_is_retried_only_through_its_incident(engine):
+def test_a_compensation_that_has_failed_its_thread_is_not_rescued_as_a_step(engine):
     engine.launch(task("undo", shielded=True, compensates=True))
     engine.crash(engine.take("undo"))
     assert (engine.state(), engine.read().rescuable) == ("ERROR", False)
-    with pytest.raises(Refused, match="a failed compensation is rescued through its incident"):
+    with pytest.raises(Refused, match="it is a compensation, which is retried with RetryCompensations"):
         engine.rescue_run()

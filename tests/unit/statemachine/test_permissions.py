@@ -48,9 +48,10 @@ WRITERS = {
     "ACL_PRINCIPAL": "PutPrincipal DeletePrincipal",
     "ACL_STRUCT": "PutStructDef DeleteStructDef",
 }
+REPAIRERS = {"ACL_WORKFLOW": "FailWfRun RetryCompensations"}
 PAIRS = {
     name: (resource, action)
-    for action, table in (("READ", READERS), ("RUN", RUNNERS), ("WRITE_METADATA", WRITERS))
+    for action, table in (("READ", READERS), ("RUN", RUNNERS), ("WRITE_METADATA", WRITERS), ("REPAIR", REPAIRERS))
     for resource, names in table.items()
     for name in names.split()
 } | {"Whoami": None, "GetServerVersion": None, "GetMachineVersion": None}

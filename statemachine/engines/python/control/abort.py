@@ -10,6 +10,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.engines.python import threads, wakeups
 from konik.statemachine.engines.python.control import interrupts, pause
 from konik.statemachine.runs import failures, node_type
+from konik.statemachine.runs.incidents import holds
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -73,7 +74,9 @@ def abort_thread(run: Run, thread: ThreadRun, reason: str, *, by_parent: bool) -
     thread.aborted, thread.aborted_again = True, thread.aborted
     threads.save(run, thread)
     if version.REPEATED_ABORTS.is_active(run.context.txn):
-        abort_children_again(node_type.current_node(run, thread))
+        abort_children_again(at := node_type.current_node(run, thread))
+        if run.wf_run.threads_held and at.plan.kind == "start_multiple_threads" and is_cleanup(at):
+            wakeups.wake_all(run, holds.THREADS)  # The abort does not reach the group, but ends its members' holds.
     pause.resume(run, thread)
 
 

@@ -24,13 +24,13 @@ _TIMER: Final = b"deadline"
 
 def watch(run: Run) -> None:
     """Call it when something begins to hold the run. After the deadline, an operator can still pause the clean-up."""
-    if (due_ms := _due_ms(run)) is not None and due_ms > run.now_ms:
+    if (due_ms := due_ms_of(run)) is not None and due_ms > run.now_ms:
         _start_timer(run, due_ms)
 
 
 def on_handler_start(run: Run) -> None:
     """A handler that starts after the deadline must not wait while thread 0 has yet to raise that."""
-    due_ms = _due_ms(run)
+    due_ms = due_ms_of(run)
     if due_ms is not None and (due_ms > run.now_ms or run.node_run(run.threads[0]).HasField("deadline")):
         _start_timer(run, due_ms)
 
@@ -39,7 +39,7 @@ def _start_timer(run: Run, due_ms: int) -> None:
     timers.start(run.context, due_ms, run.prefix + _TIMER, Timer(wf_run_deadline=run.wf_run.id))
 
 
-def _due_ms(run: Run) -> int | None:
+def due_ms_of(run: Run) -> int | None:
     """The deadline counts from the run's first program, so a run that was paused before that has none yet."""
     spec, main = run.plan.entrypoint.spec, run.threads[0]
     if not spec.HasField("deadline") or not main.current_node_position:
@@ -56,7 +56,7 @@ def _on_deadline(context: Context, id: WfRunId, created_ms: int) -> None:
     run = wf_runs.find(context, id)
     if run is None or run.wf_run.status in TERMINAL:
         return
-    if (due_ms := _due_ms(run)) is None or due_ms > context.now_ms:  # The timer of a run that this one has replaced.
+    if (due_ms := due_ms_of(run)) is None or due_ms > context.now_ms:  # The timer of a run that this one has replaced.
         return
     threads.clear_interrupts(run, "the run reached its deadline before it handled the event")
     abort.abort_handlers(run, failures.deadline_reached().message)

@@ -4,6 +4,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import node_runs, threads, wakeups
+from konik.statemachine.engines.python.control import failure_holds
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.tasks import pauses
 from konik.statemachine.runs.termination import stop_work
@@ -29,6 +30,7 @@ def end_other_threads(run: Run, failure: Failure) -> None:
 def end_thread(run: Run, thread: ThreadRun, failure: Failure) -> None:
     """Ends one thread of a terminated run."""
     at = node_type.current_node(run, thread)
+    failure_holds.cancel(at)
     stop_work(at, failure)
     pauses.release_held(run, thread)
     threads.end(run, thread, node_runs.fail(at, failure))

@@ -1,0 +1,117 @@
+"""What needs the permission REPAIR, and what a cluster does with it and with holds before version 3."""
+
+import pytest
+
+from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
+from konik.api.pb.internal_pb2 import RaiseVersion
+from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.runs_pb2 import FailWfRunRequest, RetryCompensationsRequest
+from konik.api.pb.security_pb2 import PutPrincipalRequest
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk import FailedPrecondition, PermissionDenied, WorkflowError, undo, workflow
+from konik.statemachine.rejection import Code
+from konik.statemachine.release import THIS
+from konik.testing.client import EngineClient, finish
+from konik.testing.engine import Engine, Refused
+from tests.engine.python import specs
+from tests.engine.workshop import Cluster as Workshop
+from tests.workflows.test_failure_holds import Declined, Desk, bank, charge, saga
+
+
+def principal(*actions, name=""):
+    acl = {"resources": ["ACL_WORKFLOW"], "allowed_actions": actions, "name": name}
+    of_worker = {"resources": ["ACL_TASK"], "allowed_actions": ["ALL_ACTIONS"]}  # The test kit's worker has her name.
+    return PutPrincipalRequest(id="ada", per_tenant_acls={"default": {"acls": [acl, of_worker]}}, overwrite=True)
+
+
+def act_as(desk, *actions, name=""):
+    desk.engine.principal = "anonymous"
+    desk.engine.call("PutPrincipal", principal(*actions, name=name))
+    desk.engine.principal = "ada"
+
+
+@workflow
+def owing() -> None:
+    undo(charge, 1)
+    undo(charge, 2)
+    raise Declined()
+
+
+def compensations(desk):
+    (incident,) = (each for each in desk.incidents(owing) if each.step == "undo charge")
+    return incident
+
+
+def release_all(desk):
+    request = ResolveIncidentRequest(wf_spec_name="saga", id=desk.incidents(saga)[0].id, action="FAIL")
+    desk.engine.call("ResolveIncident", request)
+
+
+ACTIONS = {
+    "fail": (saga, lambda desk: desk.operate("fail")),
+    "fail the incident": (saga, release_all),
+    "retry compensations": (owing, lambda desk: desk.operate("retry_compensations")),
+    "retry their incident": (owing, lambda desk: desk.rescue_incident(compensations(desk))),
+    "skip their incident": (owing, lambda desk: desk.rescue_incident(compensations(desk), skip=True)),
+    "dismiss their incident": (owing, lambda desk: desk.abort_incident(compensations(desk))),
+}
+
+
+@pytest.mark.parametrize("name", ACTIONS)
+def test_an_action_that_changes_what_is_undone_needs_repair_for_its_workflow(name):
+    flow, action = ACTIONS[name]
+    desk = Desk(flow)
+    for actions, workflow_name in ((("READ", "RUN", "WRITE_METADATA"), flow.name), (("READ", "RUN", "REPAIR"), "x")):
+        act_as(desk, *actions, name=workflow_name)
+        with pytest.raises((PermissionDenied, Refused), match="Missing permissions"):
+            action(desk)
+    act_as(desk, "READ", "RUN", "REPAIR", name=flow.name)
+    action(desk)
+
+
+def test_retrying_a_held_step_needs_only_the_permission_to_run():
+    desk = Desk(saga)
+    act_as(desk, "READ", "RUN")
+    desk.fix()
+    desk.operate("rescue")
+    assert desk.kit.result == 1
+
+
+def test_the_failed_compensations_of_one_run_are_retried_as_the_same_calls():
+    desk = Desk(owing)
+    other = desk.start(owing)
+    keys = bank.keys[:2]
+    desk.fix()
+    desk.operate("retry_compensations")
+    assert (desk.kit.read().compensations_failed, other.read().compensations_failed) == (0, 2)
+    assert (sorted(bank.keys[4:]), desk.incident_runs(compensations(desk))) == (sorted(keys), [other.id.id])
+    assert [each.kind for node_run in desk.kit._node_runs() for each in node_run.repairs] == [Repair.RESCUE] * 2
+    with pytest.raises(FailedPrecondition, match="WfRun run has no failed compensation"):
+        desk.operate("retry_compensations")
+
+
+def test_repair_cannot_be_granted_before_version_3():
+    engine = Engine(active_version=2)
+    with pytest.raises(Refused, match="Principal ada: 1000 is no ACLAction"):
+        engine.call("PutPrincipal", principal("REPAIR"))
+    engine.call("konik.RaiseVersion", RaiseVersion(version=3))
+    engine.call("PutPrincipal", principal("REPAIR"))
+
+
+def test_version_2_knows_neither_the_option_nor_its_actions():
+    engine = Workshop(active_version=2)
+    engine.call("PutWfSpec", spec := specs.Spec([], name="held").request())
+    spec.retention_policy.seconds_holding_failures = 60
+    stored = engine.get("GetWfSpec", WfSpecId(name="held"), WfSpec)
+    assert engine.call("PutWfSpec", spec, WfSpec).retention_policy == stored.retention_policy
+    for request in (FailWfRunRequest(), RetryCompensationsRequest()):
+        assert engine.answer(request.DESCRIPTOR.name.removesuffix("Request"), request).code is Code.UNIMPLEMENTED
+    refusal = engine.answer("ResolveIncident", ResolveIncidentRequest(wf_spec_name="held", id="1", action="FAIL"))
+    assert refusal.message == "action must be RESCUE, SKIP or ABORT"
+
+
+def test_the_sdk_refuses_the_option_for_a_cluster_that_would_drop_it():
+    engine = Engine(THIS._replace(known=2), active_version=2)
+    with pytest.raises(WorkflowError, match="hold_failures in the workflow saga needs Konik 0.3.0"):
+        finish(saga.register(EngineClient(engine)))
