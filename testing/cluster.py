@@ -206,16 +206,16 @@ class Cluster:
 
     def _handle(self, workflow: TypedWorkflow | None, id: WfRunId) -> "Run[Any]":
         if workflow is None:
-            return Run(self.engine, id)
+            return Run(self.engine, id, work=self._work)
         places = cast(WorkflowFunction[..., Any], workflow).compiled.places
-        return Run(self.engine, id, workflow.returns, places, workflow)
+        return Run(self.engine, id, workflow.returns, places, workflow, work=self._work)
 
     def run_wf(
         self, name: str, variables: Mapping[str, object] | None = None, *, parent: "Run[Any] | None" = None
     ) -> "Run[Any]":
         """Starts a run of a workflow made with the builder, with values for its variables."""
         run = self._do(self._client.run_wf(name, variables, parent=None if parent is None else parent.id))
-        return Run(self.engine, run.id)
+        return Run(self.engine, run.id, work=self._work)
 
     @overload
     def runs(
@@ -323,6 +323,10 @@ class Cluster:
         Failed runs have already ended. They leave the incident, and keep their status and history.
         """
         return finish(self._client.abort_incident(incident, reason, on_progress=on_progress))
+
+    def fail_incident(self, incident: Incident, *, on_progress: OnProgress | None = None) -> Resolution:
+        """Lets every held run of the incident fail, as a bulk job like `rescue_incident`. It needs REPAIR."""
+        return finish(self._client.fail_incident(incident, on_progress=on_progress))
 
     def step_counts(self, workflow: WorkflowFunction[..., Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""

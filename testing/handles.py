@@ -28,6 +28,7 @@ from konik.sdk.client.long_polls import Published
 from konik.sdk.client.runs import TypedWorkflow
 from konik.sdk.client.searches import every_page
 from konik.sdk.names import step_label
+from konik.statemachine.runs.incidents.steps import is_held
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine
 
@@ -48,9 +49,14 @@ class Run(Generic[R]):
         returns: Any = object,
         places: Mapping[str, str] = EMPTY,
         workflow: TypedWorkflow | None = None,
+        *,
+        work: Callable[[], object] = lambda: None,
     ) -> None:
-        """`returns` is the annotation of the workflow's result, and `places` maps its steps to their source lines."""
-        self._client, self._places = EngineClient(engine), places
+        """`returns` is the annotation of the workflow's result, and `places` maps its steps to their source lines.
+
+        `work` runs the tasks that a command has made ready.
+        """
+        self._client, self._places, self._work = EngineClient(engine), places, work
         self._run = sdk.Run[R](self._client, id, returns, workflow)
         self.id = id
         """The run's id as a message. `wf_run_id_text(run.id)` is the string that a client's handle has as its id."""
@@ -67,12 +73,32 @@ class Run(Generic[R]):
         return finish(self._run.status())
 
     @property
+    def is_held(self) -> bool:
+        """Whether the run holds a failure, as `@workflow(hold_failures=…)` asks. Its status does not change."""
+        return finish(self._run.is_held())
+
+    def rescue(self, *, skip: bool = False) -> None:
+        """Retries or skips the step at which the run is held or has ended with ERROR, and advances the run."""
+        finish(self._run.rescue(skip=skip))
+        self._work()
+
+    def fail(self) -> None:
+        """Lets a held run fail, and runs its `finally` blocks and compensations."""
+        finish(self._run.fail())
+        self._work()
+
+    def retry_compensations(self) -> None:
+        """Calls the run's failed compensations again."""
+        finish(self._run.retry_compensations())
+        self._work()
+
+    @property
     def result(self) -> R:
         """The workflow's result. Raises RunFailed with the original cause and the run's `lines`."""
         try:
             return finish(self._run.result(timeout=0))
         except TimeoutError:
-            failed = RunFailed(self._run.id, self.status, "it has not finished, and waits at the last of:")
+            failed = RunFailed(self._run.id, self.status, self._why_unfinished())
         except RunFailed as error:
             failed = error
         raise RunFailed(
@@ -130,6 +156,12 @@ class Run(Generic[R]):
     def read(self) -> WfRun:
         """Returns the stored WfRun."""
         return finish(self._client.get_wf_run(self.id))
+
+    def _why_unfinished(self) -> str:
+        steps = self._node_runs() if self.is_held else ()
+        for step in (each for each in steps if is_held(each)):
+            return f"it is held by hold_failures, until rescue() or fail(): {step.failures[-1].message}"
+        return "it has not finished, and waits at the last of:"
 
     def _node_runs(self, thread: int | None = None) -> list[NodeRun]:
         return self._all("ListNodeRuns", ListNodeRunsRequest(wf_run_id=self.id, thread_run_number=thread), NodeRunList)

@@ -22,7 +22,7 @@ from konik.sdk.cli.commands.audit import audit
 from konik.sdk.cli.commands.backup import app as backups
 from konik.sdk.cli.commands.backup import backup
 from konik.sdk.cli.commands.complete import assign, complete
-from konik.sdk.cli.commands.control import abort, delete, pause, rescue, resume, terminate
+from konik.sdk.cli.commands.control import abort, delete, fail, pause, rescue, resume, terminate
 from konik.sdk.cli.commands.deploy import deploy, graph, rollback, undeploy
 from konik.sdk.cli.commands.find import call, count, get, search
 from konik.sdk.cli.commands.incidents import app as incidents
@@ -142,6 +142,7 @@ app.command()(pause)
 app.command("stop", help="The same as `konik pause`, under lhctl's name.")(pause)
 app.command()(resume)
 app.command()(rescue)
+app.command()(fail)
 app.command()(retry)
 app.command()(delete)
 app.command()(get)

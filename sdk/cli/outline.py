@@ -31,6 +31,8 @@ def _indented(lines: Iterator[str]) -> Iterator[str]:
 def _retention(policy: WorkflowRetentionPolicy) -> Iterator[str]:
     if policy.steps_kept:
         yield f"keeps its latest {policy.steps_kept:,} steps"
+    if policy.seconds_holding_failures:
+        yield f"holds an uncaught error for {duration(policy.seconds_holding_failures)}"
     if policy.HasField("seconds_after_wf_termination"):
         yield f"is deleted {duration(policy.seconds_after_wf_termination)} after it has finished"
 

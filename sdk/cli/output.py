@@ -23,7 +23,14 @@ REFRESH_S = 1.0
 
 PIPE_COLUMNS = 10_000
 
-COLOURS = {"COMPLETED": "green", "RUNNING": "cyan", "EXCEPTION": "yellow", "ERROR": "red", "HALTED": "magenta"}
+COLOURS = {
+    "COMPLETED": "green",
+    "RUNNING": "cyan",
+    "EXCEPTION": "yellow",
+    "ERROR": "red",
+    "HALTED": "magenta",
+    "HELD": "red",
+}
 
 
 def printable(text: str) -> str:

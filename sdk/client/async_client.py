@@ -307,6 +307,10 @@ class Client(Connection):
         """
         return await incidents.abort(self, incident, reason, on_progress)
 
+    async def fail_incident(self, incident: Incident, *, on_progress: OnProgress | None = None) -> Resolution:
+        """Lets every held run of the incident fail, as a bulk job like `rescue_incident`. It needs REPAIR."""
+        return await incidents.fail(self, incident, on_progress)
+
     async def step_counts(self, workflow: "WorkflowFunction[..., Any] | str") -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
         return await incidents.step_counts(self, workflow)

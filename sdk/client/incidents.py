@@ -11,6 +11,7 @@ from konik.api.pb import incidents_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.sdk.client.deployment.specs import latest_version, version_text, versions
+from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.searches import every_page, pages
 from konik.sdk.errors import Unimplemented, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
@@ -58,7 +59,7 @@ class Incident:
 
 @dataclass(frozen=True, slots=True)
 class Resolution:
-    """The progress of a bulk job that rescues or aborts the runs of an incident.
+    """The progress of a bulk job that acts on the runs of an incident.
 
     Of the `total` runs, the action has `succeeded` for some and was `refused` by others. The rest had left the incident
     before their turn, or are still to come. `refusals` maps the ids of the first ten refused runs to the reasons.
@@ -158,6 +159,13 @@ async def rescue(client: ApiClient, incident: Incident, skip: bool, on_progress:
 async def abort(client: ApiClient, incident: Incident, reason: str, on_progress: OnProgress | None) -> Resolution:
     action = pb.ResolveIncidentRequest.ABORT
     request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action, reason=reason)
+    return await _resolve(client, request, on_progress)
+
+
+async def fail(client: ApiClient, incident: Incident, on_progress: OnProgress | None) -> Resolution:
+    await require_version(client, "letting held runs fail", needed=REPAIRS)
+    action = pb.ResolveIncidentRequest.FAIL
+    request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action)
     return await _resolve(client, request, on_progress)
 
 

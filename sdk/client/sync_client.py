@@ -230,6 +230,10 @@ class SyncClient:
         """
         return self.wait_for(self._client.abort_incident(incident, reason, on_progress=on_progress))
 
+    def fail_incident(self, incident: Incident, *, on_progress: OnProgress | None = None) -> Resolution:
+        """Lets every held run of the incident fail, as a bulk job like `rescue_incident`. It needs REPAIR."""
+        return self.wait_for(self._client.fail_incident(incident, on_progress=on_progress))
+
     def step_counts(self, workflow: WorkflowFunction[..., Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
         return self.wait_for(self._client.step_counts(workflow))

@@ -70,9 +70,6 @@ class Desk(Cluster):
         bank.error, bank.keys = ConnectionError("the bank is down"), ()
         self.kit = self.start(flow.options(id="run"), *args)
 
-    def operate(self, action, flow=None, id="run", **options):
-        self._do(getattr(self._client.run(flow or self.kit.workflow, id), action)(**options))
-
     def fix(self):
         bank.error = None
 
@@ -108,7 +105,9 @@ def saga() -> int | None:
 
 def test_an_uncaught_error_holds_the_run_before_any_clean_up():
     desk = Desk(saga)
-    assert (desk.kit.status, desk.kit.read().threads_held, desk.notes) == ("RUNNING", 1, [])
+    assert (desk.kit.status, desk.kit.is_held, desk.notes) == ("RUNNING", True, [])
+    with pytest.raises(RunFailed, match="it is held by hold_failures.*the bank is down"):
+        _ = desk.kit.result
     (incident,) = desk.incidents()
     assert (incident.state, incident.step, incident.rescuable) == ("held", "charge", 1)
     assert (incident.error, incident.held_until) == ("ConnectionError: the bank is down", incident.first_time + HOLD)
@@ -118,30 +117,30 @@ def test_an_uncaught_error_holds_the_run_before_any_clean_up():
 def test_a_retry_is_the_same_call_and_is_held_again_if_it_fails():
     desk = Desk(saga)
     desk.skip(2 * DAY)
-    desk.operate("rescue")
+    desk.kit.rescue()
     desk.skip(2 * DAY)
     assert (desk.held, desk.notes) == ([("charge", 1)], [])
     desk.fix()
-    desk.operate("rescue")
+    desk.kit.rescue()
     assert (desk.kit.result, desk.notes, desk.held, desk.holds) == (1, ["finally"], [], ["RETRIED", "RETRIED"])
     assert len(bank.keys) == 3 and len(set(bank.keys)) == 1
 
 
 def test_a_skipped_step_returns_none():
     desk = Desk(saga)
-    desk.operate("rescue", skip=True)
+    desk.kit.rescue(skip=True)
     assert (desk.kit.result, desk.notes, desk.holds) == (None, ["finally"], ["SKIPPED"])
 
 
 def test_a_released_failure_is_not_held_again_on_its_way_up():
     desk = Desk(saga)
-    desk.operate("fail")
+    desk.kit.fail()
     desk.fails_with("the bank is down")
     assert (desk.notes, desk.holds) == (["finally", "undo"], ["RELEASED"])
     assert [each.kind for node_run in desk.kit._node_runs() for each in node_run.repairs] == [Repair.RELEASE]
     assert [(each.state, each.step) for each in desk.incidents()] == [("failed", "charge")]
     with pytest.raises(FailedPrecondition, match="WfRun run holds no failure"):
-        desk.operate("fail")
+        desk.kit.fail()
 
 
 def test_the_run_fails_when_the_time_is_over():
@@ -162,14 +161,14 @@ def test_a_run_that_is_rescued_after_its_hold_has_expired_is_held_again():
     desk = Desk(plain)
     desk.skip(HOLD)
     desk.fails_with("the bank is down")
-    desk.operate("rescue")
+    desk.kit.rescue()
     assert desk.held == [("charge", 1)]
 
 
 def test_a_business_error_is_not_held():
     desk = Desk(saga)
     bank.error = Declined()
-    desk.operate("rescue")
+    desk.kit.rescue()
     desk.fails_with("declined")
     assert desk.notes == ["finally", "undo"]
 
@@ -230,7 +229,7 @@ def test_a_clause_for_another_class_does_not_prevent_the_hold():
 def test_an_error_that_a_clause_raises_again_is_held_there():
     desk = Desk(catching, "again")
     assert (desk.held, desk.notes) == ([("workflow code", 1)], ["except"])
-    desk.operate("fail")
+    desk.kit.fail()
     assert (desk.kit.status, desk.notes, desk.holds) == ("ERROR", ["except", "undo"], ["RELEASED"])
 
 
@@ -250,8 +249,8 @@ def test_an_error_of_the_workflows_code_is_held_where_it_is_first_raised():
     assert (desk.held, desk.notes, desk.incidents()[0].rescuable) == ([("workflow code", 1)], [], 0)
     for skip in (False, True):
         with pytest.raises(FailedPrecondition, match="own code raised the failure.*It stays held"):
-            desk.operate("rescue", skip=skip)
-    desk.operate("fail")
+            desk.kit.rescue(skip=skip)
+    desk.kit.fail()
     desk.fails_with("ZeroDivisionError")
     assert (desk.notes, desk.holds) == (["finally", "undo"], ["RELEASED"])
 
@@ -270,7 +269,7 @@ def swallowing() -> None:
 
 def test_a_thread_that_has_got_over_a_released_failure_holds_the_next_one():
     desk = Desk(swallowing)
-    desk.operate("fail")
+    desk.kit.fail()
     assert desk.holds == ["RELEASED", "UNDECIDED"]
 
 
@@ -289,7 +288,7 @@ def failing_clean_up(error: str) -> None:
 def test_an_error_in_finally_is_held_but_a_compensation_is_not():
     desk = Desk(failing_clean_up, "business")
     assert desk.held == [("charge", 1)]
-    desk.operate("fail")
+    desk.kit.fail()
     assert (desk.kit.status, desk.holds, desk.kit.read().compensations_failed) == ("ERROR", ["RELEASED"], 1)
 
 
@@ -297,7 +296,7 @@ def test_an_error_in_finally_is_held_but_a_compensation_is_not():
 def test_the_clean_up_of_a_run_that_is_to_end_holds_nothing(ending):
     desk = Desk(failing_clean_up, "")
     desk.skip(HOUR * (ending == "fail"))
-    desk.operate(ending)
+    desk.kit.fail() if ending == "fail" else desk.abort(desk.kit)
     assert (desk.kit.status, desk.held, len(desk.holds)) == ("ERROR", [], ending == "fail")
 
 
@@ -399,7 +398,7 @@ def test_a_paused_run_acts_on_a_decision_when_it_is_resumed(action, notes):
     desk = Desk(saga)
     desk.pause(desk.kit)
     desk.fix()
-    desk.operate(action)
+    getattr(desk.kit, action)()
     desk.skip(2 * HOLD)
     assert (desk.held, desk.notes, len(bank.keys)) == ([], [], 1)
     desk.resume(desk.kit)
@@ -446,10 +445,10 @@ def test_a_branch_is_held_while_its_siblings_continue():
     desk = Desk(fanning, 2)
     desk.skip(HOUR)
     assert (desk.held, desk.kit.read().threads_held, set(desk.notes)) == ([("charge", 1)], 2, {"sibling"})
-    desk.operate("rescue", skip=True)
+    desk.kit.rescue(skip=True)
     assert desk.kit.read().threads_held == 1
     desk.fix()
-    desk.operate("rescue")
+    desk.kit.rescue()
     assert desk.kit.result == [None, 1]
 
 
@@ -458,7 +457,7 @@ def test_a_decision_reaches_any_number_of_branches(action, monkeypatch):
     monkeypatch.setattr(limits, "WOKEN_PER_TRANSACTION_MAX", 2)
     desk = Desk(fanning, 5)
     desk.fix()
-    desk.operate(action)
+    desk.terminate(desk.kit) if action == "terminate" else getattr(desk.kit, action)()
     desk.skip(HOUR)
     status = {"rescue": "COMPLETED", "fail": "ERROR", "terminate": "EXCEPTION"}[action]
     assert (desk.kit.status, desk.held, desk.notes.count("undo")) == (status, [], action == "fail")
@@ -495,7 +494,7 @@ def test_the_failure_of_a_handler_is_held_in_the_handler_once():
     desk = Desk(handling, False)
     desk.interrupt(desk.kit, moved, "here")
     assert [(each.state, each.step) for each in desk.incidents()] == [("held", "charge")]
-    desk.operate("fail")
+    desk.kit.fail()
     desk.fails_with("the bank is down")
     assert (desk.notes, desk.holds) == (["undo"], ["RELEASED"])
 
@@ -504,7 +503,7 @@ def test_a_held_handler_is_retried():
     desk = Desk(handling, False)
     desk.interrupt(desk.kit, moved, "here")
     desk.fix()
-    desk.operate("rescue")
+    desk.kit.rescue()
     assert desk.kit.result == "done"
 
 
@@ -573,7 +572,7 @@ def test_a_parent_holds_the_failure_of_a_child_without_the_option(rescued):
     assert desk.held == [("child workflow unprotected", 1)]
     desk.fix()
     if rescued == "parent":
-        desk.operate("rescue")
+        desk.kit.rescue()
     else:
         desk.rescue_incident(*desk.incidents(unprotected))
     assert (desk.kit.result, desk.incidents(), desk.notes, len(set(bank.keys))) == (1, [], [], 1)
@@ -589,6 +588,17 @@ def test_the_runs_of_an_incident_are_retried_or_aborted_together():
     assert desk.rescue_incident(incident).succeeded == 2 and desk.held == [("charge", 2)]
     assert desk.abort_incident(incident).succeeded == 2
     assert (desk.kit.failure, other.failure, desk.incidents()) == ("aborted", "aborted", [])
+
+
+def test_the_runs_of_an_incident_fail_together_and_other_holds_stay():
+    desk = Desk(saga)
+    bank.error = KeyError("other")
+    other = desk.start(saga)
+    (incident,) = (each for each in desk.incidents() if each.latest_run == "run")
+    assert desk.fail_incident(incident).succeeded == 1
+    assert (desk.kit.status, desk.notes, other.is_held) == ("ERROR", ["finally", "undo"], True)
+    with pytest.raises(FailedPrecondition, match="hold no failure"):
+        desk.fail_incident(next(each for each in desk.incidents() if each.state == "failed"))
 
 
 @workflow(hold_failures=HOLD)

@@ -43,15 +43,10 @@ def compensations(desk):
     return incident
 
 
-def release_all(desk):
-    request = ResolveIncidentRequest(wf_spec_name="saga", id=desk.incidents(saga)[0].id, action="FAIL")
-    desk.engine.call("ResolveIncident", request)
-
-
 ACTIONS = {
-    "fail": (saga, lambda desk: desk.operate("fail")),
-    "fail the incident": (saga, release_all),
-    "retry compensations": (owing, lambda desk: desk.operate("retry_compensations")),
+    "fail": (saga, lambda desk: desk.kit.fail()),
+    "fail the incident": (saga, lambda desk: desk.fail_incident(*desk.incidents(saga))),
+    "retry compensations": (owing, lambda desk: desk.kit.retry_compensations()),
     "retry their incident": (owing, lambda desk: desk.rescue_incident(compensations(desk))),
     "skip their incident": (owing, lambda desk: desk.rescue_incident(compensations(desk), skip=True)),
     "dismiss their incident": (owing, lambda desk: desk.abort_incident(compensations(desk))),
@@ -64,7 +59,7 @@ def test_an_action_that_changes_what_is_undone_needs_repair_for_its_workflow(nam
     desk = Desk(flow)
     for actions, workflow_name in ((("READ", "RUN", "WRITE_METADATA"), flow.name), (("READ", "RUN", "REPAIR"), "x")):
         act_as(desk, *actions, name=workflow_name)
-        with pytest.raises((PermissionDenied, Refused), match="Missing permissions"):
+        with pytest.raises(PermissionDenied, match="Missing permissions"):
             action(desk)
     act_as(desk, "READ", "RUN", "REPAIR", name=flow.name)
     action(desk)
@@ -74,7 +69,7 @@ def test_retrying_a_held_step_needs_only_the_permission_to_run():
     desk = Desk(saga)
     act_as(desk, "READ", "RUN")
     desk.fix()
-    desk.operate("rescue")
+    desk.kit.rescue()
     assert desk.kit.result == 1
 
 
@@ -83,12 +78,12 @@ def test_the_failed_compensations_of_one_run_are_retried_as_the_same_calls():
     other = desk.start(owing)
     keys = bank.keys[:2]
     desk.fix()
-    desk.operate("retry_compensations")
+    desk.kit.retry_compensations()
     assert (desk.kit.read().compensations_failed, other.read().compensations_failed) == (0, 2)
     assert (sorted(bank.keys[4:]), desk.incident_runs(compensations(desk))) == (sorted(keys), [other.id.id])
     assert [each.kind for node_run in desk.kit._node_runs() for each in node_run.repairs] == [Repair.RESCUE] * 2
     with pytest.raises(FailedPrecondition, match="WfRun run has no failed compensation"):
-        desk.operate("retry_compensations")
+        desk.kit.retry_compensations()
 
 
 def test_repair_cannot_be_granted_before_version_3():

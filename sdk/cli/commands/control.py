@@ -1,5 +1,6 @@
-"""The commands that control a run: `konik abort`, `terminate`, `pause`, `resume`, `rescue` and `delete`."""
+"""The commands that control a run: `konik abort`, `terminate`, `pause`, `resume`, `rescue`, `fail` and `delete`."""
 
+import shlex
 from typing import Annotated
 
 import typer
@@ -20,6 +21,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.requests import id_of, method_for
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.runs import Run
 from konik.sdk.errors import NotFound
 from konik.sdk.ids import wf_run_id
 
@@ -76,15 +78,34 @@ def rescue(
     run: Id,
     thread: Thread = 0,
     skip: Annotated[bool, typer.Option("--skip", help="Skip the failed step instead of retrying it.")] = False,
+    compensations: Annotated[
+        bool, typer.Option("--compensations", help="Retry the run's failed compensations instead of a step.")
+    ] = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Retry the failed step of a run, and continue the run.
+    """Retry the failed step of a run that is held or has ended, and continue the run.
 
     `konik show` says whether a run can be rescued.
     """
+    if compensations:
+        if skip or thread:
+            raise UsageError("--compensations retries all that have failed, so it takes neither --skip nor --thread")
+        ask_cluster(
+            server, certificates, lambda client: Run[object](client, wf_run_id(run), object).retry_compensations()
+        )
+        typer.echo(f"The retries have started. `konik show {shlex.quote(run)}` has their outcomes.")
+        return
     request = RescueThreadRunRequest(wf_run_id=wf_run_id(run), thread_run_number=thread, skip_current_node=skip)
     ask_cluster(server, certificates, lambda client: client.call("RescueThreadRun", request, WfRun))
+
+
+def fail(run: Id, server: Server = None, certificates: Certificates = None) -> None:
+    """Let a held run fail now, with its `finally` blocks and compensations.
+
+    The command does not wait for them; `konik show RUN --watch` does.
+    """
+    ask_cluster(server, certificates, lambda client: Run[object](client, wf_run_id(run), object).fail())
 
 
 def delete(

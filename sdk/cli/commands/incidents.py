@@ -38,7 +38,7 @@ class _ListsByDefault(TyperGroup):
 app = typer.Typer(
     cls=_ListsByDefault,
     add_completion=False,
-    help="Show failed, retrying and stuck runs, grouped by workflow, step and error.\n\n"
+    help="Show failed, held, retrying and stuck runs, grouped by workflow, step and error.\n\n"
     "Without a command, it lists the incidents: `konik incidents`, or `konik incidents buy` for one workflow.",
 )
 
@@ -134,6 +134,21 @@ def abort(
         _follow(done, lambda client, show: incidents.abort(client, incident, reason, show), server, certificates)
 
 
+@app.command()
+def fail(
+    id: Id, workflow: OfWorkflow = None, yes: Yes = False, server: Server = None, certificates: Certificates = None
+) -> None:
+    """Let every held run of an incident fail now, with its `finally` blocks and compensations.
+
+    The cluster does the work, and continues after Ctrl-C.
+    """
+    incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
+    if incident.state != "held":
+        raise UsageError(f"the runs of incident {incident.id} are {incident.state}, and only held ones can be let fail")
+    if yes or confirmed(f"let {_runs_of(incident)} fail?"):
+        _follow("released", lambda client, show: incidents.fail(client, incident, show), server, certificates)
+
+
 def steps(
     workflow: Annotated[str, typer.Argument(help="The workflow's name.")],
     watched: Watch = False,
@@ -215,20 +230,27 @@ def _incident_table(found: list[Incident]) -> RenderableType:
         Column("since", no_wrap=True, min_width=8),
     )
     for each in found:
-        since = Timestamp()
-        since.FromDatetime(each.first_time)
         state = Text(each.state, "yellow" if each.state == "retrying" else "red")
+        if each.held_until is not None:
+            state.append(f" until\n{_moment(each.held_until)}")
         texts = map(Text, (each.workflow, f"{each.step} ({each.place})" if each.place else each.step, each.error))
-        table.add_row(each.id, f"{each.runs:,}", state, *texts, moment(since))
+        table.add_row(each.id, f"{each.runs:,}", state, *texts, _moment(each.first_time))
     return table
+
+
+def _moment(time: datetime) -> str:
+    timestamp = Timestamp()
+    timestamp.FromDatetime(time)
+    return moment(timestamp)
 
 
 def _step_table(counts: list[StepCount]) -> RenderableType:
     if not counts:
         return "no run is unfinished or has failed with an error"
-    numbers = (Column(name, justify="right") for name in ("waiting", "retrying", "failed"))
+    names = ("waiting", "retrying", *["held"] * any(each.held for each in counts), "failed")
+    numbers = (Column(name, justify="right") for name in names)
     table = Table("version", Column("step", overflow="fold"), Column("line", overflow="fold"), *numbers)
     for each in counts:
-        figures = (f"{count:,}" for count in (each.waiting, each.retrying, each.failed))
+        figures = (f"{getattr(each, name):,}" for name in names)
         table.add_row(each.version, Text(each.step), Text(each.place), *figures)
     return table

@@ -1,5 +1,6 @@
 """`konik result`, `request`, `variables` and `events` print what a run has computed."""
 
+import asyncio
 import json
 import sys
 from contextlib import suppress
@@ -9,6 +10,7 @@ from typing import Annotated, Any
 import typer
 
 from konik.api.pb.enums_pb2 import COMPLETED, LHStatus
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.sdk.cli.arguments import duration
@@ -27,6 +29,8 @@ from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
 from konik.sdk.values.conversion import from_value, to_value
 
+HOLD_POLL_S = 2.0
+
 Timeout = Annotated[float | None, duration(help="Stop waiting after this time, with exit code 1. The run continues.")]
 
 
@@ -34,9 +38,28 @@ def result(run: Id, timeout: Timeout = None, server: Server = None, certificates
     """Wait for a run to finish, and print its result. The exit code is 1 if the run fails."""
 
     async def wait(client: Client) -> WfRun:
-        return await Run[Any](client, (await existing(client, run)).id, object).ended(limit_of(timeout))
+        return await ended(client, (await existing(client, run)).id, timeout)
 
     print_result(ask_cluster(server, certificates, wait))
+
+
+async def ended(client: Client, id: WfRunId, timeout_s: float | None) -> WfRun:
+    """Waits until the run has finished. A hold can last for days, so standard error tells of it."""
+    run = Run[Any](client, id, object)
+
+    async def tell_of_hold() -> None:
+        with suppress(KonikError):  # The wait itself reports what is wrong with the cluster.
+            while True:
+                await asyncio.sleep(HOLD_POLL_S)
+                if await run.is_held():
+                    break
+            typer.echo(f"{run.id} holds a failure and waits for an operator; see `konik show {run.id}`", err=True)
+
+    teller = asyncio.create_task(tell_of_hold())
+    try:
+        return await run.ended(limit_of(timeout_s))
+    finally:
+        teller.cancel()
 
 
 def request(
@@ -86,13 +109,13 @@ def limit_of(timeout_s: float | None) -> timedelta | None:
     return None if timeout_s is None else timedelta(seconds=timeout_s)
 
 
-def print_result(ended: WfRun) -> None:
+def print_result(run: WfRun) -> None:
     """Prints the result of a finished run, or exits with code 1 if it has failed."""
-    if ended.status != COMPLETED:
-        name = wf_run_id_text(ended.id)
-        typer.echo(f"{name} finished with {LHStatus.Name(ended.status)}; see `konik show {name}`", err=True)
+    if run.status != COMPLETED:
+        name = wf_run_id_text(run.id)
+        typer.echo(f"{name} finished with {LHStatus.Name(run.status)}; see `konik show {name}`", err=True)
         raise typer.Exit(1)
-    _print_value(ended.thread_runs[0].output)
+    _print_value(run.thread_runs[0].output)
 
 
 def _print_value(value: VariableValue) -> None:

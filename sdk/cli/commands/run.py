@@ -11,14 +11,13 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef, WfSpec
 from konik.sdk.cli.commands.control import Id, existing
-from konik.sdk.cli.commands.outcomes import Timeout, limit_of, print_result
+from konik.sdk.cli.commands.outcomes import Timeout, ended, print_result
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.input_types import input_types
 from konik.sdk.cli.inputs import event_content, inputs_of, typed
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.recordings import assigned_variables, changed_variables
-from konik.sdk.client.runs import Run
 from konik.sdk.client.starts import set_id, start_run
 from konik.sdk.errors import NotFound
 from konik.sdk.ids import wf_run_id_text
@@ -78,13 +77,13 @@ def run(
         started = await start_run(client, request)
         if not wait:
             return wf_run_id_text(started.id), None
-        return wf_run_id_text(started.id), await Run(client, started.id, object).ended(limit_of(timeout))
+        return wf_run_id_text(started.id), await ended(client, started.id, timeout)
 
-    name, ended = ask_cluster(server, certificates, start)
-    if ended is None:
+    name, finished = ask_cluster(server, certificates, start)
+    if finished is None:
         typer.echo(name)
     else:
-        print_result(ended)
+        print_result(finished)
 
 
 async def latest_spec(client: Client, workflow: str) -> WfSpec:

@@ -202,4 +202,6 @@ def _table(runs: list[RunSummary]) -> Table:
 def _step(current: CurrentStep) -> str:
     if current.HasField("retried_error"):
         return f"{current.step.label} (retrying after {current.retried_error})"
+    if current.HasField("held_until"):
+        return f"{current.step.label} (held until {moment(current.held_until)}): {current.failure}"
     return f"{current.step.label}: {current.failure}" if current.HasField("failure") else current.step.label

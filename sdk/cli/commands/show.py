@@ -31,7 +31,7 @@ REFRESH_S = 0.5
 def show(
     run: Id,
     watch: Annotated[
-        bool, typer.Option("--watch", "-w", help="Show its steps as they happen, until it has finished or is paused.")
+        bool, typer.Option("--watch", "-w", help="Show its steps as they happen, until it finishes, pauses or is held.")
     ] = False,
     output: Output = Format.TABLE,
     server: Server = None,
@@ -72,11 +72,11 @@ def record_run(
 
 
 async def _read(client: Client, id: str, console: Console, *, watch: bool) -> Page:
-    """With `watch`, waits until the run has finished or is paused. Only a terminal shows the run meanwhile."""
+    """With `watch`, waits until the run has finished, or is paused or held. Only a terminal shows it meanwhile."""
     with Live("Reading the run…", console=console, transient=True, auto_refresh=False) as live:
         while True:
             page = await read_page(client, await existing(client, id))
-            if not watch or page.run.status in (COMPLETED, HALTED, *FAILED):
+            if not watch or page.run.threads_held or page.run.status in (COMPLETED, HALTED, *FAILED):
                 return page
             below = ("\n" + "\n".join(section) for section in sections(page))
             live.update(Group(_head(page.run), steps_view(page, console.width), *below), refresh=True)
@@ -86,7 +86,7 @@ async def _read(client: Client, id: str, console: Console, *, watch: bool) -> Pa
 def _head(run: WfRun) -> str:
     version = f"{run.wf_spec_id.major_version}.{run.wf_spec_id.revision}"
     time = took(run.start_time, run.end_time)
-    status = coloured(LHStatus.Name(run.status))
+    status = coloured(LHStatus.Name(run.status)) + f", {coloured('HELD')}" * bool(run.threads_held)
     return f"{run.wf_spec_id.name} {version}  {status}  started {moment(run.start_time)}{time and f', took {time}'}"
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from konik.api.pb.enums_pb2 import ERROR, EXCEPTION, RUNNING
 from konik.api.pb.ids_pb2 import WfRunId
-from konik.api.pb.node_run_pb2 import Failure, LogLine, NodeRun
+from konik.api.pb.node_run_pb2 import Failure, FailureHold, LogLine, NodeRun
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
@@ -71,6 +71,11 @@ def is_program(step: NodeRun) -> bool:
     return step.HasField("entrypoint")
 
 
+def is_held(step: NodeRun) -> bool:
+    """Whether the run holds the step's failure, and nothing has been decided."""
+    return step.HasField("hold") and step.hold.outcome == FailureHold.UNDECIDED
+
+
 def as_written(error: str) -> str:
     """Replaces the internal class of a timeout with the one that workflows catch."""
     return _TIMEOUTS.sub("TimeoutError", error)
@@ -78,7 +83,7 @@ def as_written(error: str) -> str:
 
 def _is_step(step: NodeRun) -> bool:
     if is_program(step):
-        return step.status == RUNNING
+        return step.status == RUNNING or step.HasField("hold")
     if step.HasField("exit"):
         return bool(step.failures) and not _is_undone(step)
     return True
@@ -114,9 +119,9 @@ async def _read_child(client: Client, step: NodeRun) -> History | None:
 
 
 async def find_origin(client: Client, history: History) -> Origin | None:
-    """Follows the run's failure into branches and child workflows. None if the run has not failed."""
+    """Follows the run's failure into branches and child workflows. A live run has only a held one, if any."""
     if history.run.status not in FAILED:
-        return None
+        return next((Origin(each) for each in history.node_runs if is_held(each)), None)
     if not history.has_python_failure:
         failed = [each for each in history.node_runs if each.status in FAILED and not _is_undone(each)]
         return Origin(failed[-1]) if failed else None

@@ -9,10 +9,10 @@ from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION, HALTED, RUNNING, LHStat
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.sdk.cli.output import COLOURS
-from konik.sdk.cli.run_page.history import FAILED, as_written
+from konik.sdk.cli.run_page.history import FAILED, as_written, is_held, is_program
 from konik.sdk.cli.run_page.page import Page
 from konik.sdk.cli.run_page.waits import explanation
-from konik.sdk.cli.values import moment, shown
+from konik.sdk.cli.values import moment, shown, upcoming
 from konik.sdk.client.failures import cause_of
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import step_label
@@ -87,7 +87,7 @@ def _origin(page: Page) -> list[str]:
         lines += filter(None, [(last.log_output.str or last.error.message).rstrip()])
     if step.wait_for_child_wf.HasField("child_wf_run_id"):
         lines.append(f"{_show_child(step)} says more.")
-    colour = COLOURS[LHStatus.Name(page.run.status)]
+    colour = COLOURS["HELD" if is_held(step) else LHStatus.Name(page.run.status)]
     return [f"[bold {colour}]{escape(f'{page.origin_step.label} has failed: {name}')}[/]", *map(escape, lines)]
 
 
@@ -111,7 +111,9 @@ def _compensations(page: Page) -> list[str]:
     failed = (each for each in run.compensations if not each.succeeded)
     lines += [f"  [red]{each.task_name} failed:[/] {escape(str(cause_of(each.failure)))}" for each in failed]
     if run.compensations_failed:
-        lines.append(f"  `konik incidents {escape(run.wf_spec_id.name)}` lists those that can be retried.")
+        id, listing = shlex.quote(wf_run_id_text(run.id)), f"`konik incidents {run.wf_spec_id.name}`"
+        can_retry = f"`konik rescue {id} --compensations` retries them, and {listing} lists those of all runs."
+        lines.append(escape(f"  {can_retry}" if run.compensations_unresolved else f"  {listing} lists the open ones."))
     return lines
 
 
@@ -133,11 +135,25 @@ def _advice(page: Page) -> list[str]:
         return [escape(_after_failure(page, id))]
     if run.status == COMPLETED:
         return [escape(f"It has returned {shown(main.output)}")] if main.HasField("output") else []
+    held = [] if page.origin is None else list(map(escape, _while_held(page, page.origin.step, id)))
     if run.status == HALTED:
-        return [escape(f"It is paused. `konik resume {id}` continues it.")]
+        return [*held, escape(f"It is paused. `konik resume {id}` continues it.")]
+    if held:
+        return held
     if any(reason.HasField("interrupted") for reason in main.halt_reasons):
         return [escape(_while_interrupted(page))]
     return ["It was aborted, and is still running."] if main.aborted else []
+
+
+def _while_held(page: Page, step: NodeRun, id: str) -> list[str]:
+    others = f", and {page.run.threads_held - 1:,} more in other branches" if page.run.threads_held > 1 else ""
+    is_code = is_program(step) or step.failures[-1].failure_name == "VAR_ERROR"
+    fix = "  `konik deploy FILE --migrate` moves it to fixed code."
+    return [
+        f"It holds this failure until {upcoming(step.hold.until)}{others}. It has not cleaned up yet.",
+        fix if is_code else f"  `konik rescue {id}` retries the step, and with --skip continues after it.",
+        f"  `konik fail {id}` lets it fail now, with its `finally` blocks and compensations.",
+    ]
 
 
 def _while_interrupted(page: Page) -> str:

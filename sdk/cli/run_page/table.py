@@ -7,10 +7,10 @@ from rich.markup import escape
 from rich.table import Table
 
 from konik.api.pb.enums_pb2 import COMPLETED, RUNNING, LHStatus
-from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.node_run_pb2 import FailureHold, Repair
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.output import coloured
-from konik.sdk.cli.run_page.history import as_written
+from konik.sdk.cli.run_page.history import as_written, is_held
 from konik.sdk.cli.run_page.page import Page, Step
 from konik.sdk.cli.run_page.waits import attempt_of, last_error
 from konik.sdk.cli.values import duration, moment, shortened, shown, took
@@ -50,7 +50,9 @@ def steps_view(page: Page, width: int) -> RenderableType:
 
 
 def _status(step: Step, page: Page) -> str:
-    if step.node.compensates or not page.is_caught(step.node_run):
+    if is_held(step.node_run):
+        return "HELD"
+    if step.node.compensates or step.node_run.HasField("hold") or not page.is_caught(step.node_run):
         return LHStatus.Name(step.node_run.status)
     return "TIMED OUT" if step.node_run.failures[-1].failure_name in ("TIMEOUT", "not-answered") else "CAUGHT"
 
@@ -87,7 +89,9 @@ def _repairs(step: Step) -> Iterator[tuple[str, str]]:
     for repair in step.node_run.repairs:
         version = f"{repair.wf_spec_id.major_version}.{repair.wf_spec_id.revision}"
         done = {Repair.RESCUE: "rescued", Repair.SKIP: "skipped", Repair.MIGRATION: f"migrated to version {version}"}
-        yield done.get(repair.kind, "repaired"), moment(repair.time)
+        yield {**done, Repair.RELEASE: "let fail"}.get(repair.kind, "repaired"), moment(repair.time)
+    if step.node_run.hold.outcome == FailureHold.EXPIRED:
+        yield "hold expired", moment(step.node_run.hold.until)
 
 
 def _attempts(step: Step) -> str:

@@ -151,7 +151,6 @@ def begin(at: At, *, rescuable: bool) -> None:
     run.save()
     timers.start(run.context, until_ms, _timer_owner(at), Timer(failure_hold=at.node_run.id))
     holds.join(at, rescuable=rescuable)
-    run.wake_callers()
 
 
 def _deadlines(at: At) -> Iterator[int]:

@@ -106,3 +106,26 @@ def test_a_timeout_is_a_timeout_error_and_fails_its_step_only_if_it_is_not_caugh
     shown = " ".join([console.file.getvalue(), *(each.error for each in cluster.incidents())])
     assert ("TIMED OUT" in shown, "ERROR" in shown) == (catches, not catches)
     assert "TimeoutError" in shown and "NotInTime" not in shown and "DeadlineReached" not in shown
+
+
+@workflow(hold_failures=timedelta(days=3))
+def holding(is_bug: bool) -> None:
+    if is_bug:
+        raise ValueError("a bug")
+    charge()
+
+
+@pytest.mark.parametrize(("is_bug", "way_on"), [(False, "`konik rescue run`"), (True, "--migrate")])
+def test_a_held_run_says_why_and_what_can_be_done(is_bug, way_on):
+    cluster = Cluster(holding)
+    run = cluster.start(holding.options(id="run"), is_bug)
+
+    def shown():
+        console, page = Console(file=io.StringIO(), width=200), page_of(cluster, run)
+        console.print(steps_view(page, 200), *(line for section in sections(page) for line in section))
+        return console.file.getvalue()
+
+    error = "ValueError: a bug" if is_bug else "ConnectionError"
+    assert all(each in shown() for each in ("HELD", error, "It holds this failure until", way_on, "`konik fail run`"))
+    cluster.skip(timedelta(days=3))
+    assert "HELD" not in shown() and "hold expired" in shown()
