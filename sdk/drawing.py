@@ -92,6 +92,7 @@ def _options(node: Node) -> Iterator[str]:
         yield f"after {expression(action.delay_seconds)} s: {what}"
     yield from (f"{name} {expression(getattr(node, name))}" for name in ("timeout", "deadline") if node.HasField(name))
     flags = {"shielded": node.shielded, "compensates": node.compensates, "detached": node.run_child_wf.detached}
+    flags["current version"] = node.run_child_wf.prefers_current
     yield from (name for name, is_set in flags.items() if is_set)
 
 
@@ -133,8 +134,8 @@ def _inputs(node: Node) -> str:
             each = f"{expression(group.count)} times {node.start_multiple_threads.thread_spec_name}"
             limit = f", at most {expression(group.limit)} at once" if group.HasField("limit") else ""
             return f"({', '.join(group.branches) or each}{limit})"
-        case "run_child_wf":
-            inputs = sorted(node.run_child_wf.inputs.items())
+        case "run_child_wf" | "exit" if not node.HasField("exit") or node.exit.HasField("restart"):
+            inputs = sorted((node.exit.restart if node.HasField("exit") else node.run_child_wf).inputs.items())
             return f"({', '.join(f'{name}={expression(given)}' for name, given in inputs)})"
         case "exit" if node.exit.HasField("return_content"):
             return f"({expression(node.exit.return_content)})"

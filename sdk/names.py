@@ -33,6 +33,8 @@ def step_label(node_name: str) -> str:
         return f"start {label.removeprefix('run-')}"
     if kind == "THROW_EVENT":
         return f"publish {label.removeprefix('throw-')}"
+    if kind == "EXIT" and label == "restart":
+        return label
     return _STEP_KINDS.get(kind) or label or node_name
 
 

@@ -121,7 +121,7 @@ _FIELDS_BY_LIMIT: Final = {
         ScheduleWfRequest.wf_spec_name ScheduleWfRequest.variables[] ScheduleOptions.time_variable
         CompleteUserTaskRunRequest.results[] SaveUserTaskRunProgressRequest.results[]
         BulkDeleteWfRun.wf_spec_name ResolveIncidentRequest.wf_spec_name
-        UserTaskNode.user_task_def_name RunChildWfNode.wf_spec_name RunChildWfNode.inputs[]
+        UserTaskNode.user_task_def_name RunChildWfNode.wf_spec_name RunChildWfNode.inputs[] Restart.inputs[]
         WfSpec.ParentWfSpecReference.wf_spec_name
         PutWorkflowMigrationPlanRequest.thread_migrations[] ThreadMigrationPlanRequest.new_thread_name
         ThreadMigrationPlanRequest.node_migrations[] NodeMigrationPlan.new_node_name
@@ -160,7 +160,7 @@ _FIELDS_BY_LIMIT: Final = {
         Node.outgoing_edges Node.failure_handlers Node.failure_edges Node.places Edge.variable_mutations
         TaskNode.variables StartThreadNode.variables StartMultipleThreadsNode.variables ThreadGroup.branches
         WaitForThreadsNode.ThreadsToWaitFor.threads WaitForThreadsNode.per_thread_failure_handlers
-        UserTaskNode.actions UTActionTrigger.UTATask.mutations RunChildWfNode.inputs
+        UserTaskNode.actions UTActionTrigger.UTATask.mutations RunChildWfNode.inputs Restart.inputs
         VariableAssignment.FormatString.args InlineStructBuilder.fields MapBuilder.entries
         InlineStruct.fields InlineStructDef.fields
         PutWorkflowMigrationPlanRequest.thread_migrations ThreadMigrationPlanRequest.node_migrations

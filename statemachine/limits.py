@@ -302,6 +302,12 @@ AWAITED_CHILD_LOOK_MS = 3_600_000
 STEPS_KEPT_MIN = 10
 """The least `steps_kept`. A step may read the NodeRun before it."""
 
+EARLIER_STEPS_KEPT = 100
+"""The steps that a run keeps from before its latest restart, so that clients can still read their events."""
+
+CELLS_DELETED_PER_TURN_MAX = 1_000
+"""Keys of its earlier heap that a restarted run deletes at once."""
+
 HANDLERS_KEPT_MIN = 2 * INTERRUPT_HANDLERS_MAX
 """Ended handlers that a run keeps whatever its `steps_kept`, so that the callers of requests find their replies."""
 

@@ -90,6 +90,10 @@ _ADDED_IN_3: Final = {
     "IncidentTotals": "is_failed_compensation",
     "FailWfRunRequest": "wf_run_id",
     "RetryCompensationsRequest": "wf_run_id",
+    "ExitNode": "restart",
+    "Restart": "inputs",
+    "Restart.InputsEntry": "key value",
+    "RunChildWfNode": "prefers_current",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

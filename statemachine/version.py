@@ -166,6 +166,8 @@ RESET_FIELDS: Final = Change(3)
 NESTED_MODELS: Final = Change(3)
 """A model in the arguments of another is validated again if its class asks for that. A dict is no model whose fields
 have validation aliases."""
+RESTARTS: Final = Change(3)
+"""An EXIT node can restart its run, and a RUN_CHILD_WF node can start the child's current version."""
 DUMPED_TUPLES: Final = Change(3)
 """`model_dump` gives a plain tuple for a named tuple."""
 

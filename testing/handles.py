@@ -151,7 +151,7 @@ class Run(Generic[R]):
         names = [each.node_name for each in self._node_runs(thread=0)]
         lines = [f"  {self._places[name]}, {step_label(name)}" for name in names if name in self._places]
         dropped = self.read().thread_runs[0].dropped_steps
-        return [f"  [earlier steps that keep_steps has dropped: {dropped:,}]", *lines] if dropped else lines
+        return [f"  [earlier steps that were dropped: {dropped:,}]", *lines] if dropped else lines
 
     def read(self) -> WfRun:
         """Returns the stored WfRun."""

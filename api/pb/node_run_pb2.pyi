@@ -164,8 +164,10 @@ class EntrypointRun(_message.Message):
     def __init__(self) -> None: ...
 
 class ExitRun(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("restarted_in",)
+    RESTARTED_IN_FIELD_NUMBER: _ClassVar[int]
+    restarted_in: _ids_pb2.WfSpecId
+    def __init__(self, restarted_in: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
 
 class StartThreadRun(_message.Message):
     __slots__ = ("child_thread_id", "thread_spec_name")

@@ -240,7 +240,7 @@ class ThreadGroup(_message.Message):
     def __init__(self, branches: _Optional[_Iterable[str]] = ..., count: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., limit: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., first: bool = ...) -> None: ...
 
 class RunChildWfNode(_message.Message):
-    __slots__ = ("wf_spec_name", "wf_spec_var", "major_version", "inputs", "child_id", "detached", "revision")
+    __slots__ = ("wf_spec_name", "wf_spec_var", "major_version", "inputs", "child_id", "detached", "revision", "prefers_current")
     class InputsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -255,6 +255,7 @@ class RunChildWfNode(_message.Message):
     CHILD_ID_FIELD_NUMBER: _ClassVar[int]
     DETACHED_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    PREFERS_CURRENT_FIELD_NUMBER: _ClassVar[int]
     wf_spec_name: str
     wf_spec_var: _expressions_pb2.VariableAssignment
     major_version: int
@@ -262,7 +263,8 @@ class RunChildWfNode(_message.Message):
     child_id: _expressions_pb2.VariableAssignment
     detached: bool
     revision: int
-    def __init__(self, wf_spec_name: _Optional[str] = ..., wf_spec_var: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., major_version: _Optional[int] = ..., inputs: _Optional[_Mapping[str, _expressions_pb2.VariableAssignment]] = ..., child_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., detached: bool = ..., revision: _Optional[int] = ...) -> None: ...
+    prefers_current: bool
+    def __init__(self, wf_spec_name: _Optional[str] = ..., wf_spec_var: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., major_version: _Optional[int] = ..., inputs: _Optional[_Mapping[str, _expressions_pb2.VariableAssignment]] = ..., child_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., detached: bool = ..., revision: _Optional[int] = ..., prefers_current: bool = ...) -> None: ...
 
 class WaitForChildWfNode(_message.Message):
     __slots__ = ("child_wf_run_id", "child_wf_run_source_node")
@@ -327,12 +329,27 @@ class EntrypointNode(_message.Message):
     def __init__(self) -> None: ...
 
 class ExitNode(_message.Message):
-    __slots__ = ("failure_def", "return_content")
+    __slots__ = ("failure_def", "return_content", "restart")
     FAILURE_DEF_FIELD_NUMBER: _ClassVar[int]
     RETURN_CONTENT_FIELD_NUMBER: _ClassVar[int]
+    RESTART_FIELD_NUMBER: _ClassVar[int]
     failure_def: FailureDef
     return_content: _expressions_pb2.VariableAssignment
-    def __init__(self, failure_def: _Optional[_Union[FailureDef, _Mapping]] = ..., return_content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
+    restart: Restart
+    def __init__(self, failure_def: _Optional[_Union[FailureDef, _Mapping]] = ..., return_content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., restart: _Optional[_Union[Restart, _Mapping]] = ...) -> None: ...
+
+class Restart(_message.Message):
+    __slots__ = ("inputs",)
+    class InputsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: _expressions_pb2.VariableAssignment
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
+    INPUTS_FIELD_NUMBER: _ClassVar[int]
+    inputs: _containers.MessageMap[str, _expressions_pb2.VariableAssignment]
+    def __init__(self, inputs: _Optional[_Mapping[str, _expressions_pb2.VariableAssignment]] = ...) -> None: ...
 
 class FailureDef(_message.Message):
     __slots__ = ("failure_name", "message", "content")

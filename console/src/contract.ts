@@ -377,9 +377,11 @@ export interface EntrypointRun {
 export interface ExitNode {
   failureDef?: FailureDef;
   returnContent?: VariableAssignment;
+  restart?: Restart;
 }
 
 export interface ExitRun {
+  restartedIn?: WfSpecId;
 }
 
 export interface ExponentialBackoffRetryPolicy {
@@ -1336,6 +1338,10 @@ export interface ResolveIncidentRequest {
   totals?: IncidentTotals;
 }
 
+export interface Restart {
+  inputs?: Record<string, VariableAssignment>;
+}
+
 export interface ResumeWfRunRequest {
   wfRunId?: WfRunId;
   threadRunNumber?: number;
@@ -1357,6 +1363,7 @@ export interface RunChildWfNode {
   childId?: VariableAssignment;
   detached?: boolean;
   revision?: number;
+  prefersCurrent?: boolean;
 }
 
 export interface RunChildWfNodeRun {
@@ -2460,6 +2467,10 @@ export interface WfRun {
   compensationsUnresolved?: number;
   isOverdueForDeletion?: boolean;
   threadsHeld?: number;
+  restarts?: number;
+  firstPosition?: number;
+  earlierThreads?: number;
+  hasEarlierHeap?: boolean;
 }
 
 export interface WfRunId {

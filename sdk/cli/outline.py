@@ -71,7 +71,9 @@ class _Writer:
         for index, branch in enumerate(_branches(node), start=1):
             yield f"branch {index}" if node.start_multiple_threads.group.branches else "for each item"
             yield from _indented(self.thread(self._threads[branch]))
-        if node.compensates:  # Their order is known only at run time.
+        if node.run_child_wf.prefers_current or node.HasField("exit"):
+            yield "in the current version"
+        if node.compensates or node.HasField("exit"):  # The order of compensations is known only at run time.
             return
         yield f"then: {self._next(thread, node.outgoing_edges[0].sink_node_name)}"
         for edge in node.failure_edges:
@@ -90,7 +92,9 @@ class _Writer:
 def _steps(thread: ThreadSpec) -> list[str]:
     """The names of the steps in source order. They start with a number that is unique in the workflow."""
     names = (
-        name for name, node in thread.nodes.items() if node.WhichOneof("node") not in ("entrypoint", "nop", "exit")
+        name
+        for name, node in thread.nodes.items()
+        if node.WhichOneof("node") not in ("entrypoint", "nop", "exit") or node.exit.HasField("restart")
     )
     return sorted(names, key=lambda name: int(name.partition("-")[0]))
 

@@ -57,7 +57,12 @@ class Recording:
     children: "list[Recording]" = field(default_factory=list)
 
     def require_complete(self) -> None:
-        """Raises ValueError if the run, or a child, has dropped a part of its history."""
+        """Raises ValueError if the run, or a child, has restarted or dropped a part of its history."""
+        if self.run.restarts:
+            raise ValueError(
+                f"the run {wf_run_id_text(self.run.id)} cannot be replayed, because it has restarted. "
+                "Record a run before its first restart"
+            )
         if dropped := dropped_steps(self.steps) + self.run.handlers_dropped:
             raise ValueError(
                 f"the run {wf_run_id_text(self.run.id)} cannot be replayed, because keep_steps has dropped "

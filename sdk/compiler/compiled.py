@@ -21,7 +21,7 @@ from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
 from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, LOCALS, with_language
 from konik.sdk.compiler import catalog, decimals, graph, ir
 from konik.sdk.compiler.children import Traits, compiling, descendants
-from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns
+from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
 from konik.sdk.compiler.constructs.concurrency import exit_step
 from konik.sdk.compiler.constructs.functions import new_scope
 from konik.sdk.compiler.identity import Identities
@@ -216,6 +216,7 @@ def _translate(source: Source, deadline: timedelta | None, module: Module) -> Tr
             to.definitions.annotations.append(returns)  # Its StructDef says which fields are masked.
         code = ir.Sensitivity(result, True) if is_masked else result
         to.argument(exit, exit.node.exit.return_content, code, described, maskable=is_masked)
+    exit = restarts.add_exits(thread, exit, {each.name: each for each in inputs}, to)
     compensation.guard(thread, exit, to)
     members.resolve(to)
     return to, inputs
@@ -358,9 +359,13 @@ class Assembler:
             if each.program is not None:
                 node.nop.program, node.nop.masked = self._json(each.program, places), is_masked(each.program)
                 node.nop.source = "\n".join(dict.fromkeys(filter(None, (place.text for place in places))))
-            elif each.place is not None and not node.HasField("exit"):
+            elif each.place is not None and (not node.HasField("exit") or node.exit.HasField("restart")):
                 self.places[name] = f'File "{each.place.file}", line {each.place.line}'
                 node.source = each.place.text[:STATEMENT_CHARACTERS_MAX]
+            if node.exit.HasField("restart"):
+                self.needs["restart()"] = 3
+            if node.run_child_wf.prefers_current:
+                self.needs["options(version='current')"] = 3
             self.has_masks |= node.nop.masked or any(argument.field.masked for argument in each.arguments)
             node.places.extend(f"{PurePath(place.file).name}:{place.line}" for place in places)
             spec.nodes[name].CopyFrom(node)

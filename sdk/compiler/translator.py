@@ -142,6 +142,17 @@ class MemberUse(NamedTuple):
     source: Source
 
 
+class Restart(NamedTuple):
+    """One call of `restart`. It returns from `left`, which gets the workflow's body once that is translated."""
+
+    step: ir.Step
+    inputs: dict[str, Code]
+    left: ir.Inlined
+    place: ir.Place | None
+    node: ast.AST
+    source: Source
+
+
 @dataclass
 class Translator:
     workflow: Callable[..., Any]
@@ -151,6 +162,7 @@ class Translator:
     definitions: Definitions = field(default_factory=Definitions)
     threads: list[Thread] = field(default_factory=list)
     interrupts: list[InterruptDef] = field(default_factory=list)
+    restarts: list[Restart] = field(default_factory=list)
     accesses: list[Access] = field(default_factory=list)
     members: list[MemberUse] = field(default_factory=list)
     uses: list[Use] = field(default_factory=list)

@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from types import NoneType
-from typing import Any, Final, Generic, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import Any, Final, Generic, NoReturn, ParamSpec, Protocol, TypeVar, cast, overload
 
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language import rehearsal
@@ -116,6 +116,20 @@ class Callee:
 
     def __init__(self, name: str, function: Callable[..., Any]) -> None:
         self.name, self.function = name, function
+
+
+class CurrentVersion(Callee, Generic[P, R]):
+    """A child workflow that starts in its current version. `child.options(version="current")` returns it."""
+
+    def __init__(self, workflow: Callee, call: Callable[P, R], request: Callable[P, object]) -> None:
+        super().__init__(workflow.name, workflow.function)
+        self.workflow, self._call, self._request = workflow, call, request
+
+    def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
+        return self._call(*args, **kwargs)
+
+    def request(self, *args: P.args, **kwargs: P.kwargs) -> object:
+        return self._request(*args, **kwargs)
 
 
 class Spawnable(Protocol[P]):
@@ -256,6 +270,17 @@ def spawn(workflow: Spawnable[P], /, *args: P.args, **kwargs: P.kwargs) -> str:
     """
     rehearsal.refuse_in_task("spawn()", "Use client.start(), or spawn in the workflow")
     return rehearsal.spawn(lambda: workflow(*args, **kwargs))
+
+
+def restart(*args: Any, **kwargs: Any) -> NoReturn:
+    """Starts the workflow again with these arguments, in its current version and under the same id.
+
+    It leaves the workflow as `return` does: `finally` blocks run, and registered compensations are forgotten. The run
+    keeps the events that it has not received yet, and its parent and clients keep waiting for its result. Its history
+    starts again, so a run that restarts regularly has a bounded size and takes new code by itself.
+    """
+    rehearsal.refuse_in_task("restart()", "Return the new arguments, and restart in the workflow", is_local=True)
+    rehearsal.restart(args, kwargs)
 
 
 def run_id() -> str:

@@ -16,7 +16,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from typing import Any, TypeVar, cast
+from typing import Any, NoReturn, TypeVar, cast
 from uuid import uuid4
 
 from konik.api.pb.task_requests_pb2 import ScheduledTask
@@ -67,6 +67,10 @@ class EndlessRetries(BaseException):
 
 class _DeadlineReached(BaseException):
     """Unwinds to the `timeout` block at this depth."""
+
+
+class _Restart(BaseException):
+    """Unwinds to the start of the workflow. Its arguments are the positional and the keyword arguments."""
 
 
 class _WouldWait(BaseException):
@@ -133,36 +137,57 @@ def refuse_in_task(primitive: str, instead: str, *, is_local: bool = False) -> N
 # Runs
 
 
-def perform(function: Callable[..., R], args: Any, kwargs: Any, deadline: AbstractContextManager[None]) -> R:
-    """Runs a workflow function. If it fails, its compensations run, the latest first."""
+Deadline = Callable[[], AbstractContextManager[None]]
+
+
+def perform(function: Callable[..., R], args: Any, kwargs: Any, deadline: Deadline) -> R:
+    """Runs a workflow function, and again after each restart. If it fails, its compensations run, the latest first."""
     if _run.get() is not None:  # a child workflow gets copies, as a task does
         args, kwargs = copy.deepcopy((args, kwargs))
     if inspect.iscoroutinefunction(function):
         return cast(R, _perform_async(function, args, kwargs, deadline))
     with _setting(_run, run := _new_run()):
-        try:
-            with deadline:
-                return function(*args, **kwargs)
-        except BaseException as error:
-            while run.compensations and _is_failure(error):
-                with suppress(Exception):  # the remaining ones still run
-                    run.compensations.pop()()
-            raise
+        while True:
+            try:
+                with deadline():
+                    return function(*args, **kwargs)
+            except _Restart as restarted:
+                args, kwargs = _start_again(run, restarted)
+            except BaseException as error:
+                while run.compensations and _is_failure(error):
+                    with suppress(Exception):  # the remaining ones still run
+                        run.compensations.pop()()
+                raise
 
 
-async def _perform_async(
-    function: Callable[..., Awaitable[Any]], args: Any, kwargs: Any, deadline: AbstractContextManager[None]
-) -> Any:
+async def _perform_async(function: Callable[..., Awaitable[Any]], args: Any, kwargs: Any, deadline: Deadline) -> Any:
     with _setting(_run, run := _new_run()):
-        try:
-            with deadline:
-                return await function(*args, **kwargs)
-        except BaseException as error:
-            while run.compensations and _is_failure(error):
-                with suppress(Exception):
-                    if inspect.isawaitable(result := run.compensations.pop()()):
-                        await result
-            raise
+        while True:
+            try:
+                with deadline():
+                    return await function(*args, **kwargs)
+            except _Restart as restarted:
+                args, kwargs = _start_again(run, restarted)
+            except BaseException as error:
+                while run.compensations and _is_failure(error):
+                    with suppress(Exception):
+                        if inspect.isawaitable(result := run.compensations.pop()()):
+                            await result
+                raise
+
+
+def restart(args: tuple[Any, ...], kwargs: dict[str, Any]) -> NoReturn:
+    if _run.get() is None:
+        raise WorkflowError("restart() works only in a workflow. Call the function that has @workflow above it")
+    raise _Restart(args, kwargs)
+
+
+def _start_again(run: _LocalRun, restarted: _Restart) -> tuple[list[Any], dict[str, Any]]:
+    """Returns the new arguments. Each is copied by itself, because the cluster encodes each by itself."""
+    run.compensations.clear()
+    run.handlers.clear()
+    args, kwargs = restarted.args
+    return [copy.deepcopy(each) for each in args], {name: copy.deepcopy(each) for name, each in kwargs.items()}
 
 
 def _new_run() -> _LocalRun:

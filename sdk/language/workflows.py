@@ -8,7 +8,7 @@ import threading
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypedDict, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypedDict, TypeVar, Unpack, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -20,7 +20,7 @@ from konik.sdk.client.schedules import Overlap, Repeated, Timing
 from konik.sdk.client.starts import IfExists, WithOptions, set_id, start_run
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language import rehearsal, source_files
-from konik.sdk.language.primitives import Callee, timeout
+from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
 from konik.sdk.language.tasks import Task
 from konik.sdk.names import dashed, is_a_name
 from konik.sdk.options import takes_options
@@ -85,7 +85,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         self._defining_thread, self._decimal_context = threading.get_ident(), decimal.getcontext()
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
-        return cast(R, rehearsal.perform(self.function, args, kwargs, timeout(self.deadline)))
+        return cast(R, rehearsal.perform(self.function, args, kwargs, lambda: timeout(self.deadline)))
 
     @functools.cached_property
     def compiled(self) -> "Compiled":
@@ -138,13 +138,28 @@ class WorkflowFunction(Callee, Generic[P, R]):
         started = await start_run(client, self.request(*args, **kwargs))
         return Run(client, started.id, self.returns, self)
 
-    def options(self, *, id: str | UUID | None = None, if_exists: IfExists = "fail") -> WithOptions[P, R]:
+    @typing.overload
+    def options(self, *, id: str | UUID | None = None, if_exists: IfExists = "fail") -> WithOptions[P, R]: ...
+    @typing.overload
+    def options(self, *, version: Literal["current"]) -> CurrentVersion[P, R]: ...
+    def options(
+        self, *, id: str | UUID | None = None, if_exists: IfExists = "fail", version: str | None = None
+    ) -> WithOptions[P, R] | CurrentVersion[P, R]:
         """Chooses the id of a run: `client.start(buy.options(id="order-17", if_exists="use"), order)`.
 
         If a live or finished run of this workflow has the id, `"fail"` raises AlreadyExists, `"use"` returns that run
         and ignores the arguments, and `"replace"` terminates and deletes it and starts a new one. `"use-running"` uses
         a live run and replaces a finished one. If a run of another workflow has the id, all raise AlreadyExists.
+
+        In a workflow, `bill.options(version="current")(plan)` starts the child's current version, instead of the one
+        that was deployed with the parent.
         """
+        if version is not None:
+            if version != "current":
+                raise WorkflowError(f"the version of a child workflow can only be 'current', not {version!r}")
+            if id is not None or if_exists != "fail":
+                raise WorkflowError("version= is for a child workflow, which has no id= or if_exists=. Leave it out")
+            return CurrentVersion(self, self.__call__, self.request)
         options = RunWfRequest()
         set_id(options, id, if_exists)
         return WithOptions(self, self.request, options)

@@ -139,6 +139,8 @@ class Plan:
         self.steps_kept = spec.retention_policy.steps_kept
         self.hold_ms = spec.retention_policy.seconds_holding_failures * 1000
         """How long a thread holds an error that nothing will catch. 0: not at all."""
+        self.restarts = any(node.node.exit.HasField("restart") for node in self.entrypoint.nodes.values())
+        self.drops_history = bool(self.steps_kept) or self.restarts
         self.semantics = PYTHON if spec.module else LITTLEHORSE
         self.programs = Programs(spec)
 

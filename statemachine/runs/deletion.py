@@ -138,7 +138,8 @@ def _delete_with_children(run: Run, begin: NodeRunId) -> None:
         run.wf_run.is_overdue_for_deletion = True
         run.save()
         return
-    if run.wf_run.old_wf_spec_versions or any("wait_for_child_wf" in each.kinds for each in run.plan.threads.values()):
+    has_other_versions = run.wf_run.old_wf_spec_versions or run.wf_run.restarts
+    if has_other_versions or any("wait_for_child_wf" in each.kinds for each in run.plan.threads.values()):
         found = context.scan(node_run_key(context.tenant, begin), keys.after(run.prefix + keys.PART_NODE_RUN))
         node_runs = [NODE_RUNS.parse(raw) for _, raw in islice(found, limits.DROPPED_PER_TRANSACTION_MAX + 1)]
         for node_run in node_runs[: limits.DROPPED_PER_TRANSACTION_MAX]:

@@ -285,9 +285,9 @@ def awaiting_parent(child: Run) -> Run | None:
     if (waiting := parent.find_node_run(id.thread_run_number, id.position)) is not None:
         awaited = keys.wf_run(context.tenant, waiting.wait_for_child_wf.child_wf_run_id)
         return parent if awaited == child.prefix else None
-    # Either `steps_kept` has deleted the NodeRun, or a later WfRun has not reached that position.
+    # Either the parent has dropped the NodeRun, or a later WfRun has not reached that position.
     lead_ms = milliseconds(child.wf_run.start_time) - milliseconds(parent.wf_run.start_time)
-    return parent if lead_ms > 0 or (lead_ms == 0 and parent.plan.spec.retention_policy.steps_kept) else None
+    return parent if lead_ms > 0 or (lead_ms == 0 and (parent.plan.steps_kept or parent.wf_run.restarts)) else None
 
 
 REPORT_TO_SCHEDULE = messages.MessageKind("ReportScheduledRun", ScheduledRunReport)

@@ -51,6 +51,7 @@ EXTENSION_MESSAGES = {
     "InputMatch",
     "LogLine",
     "Repair",
+    "Restart",
     "SourceText",
     "TaskDefRevision",
     "ThreadGroup",

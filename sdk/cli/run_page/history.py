@@ -17,6 +17,7 @@ from konik.sdk.client.searches import every_page
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import BLOCK_TIMED_OUT
+from konik.sdk.names import step_label
 
 UNDONE = "undone"
 """The failure with which a workflow that release 0.1 compiled ends after its compensations."""
@@ -85,7 +86,7 @@ def _is_step(step: NodeRun) -> bool:
     if is_program(step):
         return step.status == RUNNING or step.HasField("hold")
     if step.HasField("exit"):
-        return bool(step.failures) and not _is_undone(step)
+        return step_label(step.node_name) == "restart" or (bool(step.failures) and not _is_undone(step))
     return True
 
 

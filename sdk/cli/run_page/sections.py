@@ -25,8 +25,14 @@ ENDED_BY_A_USER = ("aborted", "terminated")
 
 def sections(page: Page) -> list[list[str]]:
     """What to do next comes last, where a terminal shows it."""
-    writers = (_dropped, _variables, _events, _log, _origin, _compensations, _waits, _advice)
+    writers = (_restarts, _dropped, _variables, _events, _log, _origin, _compensations, _waits, _advice)
     return [section for write in writers if (section := write(page))]
+
+
+def _restarts(page: Page) -> list[str]:
+    count = page.run.restarts
+    times = "once" if count == 1 else f"{count:,} times"
+    return [f"It has restarted {times}. The variables are those since the latest restart."] if count else []
 
 
 def _dropped(page: Page) -> list[str]:

@@ -51,6 +51,8 @@ class Candidate:
     name: str
     contract: Contract
     current: WfSpec | None
+    required: frozenset[str]
+    """The inputs that have no default."""
     tasks: Sequence[Task[Any]] = ()
     """Those that its program serves."""
     is_child: bool = False
@@ -73,6 +75,7 @@ async def refusals(client: ApiClient, candidates: Sequence[Candidate], replaced:
             continue
         in_use = await specs.in_use(client, replaced) if in_use is None else in_use
         pairs = [pair for version in in_use for pair in change.against(version)]
+        pairs += change.against_followers(in_use)
         pairs += [pair async for pair in change.against_stored_events(client)]
         pairs += change.against_current()
         for key, refusal in pairs:
@@ -117,8 +120,11 @@ class _Change:
 
     async def concerns_others(self, client: ApiClient) -> bool:
         """Reading all versions takes a few calls for each workflow, which most deploys can save."""
-        if self.candidate.current is not None:
-            return bool(self._calls) or any(key in self._before.types or key[0] != "input" for key in self.keys)
+        if (current := self.candidate.current) is not None:
+            loses_input = any(key[0] == "input" and key not in self._types for key in self._before.types)
+            if self._calls or loses_input or self.candidate.required - specs.required_inputs(current):
+                return True
+            return any(key in self._before.types or key[0] != "input" for key in self.keys)
         return any([await stored_event(client, name) for kind, name in self.keys if kind == "event"])
 
     def against(self, version: InUse) -> Iterator[tuple[Key, Refusal]]:
@@ -150,6 +156,46 @@ class _Change:
             yield from self._refusal(("task", name), version.subject, found, is_stored=not version.is_idle)
         if is_own:
             yield from self._renames(version, theirs, shares_task)
+
+    def against_followers(self, in_use: Sequence[InUse]) -> Iterator[tuple[Key, Refusal]]:
+        """Compares with the versions that start this one: by a restart, or as a child with `version="current"`.
+
+        They write its inputs for the version that they know. A parent also reads its result and its failures.
+        """
+        own = {version_text(each.spec.id): each.spec for each in in_use if each.spec.id.name == self.candidate.name}
+        for version in in_use:
+            for restart in specs.restarts_of(version.spec) if version.spec.id.name == self.candidate.name else ():
+                yield from self._against_start(f"{version.subject}, which restart", version.spec, restart.inputs)
+            starts = (node.run_child_wf for node in nodes_of(version.spec))
+            for start in (each for each in starts if each.wf_spec_name == self.candidate.name):
+                if (known := own.get(f"{start.major_version}.{start.revision}")) is None:
+                    continue
+                if start.prefers_current:
+                    yield from self._against_start(f"{version.subject}, which start it", known, start.inputs)
+                if not start.detached and (start.prefers_current or specs.restarts_of(known)):
+                    yield from self._against_parent(version, known)
+
+    def _against_start(self, subject: str, known: WfSpec, passed: Collection[str]) -> Iterator[tuple[Key, Refusal]]:
+        """The cluster would start the known version instead, so no value is misread."""
+        theirs, name = Contract.of(known).types, self.candidate.name
+        for key in sorted(("input", each) for each in self.candidate.required.union(passed)):
+            what = f"the input {key[1]} of {name}"
+            if key[1] not in passed:
+                text = f"{what} has no default, and {subject}, do not pass it. Give it a default, or force the change"
+                yield (what, key[1]), Refusal(text)
+            elif key not in self._types:
+                text = f"{what} is gone, and {subject}, pass it. Keep it until no run passes it, or force the change"
+                yield (what, key[1]), Refusal(text)
+            elif key in theirs:
+                yield from self._refusal(key, subject, forward(theirs[key], self._types[key], _place(key)))
+
+    def _against_parent(self, parent: InUse, known: WfSpec) -> Iterator[tuple[Key, Refusal]]:
+        read = {key: each for key, each in Contract.of(parent.spec).types.items() if key[0] == "failure"}
+        result = Contract.of(known).types.get(("result", ""))
+        read |= {} if result is None or result.type in ("none", "any") else {("result", ""): result}
+        for key in (key for key in self.keys if key in read):
+            found = backward(read[key], self._types[key], _place(key))
+            yield from self._refusal(key, f"{parent.subject}, which wait for it", found, is_stored=not parent.is_idle)
 
     def _had(self, key: Key, described: Described) -> bool:
         return key in self._before.types and not _both_ways(self._before.types[key], described, "")

@@ -22,7 +22,7 @@ from konik.sdk.client.deployment.registration import (
     register_workflows,
     stored_module,
 )
-from konik.sdk.client.deployment.specs import latest_version, started_by, version_text, versions
+from konik.sdk.client.deployment.specs import latest_version, required_inputs, started_by, version_text, versions
 from konik.sdk.client.deployment.tasks import TaskChange, task_change
 from konik.sdk.client.machine_version import language_of, require_version
 from konik.sdk.client.schedules import list_schedules
@@ -132,7 +132,9 @@ async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> 
         restored.fingerprint = f"copy-of-{version_text(target)}"
     is_changed = target != latest and not _has_same_code(current, restored)
     change = await _change(client, _request_of(restored), current, is_changed, None)
-    candidates = [meanings.Candidate(name, Contract.of(restored), current)] if is_changed else []
+    candidates = (
+        [meanings.Candidate(name, Contract.of(restored), current, required_inputs(restored))] if is_changed else []
+    )
     values = shared_types.unrestored_events(restored, current)
     values = values or [each.text for each in await meanings.refusals(client, candidates, [name])]
     return target, replace(change, unrestored=values)

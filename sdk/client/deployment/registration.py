@@ -22,7 +22,7 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment import event_retention, meanings
 from konik.sdk.client.deployment.contracts import Contract, retention_of
 from konik.sdk.client.deployment.signatures import Signature, digest
-from konik.sdk.client.deployment.specs import latest_version, nodes_of, task_calls, version_text
+from konik.sdk.client.deployment.specs import latest_version, nodes_of, required_inputs, task_calls, version_text
 from konik.sdk.client.deployment.tasks import is_stub, register_call, register_task
 from konik.sdk.client.machine_version import (
     PROGRAMS,
@@ -115,7 +115,8 @@ def candidate(
     name = workflow.request.name
     served = [task for task in workflow.tasks if not is_stub(task) and task.name not in refused]
     is_child = any(node.run_child_wf.wf_spec_name == name for each in every for node in nodes_of(each.request))
-    return meanings.Candidate(name, Contract.declared(workflow.exchanged), current, served, is_child)
+    contract = Contract.declared(workflow.exchanged)
+    return meanings.Candidate(name, contract, current, required_inputs(workflow.request), served, is_child)
 
 
 async def _require_same_meanings(client: ApiClient, every: Sequence[CompiledWorkflow], new: Collection[str]) -> None:

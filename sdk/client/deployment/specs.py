@@ -11,7 +11,7 @@ from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, SearchWfSpecRequest, WfRunIdList, WfSpecIdList
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
-from konik.api.pb.wf_spec_pb2 import Node, WfSpec
+from konik.api.pb.wf_spec_pb2 import Node, Restart, WfSpec
 from konik.sdk.client.schedules import list_schedules
 from konik.sdk.client.searches import every_page
 from konik.sdk.errors import NotFound, PermissionDenied
@@ -134,7 +134,9 @@ async def callers(client: ApiClient, children: Collection[str]) -> dict[str, lis
     every: list[WfSpecId] = await every_page(client, "SearchWfSpec", SearchWfSpecRequest(), WfSpecIdList)
     for name in sorted({id.name for id in every} - set(children)):
         spec = await latest_version(client, name)
-        if spec is not None and (ids := [id for id in pinned_children(spec) if id.name in children]):
+        starts = () if spec is None else (node.run_child_wf for node in nodes_of(spec))
+        fixed = {each.wf_spec_name for each in starts if not each.prefers_current}.intersection(children)
+        if spec is not None and (ids := [id for id in pinned_children(spec) if id.name in fixed]):
             found[name] = ids
     return found
 
@@ -144,6 +146,15 @@ def pinned_children(spec: Spec) -> list[WfSpecId]:
     starts = (node.run_child_wf for node in nodes_of(spec) if node.run_child_wf.HasField("revision"))
     found = {(each.wf_spec_name, each.major_version, each.revision) for each in starts}
     return [WfSpecId(name=name, major_version=major, revision=revision) for name, major, revision in sorted(found)]
+
+
+def required_inputs(spec: Spec) -> frozenset[str]:
+    declared = spec.thread_specs[spec.entrypoint_thread_name].variable_defs if spec.thread_specs else ()
+    return frozenset(each.var_def.name for each in declared if each.required)
+
+
+def restarts_of(spec: Spec) -> list[Restart]:
+    return [node.exit.restart for node in nodes_of(spec) if node.exit.HasField("restart")]
 
 
 def nodes_of(spec: Spec) -> Iterator[Node]:

@@ -26,6 +26,7 @@ from konik.sdk.compiler.constructs import (
     members,
     names,
     records,
+    restarts,
     tasks,
     waits,
 )
@@ -87,6 +88,8 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         return _INTRINSICS[function](node, to)
     if isinstance(function, Hashable) and function in _INTRINSIC_METHODS:
         return _INTRINSIC_METHODS[function](receiver, node, to)
+    if isinstance(receiver, Callee) and function.__name__ == "options":
+        return tasks.child_options(called, node, to)
     if tasks.is_task(called):
         return tasks.call_task(called, node, to)
     if isinstance(called, Callee):
@@ -268,6 +271,7 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     primitives.sleep: waits.sleep,
     primitives.wait_until: waits.wait_until,
     primitives.undo: compensation.undo,
+    primitives.restart: restarts.restart,
     primitives.spawn: tasks.spawn,
     primitives.first: concurrency.first,
     asyncio.sleep: waits.asyncio_sleep,

@@ -3,7 +3,7 @@
 import ast
 import inspect
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 from types import NoneType
@@ -20,7 +20,8 @@ from konik.sdk.compiler.operands import NONE, Computed, Known, Operand
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, named
-from konik.sdk.language.primitives import Callee
+from konik.sdk.errors import WorkflowError
+from konik.sdk.language.primitives import Callee, CurrentVersion
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema
@@ -161,6 +162,17 @@ def call_task(called: object, node: ast.Call, to: Translator) -> Operand:
 # Child workflows
 
 
+def child_options(options: Callable[..., Any], node: ast.Call, to: Translator) -> Operand:
+    given = arguments_of(node, to)
+    version = given.keywords.get("version")
+    if len(given) != 1 or not isinstance(version, Known) or version.value is None:
+        raise to.refuse(node, "a child workflow has one option, which is a constant: options(version='current')")
+    try:
+        return Known(options(version=version.value))
+    except WorkflowError as error:
+        raise to.refuse(node, str(error)) from None
+
+
 def call_child(workflow: Callee, node: ast.Call, to: Translator) -> Operand:
     start, undeclared = _start(workflow, arguments_of(node, to), node, to)
     wait = Node()
@@ -181,15 +193,27 @@ def spawn(node: ast.Call, to: Translator) -> Operand:
     return Computed(["output", "str"], str)
 
 
+def passed(bound: Mapping[str, Operand], function: Callable[..., Any], arguments: Arguments) -> dict[str, Operand]:
+    """Leaves out the parameters that have got their defaults."""
+    given = signature_of(function).bind(*arguments.positional, **arguments.keywords).arguments
+    return {name: operand for name, operand in bound.items() if name in given}
+
+
 def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translator) -> tuple[ir.Step, list[Code]]:
     """Returns the step, and the arguments of the parameters that are not declared as masked."""
     if workflow.function is to.workflow:
-        raise to.refuse(node, f"{workflow.name} calls itself, and recursion is not supported. Write a loop")
-    if to.definitions.children.setdefault(workflow.name, workflow).function is not workflow.function:
+        raise to.refuse(
+            node, f"{workflow.name} calls itself, and recursion is not supported. Write a loop, or restart()"
+        )
+    prefers_current = isinstance(workflow, CurrentVersion)
+    child = workflow.workflow if isinstance(workflow, CurrentVersion) else workflow
+    if to.definitions.children.setdefault(workflow.name, child).function is not workflow.function:
         raise to.refuse(node, f"two workflows are named {workflow.name}. Give one another name: @workflow(name='…')")
     hints: Mapping[str, Annotation] = hints_of(workflow.function)
     bound = bind(signature_of(workflow.function), for_step(arguments, to), node, to)
     start = Node()
+    if prefers_current:  # The other parameters get the defaults of the version that starts.
+        bound, start.run_child_wf.prefers_current = passed(bound, workflow.function, arguments), True
     start.run_child_wf.wf_spec_name, start.run_child_wf.major_version = workflow.name, LATEST
     step = to.step(f"run-{workflow.name}", start, node)
     for name, operand in bound.items():

@@ -60,14 +60,16 @@ def _require_standing(at: At, plan: Plan) -> None:
     run = at.run
     if not plan.spec.module:
         raise failed_precondition("the new version is not a @workflow function")
+    if interrupts.handlers(run) or run.wf_run.pending_interrupts:
+        raise failed_precondition("it has an unfinished interrupt handler")
     if at.plan.kind == "exit" or (run.wf_run.status in TERMINAL and not at.thread.rescuable):
         raise failed_precondition("it has ended")
     if at.plan.kind == "nop":
         raise failed_precondition("it has failed between two steps")
     if at.thread.HasField("pending_failure"):
         raise failed_precondition("it has an abort or a handler's error to raise")
-    if interrupts.handlers(run) or run.wf_run.pending_interrupts or run.wf_run.aborted_handlers:
-        raise failed_precondition("it has an unfinished interrupt handler")
+    if run.wf_run.aborted_handlers:
+        raise failed_precondition("it has an aborted interrupt handler")
 
 
 def _live_branches(at: At) -> list[ThreadRun]:

@@ -59,7 +59,7 @@ def _beats_timeout(at: At) -> bool:
 def _turn_if_over(at: At) -> bytes:
     """Returns no bytes while the step is waiting. A timer's turn is its due time, even if the thread is woken later."""
     node_run = at.node_run
-    if node_run.failures or node_run.id.position == 0:
+    if node_run.failures or at.plan.kind == "entrypoint":
         return b""
     step, is_cancelled = STEPS[at.plan.kind], node_run.HasField("cancellation")
     if at.plan.kind == "external_event":

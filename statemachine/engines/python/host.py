@@ -118,4 +118,6 @@ class RunHost(ReadOnlyHost):
     def seed(self) -> bytes:
         """The start time and the incarnation tell a run from a deleted one that had the same id."""
         started = self._run.wf_run.start_time.SerializeToString(deterministic=True)
+        if restarts := self._run.wf_run.restarts:  # Each restart counts the draws from 0 again.
+            started += keys.number(restarts)
         return meta.seed(self._reader.txn, self._prefix + started + self._run.wf_run.incarnation.encode())

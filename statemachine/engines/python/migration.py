@@ -14,7 +14,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import version
-from konik.statemachine.engines.python import node_runs
+from konik.statemachine.engines.python import inputs, node_runs
 from konik.statemachine.engines.python.evaluation import WARNING, evaluator
 from konik.statemachine.engines.python.host import ReadOnlyHost
 from konik.statemachine.engines.python.steps import STEPS
@@ -22,8 +22,6 @@ from konik.statemachine.plan.carryover import WAITS, Carryover, carryover
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import ProgramFailed, Session
-from konik.statemachine.programs.storage.heap import UNBOUND
-from konik.statemachine.programs.values.classes import Classes
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import indexed_inputs, repairs, user_tasks, variables
 from konik.statemachine.runs.node_type import At
@@ -217,25 +215,8 @@ def misread_input(run: Run, new: Plan, names: list[str]) -> str | None:
     module, host = new.programs.module, ReadOnlyHost(run.context, run.prefix)
     before, after = Session(run.plan.programs.module, host), Session(module, host)
     for name in names:
-        if (problem := _input_problem(before, after, name, module.definitions.classes)) is not None:
+        if (problem := inputs.problem(before, after, name, module.definitions.classes)) is not None:
             return f"the input {name} {problem}"
-    return None
-
-
-def _input_problem(before: Session, after: Session, name: str, classes: Classes) -> str | None:
-    """Holds the new type to what the old one has met. The migration may be meant to fix a value that did not fit."""
-    for is_strict in (True, False):
-        try:
-            old = before.as_declared(0, name, is_strict=is_strict)
-        except ProgramFailed:
-            continue
-        if old is UNBOUND:
-            return None
-        try:
-            new = after.as_declared(0, name, is_strict=is_strict)
-        except ProgramFailed:  # Its text may quote a masked value.
-            return "does not fit its new type"
-        return None if class_changes.means_the_same(old, new, classes) else "would arrive as another value"
     return None
 
 

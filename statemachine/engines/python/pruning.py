@@ -1,4 +1,4 @@
-"""Drops the old history of a run whose WfSpec has `steps_kept`, so that an endless loop has a constant size.
+"""Drops the old history of a run that restarts or has `steps_kept`, so that an endless loop has a constant size.
 
 Each thread keeps its first NodeRun, which keeps its version of the WfSpec stored, and its latest ones. A NodeRun is
 dropped after everything that it owns, such as the threads of its group. Whatever remains can therefore still reach its
@@ -36,6 +36,15 @@ def on_step(run: Run, thread: ThreadRun) -> None:
         run.context.send(_on_drop_steps, NodeRunId(wf_run_id=run.wf_run.id, thread_run_number=thread.number))
 
 
+def on_restart(run: Run) -> None:
+    """Drops the excess history from before the restart after this transaction."""
+    if (sent := run.prefix + tables.node_run_part(0, 0)) not in run.context.derived:
+        run.context.derived[sent] = True
+        run.context.send(_on_drop_steps, NodeRunId(wf_run_id=run.wf_run.id))
+    if _has_excess_handlers(run):
+        run.context.send(_on_drop_handlers, run.wf_run.id)
+
+
 def on_thread_end(run: Run, thread: ThreadRun) -> None:
     """Records a thread that no NodeRun lists, so that it can be found when it is to be dropped."""
     if thread.type == INTERRUPT:
@@ -61,15 +70,24 @@ def _unlisted(parent: int, position: int) -> bytes:
 
 
 def _has_excess_handlers(run: Run) -> bool:
-    return 0 < run.plan.steps_kept and run.wf_run.handlers_kept > max(run.plan.steps_kept, limits.HANDLERS_KEPT_MIN)
+    """Without `steps_kept`, only the handlers from before a restart can be dropped."""
+    if run.wf_run.handlers_kept <= max(run.plan.steps_kept, limits.HANDLERS_KEPT_MIN):
+        return False
+    return run.plan.steps_kept > 0 or 0 < (wakeups.first(run, _unlisted(0, 0)) or 0) <= run.wf_run.earlier_threads
+
+
+def _last_excess(run: Run, thread: ThreadRun) -> int:
+    """Returns the position up to which the thread's NodeRuns are to be dropped."""
+    earlier = run.wf_run.first_position - 1 - limits.EARLIER_STEPS_KEPT if thread.number == 0 else 0
+    return thread.current_node_position - run.plan.steps_kept if run.plan.steps_kept else earlier
 
 
 @messages.on("DropSteps", NodeRunId)
 def _on_drop_steps(context: Context, id: NodeRunId) -> None:
     run = wf_runs.find(context, id.wf_run_id)
-    thread = None if run is None or not run.plan.steps_kept else run.active_thread(id.thread_run_number)
+    thread = None if run is None else run.active_thread(id.thread_run_number)
     if run is not None and thread is not None:
-        if not _finishes(_drop_steps(run, thread, thread.current_node_position - run.plan.steps_kept)):
+        if not _finishes(_drop_steps(run, thread, _last_excess(run, thread))):
             context.send(_on_drop_steps, id)
 
 
@@ -101,7 +119,7 @@ def _drop_handlers(run: Run) -> Iterator[None]:
         event = tables.external_event_key(run.context.tenant, handler.interrupt_trigger_id)
         run.context.remove(tables.EXTERNAL_EVENTS, event)
         run.wf_run.handlers_kept -= 1
-        run.wf_run.handlers_dropped += 1
+        run.wf_run.handlers_dropped += handler.number > run.wf_run.earlier_threads
         run.save()
         yield
 

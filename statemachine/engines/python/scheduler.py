@@ -20,6 +20,7 @@ from konik.statemachine.engines.python import (
     pruning,
     races,
     rescue,
+    restarts,
     stalls,
     threads,
     transitions,
@@ -80,7 +81,7 @@ def _turn(run: Run, thread: ThreadRun) -> list[int]:
     if thread.type == CHILD:
         abort.follow_group(run, thread, group.node_run_of(run, thread))
     is_paused = pause.refresh(run, thread)
-    if thread.current_node_position == 0 and thread.number == 0 and not is_paused:
+    if thread.current_node_position == run.wf_run.first_position and thread.number == 0 and not is_paused:
         interrupts.on_start(run)
         if run.wf_run.pending_interrupts:  # Handlers need the variables that the code before the first step assigns.
             return [*_move(run, thread), 0]
@@ -109,7 +110,8 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
 
     * Failed. The thread holds the failure, or repeats the step after a hold. Otherwise a failure edge leads to the next
       NodeRun, or else the thread ends with the failure.
-    * Succeeded. It is completed, and the programs after it lead to the next NodeRun. At EXIT the thread ends.
+    * Succeeded. It is completed, and the programs after it lead to the next NodeRun. At EXIT the thread ends
+      or restarts.
     * Waiting. The thread stops here. A group first starts one member, and asks for another turn after that member's,
       so that members start in order and each pays for its own fuel.
 
@@ -135,7 +137,7 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
         elif (output := _outcome(at)) is not None:
             node_runs.complete(at)
             if at.plan.kind == "exit":
-                return _end(at)
+                return _end(at) if at.work is None else _restart(at)
             transitions.leave(at, output)
         elif not at.node_run.failures:
             member = group.start_member(at) if at.plan.kind == "start_multiple_threads" else None
@@ -201,9 +203,15 @@ def _end(at: At) -> list[int]:
         with evaluator(run, thread.number) as programs:
             programs.forget(list(temporaries))
     (interrupts.on_handler_end if thread.type == INTERRUPT else group.on_member_end)(run, thread)
-    if run.plan.steps_kept and not thread.is_unraised:
+    if run.plan.drops_history and not thread.is_unraised:
         pruning.on_thread_end(run, thread)
     return [thread.parent_thread_id]
+
+
+def _restart(at: At) -> list[int]:
+    """Asks for a new turn, which needs fuel. A loop of restarts therefore takes turns with the tenant's other work."""
+    restarts.restart(at, at.work)
+    return [0]
 
 
 def _stop_handlers(run: Run, numbers: Iterable[int], reason: str) -> list[int]:

@@ -75,6 +75,8 @@ def _reason(run: Run, blocked: list[At]) -> str:
     """Says why no interrupt can help, or returns nothing."""
     if not interrupts.has_capacity(run):
         return "all handlers that may run at once wait for conditions, so no further handler can start"
+    if interrupts.is_restarting(run):
+        return "restart() waits for a handler that waits for a condition, and no further handler starts before it"
     if run.plan.programs.conditions.can_be_met({(at.thread.thread_spec_name, at.plan.name) for at in blocked}):
         return ""
     if interrupts.holding(run):

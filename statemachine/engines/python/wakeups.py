@@ -32,9 +32,9 @@ EXPECTING: Final = keys.PART_THREAD_SET + b"\x06"
 DEFERRED: Final = keys.PART_THREAD_SET + b"\x07"
 """Threads that are in their tenant's backlog."""
 UNLISTED: Final = keys.PART_THREAD_SET + b"\x08"
-"""With `steps_kept`: ended threads that their group's NodeRun does not list, in the order of LIVE. Never woken."""
+"""If the run drops history: ended threads that their group does not list, in the order of LIVE. Never woken."""
 _WATCHED: Final = keys.PART_THREAD_SET + b"\x09"
-"""With `steps_kept`: for each thread, the sets in which it watches."""
+"""If the run drops history: for each thread, the sets in which it watches."""
 UNCONFIRMED: Final = keys.PART_THREAD_SET + b"\x50"
 """Threads whose correlation key has not confirmed their wait, by the group in which they race. Never woken."""
 UNDECIDED: Final = keys.PART_THREAD_SET + b"\x51"
@@ -77,8 +77,8 @@ def watching(heap_key: bytes) -> bytes:
 
 
 def watch(run: Run, sets: Sequence[bytes], number: int) -> None:
-    """Adds the thread to sets of watchers. It leaves them when it is woken, or with `steps_kept` by `unwatch`."""
-    if run.plan.steps_kept and sets:
+    """Adds the thread to sets of watchers. It leaves them when it is woken, or by `unwatch`."""
+    if run.plan.drops_history and sets:
         unwatch(run, number)
         run.context.txn.put(run.prefix + _WATCHED + keys.number(number), " ".join(map(bytes.hex, sets)).encode())
     for threads in sets:

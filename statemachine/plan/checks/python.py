@@ -13,7 +13,7 @@ from google.protobuf.message import Message
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, Node, ThreadSpec, WfSpec
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.plan.checks.threads import check_each_event_has_one_use
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.nodes import RULES
@@ -104,6 +104,7 @@ def _check_node(name: str, node: Node, scope: ThreadScope, programs: Programs) -
         raise invalid("Only a step can have a timeout or a deadline")
     for place in node.places:
         _check_length(place, "A place", limits.PLACE_BYTES_MAX)
+    _check_current_version(node, scope, programs)
     _check_edges(name, node, scope.thread)
     _check_assignments(node, programs)
     if kind == "nop":
@@ -112,6 +113,18 @@ def _check_node(name: str, node: Node, scope: ThreadScope, programs: Programs) -
         _check_group(node, scope.spec)
     else:
         _check_step(node, scope)
+
+
+def _check_current_version(node: Node, scope: ThreadScope, programs: Programs) -> None:
+    restarts = node.exit.HasField("restart")
+    if not restarts and not node.run_child_wf.prefers_current:
+        return
+    if not version.RESTARTS.is_in(programs.module.definitions.language):
+        raise invalid(f"restart and prefers_current need language version {version.RESTARTS.version}")
+    if restarts and (scope.name != scope.spec.entrypoint_thread_name or node.exit.HasField("return_content")):
+        raise invalid("Only the entrypoint thread can restart, at an EXIT node without return_content")
+    if unknown := sorted(node.exit.restart.inputs.keys() - programs.module.definitions.inputs):
+        raise invalid(f"The restart passes {unknown[0]}, which is not an input")
 
 
 def _check_edges(name: str, node: Node, thread: ThreadSpec) -> None:

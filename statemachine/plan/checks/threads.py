@@ -171,6 +171,8 @@ def thread_output(scope: ThreadScope) -> StaticType:
 
 def _returned(scope: ThreadScope) -> list[StaticType]:
     nodes = scope.thread.nodes
-    exits = [name for name in sorted(nodes) if nodes[name].WhichOneof("node") == "exit"]
+    exits = [
+        name for name in sorted(nodes) if nodes[name].HasField("exit") and not nodes[name].exit.HasField("restart")
+    ]
     outputs = [scope.node_output(name) for name in exits if not nodes[name].exit.HasField("failure_def")]
     return [output for output in outputs if output is not None]

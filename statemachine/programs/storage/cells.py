@@ -18,6 +18,8 @@ PAGE: Final = "p"
 BUCKET: Final = "b"
 _COUNT: Final = "c"
 
+NAMES: Final = b"n"
+"""The prefix of the cells of names."""
 _HEADER_KEY: Final = b"h"
 _READ_COST: Final = 50
 """Reading a cell, and checking at commit whether it has changed."""
@@ -62,7 +64,7 @@ def object_key(address: int, part: str = HEAD, number: int = 0) -> bytes:
 
 
 def name_key(thread: int, name: str) -> bytes:
-    return b"n" + thread.to_bytes(4) + name.encode()
+    return NAMES + thread.to_bytes(4) + name.encode()
 
 
 def parts(head: list[Any]) -> tuple[range, range]:

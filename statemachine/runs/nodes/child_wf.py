@@ -1,5 +1,6 @@
 """RUN_CHILD_WF starts a child workflow, and WAIT_FOR_CHILD_WF waits for it to finish."""
 
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION
@@ -23,15 +24,18 @@ from konik.statemachine.values.expressions.evaluate import evaluate
 from konik.statemachine.values.value import MASK, ancestors, is_null, of_wf_run_id
 
 
-def _run(at: At) -> None:
-    """Starts the child without validating inputs. Undeclared ones are dropped, and missing ones get defaults."""
+def start_child(at: At, choose: Callable[[At, Plan, Mapping[str, VariableValue]], Plan] | None = None) -> None:
+    """Starts the child without validating inputs. Undeclared ones are dropped, and missing ones get defaults.
+
+    `choose` gets the version that the node names, and may return another one.
+    """
     node, started, scope = at.plan.node.run_child_wf, at.node_run.run_child_wf, Scope(at.run, at.thread)
     inputs = {}
     for name in sorted(node.inputs):
         inputs[name] = evaluate(node.inputs[name], scope)
         started.inputs[name].CopyFrom(inputs[name])
     at.run.save_node_run(at.node_run)
-    plan = _plan(at, scope)
+    plan = _plan(at, scope) if choose is None else choose(at, _plan(at, scope), inputs)
     for name, declared in plan.entrypoint.variables.items():
         if name in inputs and declared.var_def.type_def.masked:
             started.inputs[name].CopyFrom(MASK)  # the NodeRun keeps them only for display
@@ -117,7 +121,7 @@ def _output(at: At) -> VariableValue | None:
     return at.work.output if at.work.HasField("output") else None
 
 
-RUN_CHILD_WF_NODE: Final = register(NodeType("run_child_wf", arrive=_run, output=_child_id))
+RUN_CHILD_WF_NODE: Final = register(NodeType("run_child_wf", arrive=start_child, output=_child_id))
 WAIT_FOR_CHILD_WF_NODE: Final = register(
     NodeType("wait_for_child_wf", arrive=_wait, proceed=_has_ended, output=_output)
 )

@@ -104,13 +104,13 @@ def due_at(at: At) -> Failure | None:
     """Returns the thread's pending failure if it is to be raised at this node.
 
     A thread or child workflow that reaches its EXIT has done its work. Its parent gets the result and can compensate
-    it, so the parent's abort is not raised there. `discarding.py` has the exceptions.
+    it, so the parent's abort is not raised there. `discarding.py` has the exceptions. A restart has no result.
     """
     thread = at.thread
     if not thread.HasField("pending_failure") or at.plan.kind == "entrypoint" or is_cleanup(at):
         return None
     if at.plan.kind == "exit" and thread.aborted_by_parent and _is_abort(thread.pending_failure):
-        return None
+        return thread.pending_failure if at.plan.node.exit.HasField("restart") else None
     return thread.pending_failure
 
 

@@ -42,7 +42,7 @@ def _start_timer(run: Run, due_ms: int) -> None:
 def due_ms_of(run: Run) -> int | None:
     """The deadline counts from the run's first program, so a run that was paused before that has none yet."""
     spec, main = run.plan.entrypoint.spec, run.threads[0]
-    if not spec.HasField("deadline") or not main.current_node_position:
+    if not spec.HasField("deadline") or main.current_node_position == run.wf_run.first_position:
         return None
     try:
         value = evaluate(spec.deadline, Scope(run, main))

@@ -58,7 +58,7 @@ def on_raised(run: Run) -> None:
     wakeups.remove_first(run, wakeups.UNRAISED)
     run.threads[0].failed_handler, handler.is_unraised = handler.number, False
     threads.save(run, handler)
-    if run.plan.steps_kept:
+    if run.plan.drops_history:
         pruning.on_thread_end(run, handler)
 
 

@@ -62,7 +62,7 @@ def _queue(run: Run, event: ExternalEvent, turn: bytes) -> None:
 def start_handlers(run: Run) -> list[int]:
     """Starts the queued handlers whose turn it is and for which there is capacity, and returns their numbers."""
     main, queue, started = run.threads[0], run.wf_run.pending_interrupts, []
-    while (queue or run.wf_run.has_stored_interrupts) and has_capacity(run):
+    while (queue or run.wf_run.has_stored_interrupts) and has_capacity(run) and not is_restarting(run):
         if not queue:
             _queue_stored(run, in_turn=True)
             continue
@@ -82,6 +82,14 @@ def start_handlers(run: Run) -> list[int]:
 def has_capacity(run: Run) -> bool:
     """Returns whether a further handler may start."""
     return len(handlers(run)) < limits.INTERRUPT_HANDLERS_MAX
+
+
+def is_restarting(run: Run) -> bool:
+    """Returns whether thread 0 waits to restart. No handler starts then, because its changes would be lost."""
+    if not run.plan.restarts:
+        return False
+    node_run = run.node_run(run.threads[0])
+    return run.node_plan(node_run).node.exit.HasField("restart") and not node_run.failures
 
 
 def replies(run: Run, handler: ThreadRun) -> bool:

@@ -1,18 +1,20 @@
 """RUN_CHILD_WF and WAIT_FOR_CHILD_WF. Unless the child is detached, the second directly follows the first."""
 
+from collections.abc import Mapping
+
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python import wakeups
+from konik.statemachine.engines.python import current_version, masks, wakeups
 from konik.statemachine.engines.python.control import abort, discarding
 from konik.statemachine.engines.python.retracing import kept
 from konik.statemachine.engines.python.steps.step import StepType
-from konik.statemachine.runs import indexed_inputs, wf_runs
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import NodeFailed, of_child
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.nodes.child_wf import RUN_CHILD_WF_NODE, WAIT_FOR_CHILD_WF_NODE
+from konik.statemachine.runs.nodes.child_wf import WAIT_FOR_CHILD_WF_NODE, start_child
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
-from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.values.value import MASK
 
 
@@ -20,7 +22,7 @@ def _start(at: At) -> None:
     context, started = at.run.context, at.node_run.run_child_wf
     masked = [name for name, given in sorted(at.plan.node.run_child_wf.inputs.items()) if at.run.masks(given)]
     try:
-        RUN_CHILD_WF_NODE.arrive(at)
+        start_child(at, _current_version if at.plan.node.run_child_wf.prefers_current else None)
     finally:
         # The NodeRun keeps the inputs only to show them.
         for name in masked:
@@ -29,20 +31,13 @@ def _start(at: At) -> None:
             started.ClearField("inputs")
     context.fuel += limits.FUEL_PER_NODE
     if masked and (child := wf_runs.find(context, started.child_wf_run_id)) is not None:
-        _mask_child(child, masked)
+        masks.protect(child, masked)
 
 
-def _mask_child(child: Run, inputs: list[str]) -> None:
-    """Masks a new child as a whole, unless it declares all of these inputs masked and so protects them itself."""
-    declared = child.plan.entrypoint.variables
-    if all(declared[name].var_def.type_def.masked for name in inputs if name in declared):
-        return
-    child.wf_run.masked = True
-    for name in declared:
-        variable = child.context.load(VARIABLES, child.prefix + variable_part(0, name))
-        if variable is not None:
-            variable.masked = True  # It is not flushed yet, so it has no index entries.
-    indexed_inputs.update(child)
+def _current_version(at: At, pinned: Plan, inputs: Mapping[str, VariableValue]) -> Plan:
+    choice = current_version.choose(at, pinned, inputs)
+    at.node_run.logs.extend(choice.warnings)
+    return choice.plan
 
 
 def _child_id(at: At) -> VariableValue:

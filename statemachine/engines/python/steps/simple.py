@@ -2,7 +2,7 @@
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python import totals
+from konik.statemachine.engines.python import restarts, totals
 from konik.statemachine.engines.python.control import abort, discarding
 from konik.statemachine.engines.python.steps.step import StepType, value_of
 from konik.statemachine.runs.node_type import At
@@ -15,6 +15,8 @@ from konik.statemachine.values.value import MASK
 def _begin(at: At) -> bool:
     if at.thread.number:
         totals.admit_thread(at.run, at.thread)
+    elif at.run.wf_run.has_earlier_heap:
+        return restarts.delete_earlier_heap(at.run)
     return True
 
 
@@ -53,6 +55,8 @@ def _may_end(at: At) -> bool:
     if thread.number == 0 and (run.wf_run.handlers_failed or run.plan.concurrent_handlers):
         thread.ClearField("output")
         _return(at)
+    if run.plan.restarts and at.plan.node.exit.HasField("restart"):
+        at.work = restarts.prepare(at)
     return True
 
 
