@@ -532,6 +532,21 @@ def test_the_failure_of_a_handler_is_raised_at_a_held_step():
     desk.fails_with("declined")
 
 
+@workflow(hold_failures=HOLD)
+def buggy_with_handler() -> int:
+    @interrupt(moved)
+    def on_moved(where: str) -> None:
+        note(where)
+
+    return 1 // len([])
+
+
+def test_a_handler_runs_while_an_error_of_the_workflows_code_is_held():
+    desk = Desk(buggy_with_handler)
+    desk.interrupt(desk.kit, moved, "here")
+    assert (desk.notes, desk.held) == (["here"], [("workflow code", 1)])
+
+
 def _raise(error):
     raise error
 

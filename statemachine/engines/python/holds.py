@@ -24,6 +24,8 @@ def on_held(at: At) -> None:
 
 def pass_abort_on(at: At) -> None:
     """Aborts the branches or the child workflow of a step that handlers hold. A handler does not hold a child."""
+    if at.plan.kind == "nop":  # The thread stands at a program that has failed.
+        return
     step, node_run = STEPS[at.plan.kind], at.node_run
     if not step.has_children or not abort.is_pending(at.thread) or (pending := abort.due_at(at)) is None:
         return
