@@ -9,9 +9,10 @@ python -m tests.explorer --replay "Script([Wait()], [Start(), Pause(), Send('a')
 import argparse
 import sys
 
-from tests.explorer import bounds, campaigns, clusters, scripts
+from tests.explorer import bounds, campaigns, clusters, failure_holds, scripts
 
 CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.TwoPartitions, clusters.SmallBatches)}
+CLUSTERS["Holding"] = failure_holds.Holding
 
 
 def _arguments():

@@ -2,6 +2,7 @@
 
 from tests.explorer.campaigns import Exhaustive, Sampled
 from tests.explorer.clusters import SmallBatches, TwoPartitions
+from tests.explorer.failure_holds import Holding
 
 GATE = (
     Exhaustive(size=1, depth=3),
@@ -9,6 +10,7 @@ GATE = (
     Sampled(range(20)),
     Sampled(range(30, 40), TwoPartitions),
     Sampled(range(40, 50), SmallBatches),
+    Sampled(range(50, 60), Holding),
 )
 
 THOROUGH = (
@@ -19,6 +21,7 @@ THOROUGH = (
     Sampled(range(100, 200)),
     Sampled(range(200, 250), TwoPartitions),
     Sampled(range(250, 300), SmallBatches),
+    Sampled(range(300, 360), Holding),
 )
 
 SOAK = (

@@ -86,6 +86,9 @@ class Step(NamedTuple):
     outcome: Outcome | None
     work: bytes
     """The id of its task or form."""
+    was_held: bool = False
+    held_until_ms: int | None = None
+    """Set while its failure is held."""
 
     @property
     def id(self):
@@ -140,6 +143,7 @@ class Ledger(NamedTuple):
     is_terminated: bool = False
     sent: tuple[Sent, ...] = ()
     answered: frozenset[str] = frozenset()
+    skipped: frozenset[str] = frozenset()
     attempts: tuple[Attempt, ...] = ()
     parts: tuple[str, ...] = ()
     """Each execution of a checkpointed part of a task."""
@@ -169,6 +173,10 @@ class Ledger(NamedTuple):
     @property
     def open_steps(self):
         return [each for each in self.steps if each.outcome is None]
+
+    @property
+    def held_steps(self):
+        return [each for each in self.steps if each.held_until_ms is not None]
 
     @property
     def open_attempts(self):
@@ -325,5 +333,7 @@ class _Reader:
                         node.arrival_time.ToMilliseconds(),
                         _outcome(node.status, failures[-1] if failures else None),
                         work.SerializeToString(),
+                        node.HasField("hold"),
+                        node.hold.until.ToMilliseconds() if node.HasField("hold") and not node.hold.outcome else None,
                     )
                 )

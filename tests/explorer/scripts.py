@@ -6,7 +6,7 @@ from textwrap import indent
 from typing import NamedTuple
 
 from konik.sdk import WorkflowSyntaxError
-from tests.explorer import clusters, constructs, stimuli
+from tests.explorer import clusters, constructs, failure_holds, stimuli
 from tests.explorer.constructs import Compound, Deadline, OnInterrupt
 from tests.explorer.programs import Program
 from tests.explorer.search import Space
@@ -82,7 +82,7 @@ class Script(NamedTuple):
 
 
 def parse(text):
-    return eval(text, {**vars(constructs), **vars(stimuli), **vars(clusters), "Script": Script})
+    return eval(text, {**vars(constructs), **vars(stimuli), **vars(clusters), **vars(failure_holds), "Script": Script})
 
 
 @lru_cache(maxsize=64)

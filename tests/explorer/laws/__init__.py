@@ -1,5 +1,25 @@
 """The laws of a run, one in each module. Importing a module registers its rules."""
 
-from tests.explorer.laws import asyncio_oracle, calls, compensation, events, exceptions, holding, progress, stopping
+from tests.explorer.laws import (
+    asyncio_oracle,
+    calls,
+    compensation,
+    events,
+    exceptions,
+    held_failures,
+    holding,
+    progress,
+    stopping,
+)
 
-__all__ = ["asyncio_oracle", "calls", "compensation", "events", "exceptions", "holding", "progress", "stopping"]
+__all__ = [
+    "asyncio_oracle",
+    "calls",
+    "compensation",
+    "events",
+    "exceptions",
+    "held_failures",
+    "holding",
+    "progress",
+    "stopping",
+]

@@ -45,7 +45,7 @@ def checkpointed_part_runs_once(t):
 @rule
 def step_returns_its_own_result(t):
     for mark in t.new_marks:
-        if mark.word == "returned" and mark.site.is_a(Task | RetriedTask | Form):
+        if mark.word == "returned" and mark.site.is_a(Task | RetriedTask | Form) and mark.call not in t.after.skipped:
             has_result = mark.call in t.after.answered or any(a.has_succeeded for a in t.after.attempts_of(mark.call))
             own = checkpointed_result(mark.call) if mark.site.is_a(RetriedTask) else mark.call
             if mark.value != own or not has_result:

@@ -49,6 +49,8 @@ def hold_changes_only_timing(space, history):
         return  # It holds nothing, and may change what the body does.
     if any(each.outcome != OK and not each.site.is_a(OnRequest) for each in held.handlers):
         return  # Its exception changes more than timing.
+    if any(each.outcome and each.outcome.exception in CANCELLATIONS for each in held.handlers):
+        return  # The run's deadline has stopped the handler of a request, so later steps no longer start.
     if not held.is_connected or not all(isinstance(each.stimulus, _OF_A_HOLD) for each in history[start + 1 :]):
         return
     twin = _twin(space, history[start:])

@@ -1,0 +1,80 @@
+"""A cluster whose workflows have `hold_failures`, and what an operator and the clock can do to a held run."""
+
+from contextlib import suppress
+
+from google.protobuf.empty_pb2 import Empty
+
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest
+from konik.api.pb.runs_pb2 import FailWfRunRequest
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.testing.engine import Refused
+from tests.explorer.clusters import OnePartition
+from tests.explorer.stimuli import Stimulus
+
+HOLD_S = 3_600
+"""Longer than every other timer of a workflow."""
+
+
+class Holding(OnePartition):
+    def __init__(self, program):
+        for each in program.workflows:
+            each.request.retention_policy.seconds_holding_failures = HOLD_S
+        super().__init__(program)
+
+
+def _run_of(step, ledger):
+    return WfRunId.FromString(next(each.id for each in ledger.runs if each.site is step.thread[0]))
+
+
+class Decision(Stimulus, is_abstract=True):
+    """It concerns the first held step."""
+
+    @staticmethod
+    def is_possible(ledger):
+        return bool(ledger.held_steps)
+
+
+class RetryHeld(Decision):
+    skips = False
+
+    def apply(self, ledger, cluster):
+        step = ledger.held_steps[0]
+        request = RescueThreadRunRequest(
+            wf_run_id=_run_of(step, ledger), thread_run_number=step.thread[1], skip_current_node=self.skips
+        )
+        with suppress(Refused):  # The workflow's own code has failed.
+            cluster.call("RescueThreadRun", request, WfRun)
+            return ledger._replace(skipped=ledger.skipped | {step.call}) if self.skips else ledger
+        return ledger
+
+
+class SkipHeld(RetryHeld):
+    skips = True
+
+    @staticmethod
+    def is_possible(ledger):
+        return bool(ledger.held_steps) and ledger.held_steps[0].kind == "task"
+
+
+class LetFail(Decision):
+    def apply(self, ledger, cluster):
+        cluster.call("FailWfRun", FailWfRunRequest(wf_run_id=_run_of(ledger.held_steps[0], ledger)), Empty)
+        return ledger
+
+
+class Expire(Stimulus):
+    """Advances the clock to the end of the first hold, unless another timer is due earlier."""
+
+    @staticmethod
+    def is_possible(ledger):
+        return _next_expiry_ms(ledger) is not None
+
+    def apply(self, ledger, cluster):
+        cluster.advance(_next_expiry_ms(ledger))
+        return ledger
+
+
+def _next_expiry_ms(ledger):
+    due_ms = min((each.held_until_ms for each in ledger.held_steps if each.held_until_ms > ledger.now_ms), default=None)
+    return due_ms if due_ms is not None and due_ms <= (ledger.next_timer_ms() or due_ms) else None
