@@ -13,7 +13,6 @@ from typing import NamedTuple
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python import current_version, masks, pruning, wakeups
-from konik.statemachine.engines.python.steps.step import value_of
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.storage import cells
 from konik.statemachine.runs import indexed_inputs, variables
@@ -24,6 +23,7 @@ from konik.statemachine.runs.starts import new_node_run
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES, RUN_INPUTS, VARIABLES
+from konik.statemachine.values.expressions.evaluate import evaluate
 
 
 class Restart(NamedTuple):
@@ -36,7 +36,7 @@ class Restart(NamedTuple):
 def prepare(at: At) -> Restart:
     """Encodes the inputs, which can fail the node. It changes nothing."""
     given = at.plan.node.exit.restart.inputs
-    inputs = {name: value_of(at, given[name]) for name in sorted(given)}
+    inputs = {name: evaluate(given[name], variables.Scope(at.run, at.thread)) for name in sorted(given)}
     return Restart(current_version.choose(at, at.run.plan, inputs), inputs)
 
 
