@@ -164,6 +164,16 @@ class Child(Compound):
         to.mark(site, "returned", f"child_{site.number}(scope, key)")
 
 
+class Restart(Compound):
+    """Runs its block and restarts. The statements after it run after the restart. It is the body's first statement."""
+
+    def write(self, site, to):
+        with to.indented("if not has_restarted:"):
+            to.block(site.blocks[0])
+            to.line("restart(scope, key, True)", site)
+        to.mark(site, "restarted")
+
+
 class Timeout(Compound):
     def limit_s(self, site):
         return 30 - site.number

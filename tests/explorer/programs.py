@@ -8,12 +8,12 @@ from functools import cached_property
 from itertools import count
 
 from konik.sdk.language.workflows import with_children
-from tests.explorer.constructs import Deadline, OnInterrupt, Release, Until
+from tests.explorer.constructs import Deadline, OnInterrupt, Release, Restart, Until
 
 IMPORTS = """\
 from datetime import timedelta
 from konik.sdk import Event, Request, ask, first, interrupt, parallel, reminder, sleep, timeout, undo, wait_until
-from konik.sdk import workflow
+from konik.sdk import restart, workflow
 from tests.explorer.library import Approval, a, b, compensate, mark, own, queued, remind, reply, retried, work
 """
 
@@ -93,7 +93,8 @@ class Writer:
         options += [f"deadline=timedelta(seconds={s.construct.limit_s(s)})" for s in sites if s.is_a(Deadline)]
         self.line("")
         self.line(f"@workflow({', '.join(options)})" if options else "@workflow")
-        with self.indented(f"def {name}(scope: str, key: str) -> None:"):
+        again = ", has_restarted: bool = False" if any(each.is_a(Restart) for each in sites) else ""
+        with self.indented(f"def {name}(scope: str, key: str{again}) -> None:"):
             if has_flag:
                 self.line("is_released = False")
             self.block(sites)

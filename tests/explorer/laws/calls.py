@@ -4,7 +4,7 @@ share a key, and a report reaches only the call that it answers."""
 from collections import Counter
 
 from konik.api.pb.enums_pb2 import ERROR
-from tests.explorer.constructs import Catch, Finally, Form, RetriedTask, Task, Undo
+from tests.explorer.constructs import Catch, Finally, Form, Restart, RetriedTask, Task, Undo
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import MAIN
 from tests.explorer.library import compensate
@@ -59,7 +59,8 @@ def _keeps_result(step, ledger):
     is_of_code = any(each.call == step.outcome.text for each in ledger.marked("raises"))
     if step.thread != MAIN or not is_of_handler or is_of_code:
         return False
-    return not step.site.inside(Catch | Finally) and not (following and following.is_a(Undo))
+    is_undo_next = following and following.is_a(Undo) and following.inside(Restart) == step.site.inside(Restart)
+    return not step.site.inside(Catch | Finally) and not is_undo_next
 
 
 @rule

@@ -8,7 +8,7 @@ Law 2 checks that no compensation becomes two calls.
 from itertools import takewhile
 
 from konik.api.pb.incidents_pb2 import Incident
-from tests.explorer.constructs import Child, Group
+from tests.explorer.constructs import Child, Group, OnInterrupt, Restart
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import OK
 from tests.explorer.library import compensate
@@ -25,7 +25,10 @@ def _is_owed(ledger, site):
 
     The compensations of a completed branch pass to the workflow, which may catch the failure of another branch.
     """
-    if ledger.run_of(site).outcome != OK:
+    if site.inside(OnInterrupt) and ledger.marked("restarted") and ledger.run_of(site).outcome != OK:
+        return None  # The ledger does not show on which side of the restart a handler has run.
+    is_forgotten = any(ledger.marked("restarted", each) for each in site.inside(Restart))
+    if ledger.run_of(site).outcome != OK and not is_forgotten:
         return True
     verdict = False
     for group, branch in takewhile(lambda each: not each[0].is_a(Child), site.path):
