@@ -238,26 +238,27 @@ def test_a_restart_that_waits_for_a_stuck_handler_is_an_incident():
 
 
 @workflow
-def looping() -> None:
-    undo(release, "child")
+def looping(compensates: bool) -> None:
+    if compensates:
+        undo(release, "held")
     try:
         sleep(HOUR)
     finally:
         sleep(HOUR)
-    restart()
+    restart(compensates)
 
 
 def test_an_abort_is_raised_at_the_restart_also_if_it_is_the_parents():
     @workflow
     def parent() -> None:
-        first(lambda: looping(), lambda: sleep(3.5 * HOUR))
+        first(lambda: looping(False), lambda: sleep(3.5 * HOUR))
 
     cluster = Cluster(parent)
-    run, alone = cluster.start(parent), cluster.start(looping)
+    run, alone = cluster.start(parent), cluster.start(looping, True)
     cluster.skip(3.5 * HOUR)
     cluster.abort(alone)
     cluster.skip(HOUR)
-    assert (run.status, notes(cluster)) == ("COMPLETED", ["child", "child"])
+    assert (run.status, notes(cluster)) == ("COMPLETED", ["held"])
     assert [each.read().restarts for each in cluster.runs(looping)] == [1, 1]
 
 
