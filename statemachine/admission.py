@@ -69,6 +69,7 @@ _FIELDS_BY_LIMIT: Final = {
         TaskNode.non_retryable[] Node.places[] IndexedInput.path IndexedInput.keys[] InputIndex.unindexed[]
         TimeZone.name TimeZone.version RunWfRequest.trace_parent
         RegisterTaskWorkerRequest.task_worker_id PollTaskRequest.client_id PollTaskRequest.task_worker_version
+        RepairAction.Assign.variables[]
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
@@ -84,6 +85,7 @@ _FIELDS_BY_LIMIT: Final = {
         VariableAssignment.json_path VariableMutation.lhs_json_path VariableMutation.NodeOutputSource.jsonpath
         JsonIndex.field_path LHPath.Selector.key SourceText.file InputMatch.path
         LHTaskError.classes[] LHTaskException.classes[] ServerACL.name ServerACL.prefix
+        RepairAction.Migrate.accept[] RepairAction.Rewind.step
         ClassOrigins.paths[] ClassOrigins.namesakes[]
     """,
     TEXT_BYTES_MAX: """
@@ -146,7 +148,7 @@ _FIELDS_BY_LIMIT: Final = {
     JSON_BYTES_MAX: "VariableValue.json_obj VariableValue.json_arr",
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
-        ListThreadRunsRequest.statuses
+        ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
     """,
     LIST_ITEMS_MAX: """
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys
@@ -204,6 +206,7 @@ TOTALS: Final[Mapping[str, Totals]] = {
     "PutExternalEventRequest": _WITH_VALUES,
     "PutCorrelatedEventRequest": _WITH_VALUES,
     "PutRequestRequest": _WITH_VALUES,
+    "RepairWfRunRequest": _WITH_VALUES,
 }
 """The requests whose totals are not the default ones."""
 

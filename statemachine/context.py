@@ -87,6 +87,8 @@ class Plans:
     def __init__(self) -> None:
         self._cached: dict[bytes, Any] = {}
         self.get = self._cached.get
+        self.unfinished: dict[bytes, tuple[Any, Any]] = {}
+        """What queries have computed for their next call, oldest first. Commands never read it."""
 
     def put(self, key: bytes, definition: T) -> T:
         if len(self._cached) >= limits.DEFINITIONS_KEPT_MAX:
@@ -156,6 +158,10 @@ class Reader:
     def require(self, permission: Permission, name: str) -> None:
         """Raises PERMISSION_DENIED unless the caller also has this permission, for an object besides the subject."""
         access.authorise(self.txn, self.tenant, self.principal, permission, lambda: name)
+
+    def as_context(self) -> "Context":
+        """Returns a context over the same state for code that needs one. It must not be committed."""
+        return Context(self.txn, self.plans, self.tenant, self.principal, self.now_ms, 0, 0, self.release)
 
     def load(self, table: Table[M], key: bytes) -> M | None:
         """Returns the object under `key`, or None."""

@@ -293,6 +293,30 @@ FAILURE_SUMMARY_BYTES_MAX = 500
 
 COMPENSATIONS_LISTED_MAX = 50
 
+FUEL_PER_RETRACED_SLICE = 50_000
+"""What one command or query spends on retracing a run, before it leaves the rest to the next one."""
+
+FUEL_PER_RETRACED_STEP_MAX = 4_000_000
+"""The programs between two retraced steps, which can catch failures and so exceed the fuel of one session."""
+
+HEAP_BYTES_RETRACED_MAX = 8_000_000
+"""The stored values of a run that is retraced. One transaction replaces them."""
+
+THREADS_RETRACED_MAX = 1_000
+"""The threads that such a run has had unfinished at once. One transaction moves them."""
+
+UNFINISHED_QUERIES_MAX = 4
+"""The retracings for queries that a replica keeps in memory between two calls. No entry depends on them."""
+
+STEPS_SKIPPED_MAX = 32
+"""The steps in a row that new code may ask for, and that a migrated run has not taken."""
+
+STEPS_SEARCHED_MAX = 5_000
+"""The latest steps of a run among which a rewind looks for a name."""
+
+FINDINGS_MAX = 32
+"""The findings of one verdict. A run that would need more consents stays."""
+
 REPAIRS_LISTED_MAX = 100
 """The latest repairs of one NodeRun. Only a group or a wait for a child workflow is rescued more than once."""
 

@@ -122,6 +122,8 @@ MASKED_RESULT_FIELDS: Final = Change(3)
 """A struct that a `@workflow` returns has the masks of its StructDef's fields."""
 EQUAL_SCHEDULE_INPUTS: Final = Change(3)
 """A schedule's masked inputs count as unchanged if the workflow reads the same values from other bytes."""
+REPAIRS: Final = Change(3)
+"""A `@workflow` run can be migrated by retracing, be rewound, and have its variables set."""
 MIGRATED_INPUTS: Final = Change(3)
 """A run does not migrate to a version that would misread one of its inputs, or whose type it does not fit."""
 FAITHFUL_HANDOVER: Final = Change(3)

@@ -4,6 +4,7 @@ from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
+from konik.api.pb import repairs_pb2 as _repairs_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from konik.api.pb import wf_run_pb2 as _wf_run_pb2
 from konik.api.pb import workflow_event_pb2 as _workflow_event_pb2

@@ -56,6 +56,12 @@ class Clauses:
         return any(not edge.classes or not classes.isdisjoint(edge.classes) for edge in edges)
 
     @cached_property
+    def unwinding(self) -> list[FailureEdge]:
+        """The edge to the thread's compensations, if it has any. Its `only_if` is their stack."""
+        exits = (self._nodes[name] for name in sorted(self._nodes) if self._nodes[name].HasField("exit"))
+        return [edge for node in exits for edge in node.failure_edges if edge.only_if][:1]
+
+    @cached_property
     def outside_cleanup(self) -> frozenset[str]:
         """The clauses that guard a step which is never shielded. Their `try` statements are not part of clean-up."""
         steps = (

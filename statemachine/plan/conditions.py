@@ -44,6 +44,12 @@ class Conditions:
                 return True
         return False
 
+    @cached_property
+    def assigned(self) -> frozenset[str]:
+        """The names that any program can assign."""
+        places = ((name, node) for name, thread in self._spec.thread_specs.items() for node in thread.nodes)
+        return frozenset(name for place in places for name in self._of(place).assigned)
+
     def _reachable(self, blocked: Collection[Place]) -> Iterator[Place]:
         threads = self._spec.thread_specs
         pending = [

@@ -60,6 +60,20 @@ class Preamble:
     statements: list[Any]
     is_masked: bool
 
+    def after_change(self, names: Iterable[str]) -> "Preamble | None":
+        """Returns the assignments that depend on these names, if running only those again gives the right arguments."""
+        changed, targets, statements = set(names), [each[1][1] for each in self.statements], []
+        for number, statement in enumerate(self.statements):
+            parts = [part for part in lists_in(statement[2]) if part and isinstance(part[0], str)]
+            reads = {part[1] for part in parts if part[0] == "var" and len(part) > 1 and isinstance(part[1], str)}
+            if not changed.isdisjoint(reads):
+                needs_outcome = any(part[0] in ("output", "caught") for part in parts)
+                if needs_outcome or not reads.isdisjoint(targets[number:]) or targets.count(targets[number]) > 1:
+                    return None
+                changed.add(targets[number])
+                statements.append(statement)
+        return Preamble(self.position, statements, self.is_masked) if statements else None
+
 
 def programs_of(node: Node) -> Iterator[Any]:
     """Yields the parsed program of a program node, or the arguments of a step."""

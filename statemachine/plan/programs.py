@@ -9,6 +9,7 @@ from konik.statemachine import version
 from konik.statemachine.plan.clauses import Clauses
 from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
+from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.programs.class_names import ClassNames
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
@@ -62,6 +63,12 @@ class Programs:
     def clauses(self) -> dict[str, Clauses]:
         """By the name of the ThreadSpec."""
         return {name: Clauses(thread) for name, thread in self._spec.thread_specs.items()}
+
+    @cached_property
+    def statements_of_steps(self) -> frozenset[tuple[Label, str]]:
+        """Each step with the Python statement that it is part of."""
+        nodes = (node for thread in self._spec.thread_specs.values() for node in thread.nodes.values())
+        return frozenset((label(node), node.source) for node in nodes if not node.HasField("nop"))
 
     def statements(self, text: str) -> Program:
         """Links a program of statements. An empty string is a program that does nothing."""

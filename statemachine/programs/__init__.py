@@ -3,6 +3,7 @@
 A program arrives as JSON. It is linked once, into closures, and a session runs them against the heap of one run. Each
 line below is a layer, which imports only the lines under it.
 
+    probe.py                      a session that also looks at the heap from outside
     session.py class_changes.py   runs programs; decides whether a migration can keep a heap
     module.py variable_types.py   links the module of a WfSpec; the type of a value that an operator assigns
     linker/                       turns statements and expressions into closures

@@ -142,7 +142,9 @@ class Session:
         slot.value, slot.changed, slot.rebound = UNREAD, False, False
         self._runtime.heap.delete_name(slot.thread, name)
 
-    def assign(self, thread: int, name: str, value: VariableValue, *, is_typed: bool = True) -> None:
+    def assign(
+        self, thread: int, name: str, value: VariableValue, *, is_typed: bool = True, is_strict: bool = False
+    ) -> None:
         """Binds a name to a value from outside. Raises ProgramFailed if it does not fit the name's type.
 
         Without `is_typed`, only an input has a type, as in version 2 of the state machine.
@@ -151,7 +153,8 @@ class Session:
         def assign(frame: Frame) -> None:
             runtime, definitions = frame.runtime, frame.runtime.definitions
             declared = definitions.variables.get(name, definitions.any_type)
-            decoded = (variable_types.type_of(runtime, thread, name) if is_typed else declared).decode(value, runtime)
+            declared = variable_types.type_of(runtime, thread, name) if is_typed else declared
+            decoded = declared.decode_strictly(value, runtime) if is_strict else declared.decode(value, runtime)
             slot = runtime.slot(thread, name)
             slot.value, slot.changed, slot.rebound = decoded, True, True
 

@@ -1,8 +1,9 @@
 """Reading Variables, and finding them by value."""
 
 from konik.api.pb.enums_pb2 import BOOL, DOUBLE, INT, JSON_ARR, JSON_OBJ, STR
-from konik.api.pb.ids_pb2 import VariableId
+from konik.api.pb.ids_pb2 import NodeRunId, VariableId
 from konik.api.pb.queries_pb2 import ListVariablesRequest, SearchVariableRequest, VariableIdList, VariableList
+from konik.api.pb.repairs_pb2 import StepVariables
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
@@ -16,7 +17,8 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import UNCOUNTED, everything, fill
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs.engine import current_value
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.engine import current_value, engine_of
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import VARIABLES, variable_key
 from konik.statemachine.values import casts, types
@@ -44,6 +46,12 @@ def list_variables(reader: Reader, request: ListVariablesRequest) -> VariableLis
 
     pick = None if request.as_assigned else with_current_value
     return visible(fill(reader, request, VariableList(), everything(prefix), pick=pick, limit_default=UNCOUNTED))
+
+
+@query("GetVariablesAtStep", NodeRunId, (ACL_WORKFLOW, READ), "wf_run_id")
+def get_variables_at_step(reader: Reader, request: NodeRunId) -> StepVariables:
+    run = wf_runs.require(reader.as_context(), request.wf_run_id)
+    return visible(engine_of(run.plan).variables_at(reader, request))
 
 
 @query("SearchVariable", SearchVariableRequest, (ACL_WORKFLOW, READ), "wf_spec_name")

@@ -11,12 +11,15 @@ from typing import ClassVar
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEvent
+from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import Failure, FailureHold
+from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, StepVariables
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.plan.compiled import Plan, Semantics
+from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import wf_spec_key
 
@@ -113,6 +116,20 @@ class Engine(ABC):
     def on_child_rescued(self, parent: Run, child: Run) -> None:
         """Continues a rescue in the run that waited for a child of the other engine. Raises FAILED_PRECONDITION."""
 
+    # Retracing. Each operation does one metered slice, and is called again until its result `is_done`.
+
+    def repair(self, run: Run, action: RepairAction) -> RepairResult:
+        """Keeps its progress in the run. An impossible migration is a result, and other refusals raise Rejection."""
+        raise _needs_python()
+
+    def preview(self, reader: Reader, id: WfRunId, plan: Plan, request: RepairAction.Migrate) -> RepairResult:
+        """Judges a migration to `plan`, which need not be registered. The node keeps the progress for that object."""
+        raise _needs_python()
+
+    def variables_at(self, reader: Reader, id: NodeRunId) -> StepVariables:
+        """Raises NOT_FOUND or FAILED_PRECONDITION."""
+        raise _needs_python()
+
     # Values
 
     @abstractmethod
@@ -132,6 +149,12 @@ class Engine(ABC):
     @abstractmethod
     def on_assigned(self, run: Run, name: str, by: Run) -> None:
         """Reacts to a new value in a stored Variable. `by` is the run itself, or a child that inherits the variable."""
+
+
+def _needs_python() -> Rejection:
+    return failed_precondition(
+        "only the runs of a @workflow function can be retraced, and this workflow is a built graph"
+    )
 
 
 def engine_of(plan: Plan) -> Engine:

@@ -45,6 +45,9 @@ def as_failure(error: NodeFailure | EvaluationError | Rejection) -> NodeFailure:
     return failure
 
 
+REWOUND: Final = "%Rewound"
+"""The class of `rewound`, which no Python class can be named like."""
+
 _TIMEOUT: Final = ("TimeoutError", "OSError")
 
 
@@ -152,6 +155,11 @@ def deadline_reached() -> Failure:
 
 def aborted(reason: str) -> Failure:
     return _make("aborted", f"Aborted: {reason}" if reason else "Aborted", ("Aborted", "BaseException"), reason)
+
+
+def rewound() -> Failure:
+    """Cancels the step of a run that is being rewound. No code catches it."""
+    return _make("rewound", "Rewound: the run continues from an earlier step", (REWOUND, "BaseException"))
 
 
 def terminated(reason: str) -> Failure:

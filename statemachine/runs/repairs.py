@@ -1,4 +1,4 @@
-"""Records an operator's rescues, skips, migrations and retried compensations in the history of a `@workflow` run."""
+"""Records an operator's repairs in the history of a `@workflow` run."""
 
 from konik.api.pb.node_run_pb2 import NodeRun, Repair
 from konik.statemachine import limits, version
@@ -13,3 +13,5 @@ def record(run: Run, node_run: NodeRun, repair: Repair) -> None:
         node_run.repairs.append(repair)
         del node_run.repairs[: -limits.REPAIRS_LISTED_MAX]
         run.save_node_run(node_run)
+        run.wf_run.repairs_made += 1
+        run.save()

@@ -1,6 +1,6 @@
 """UserTaskRuns: their assignee, their events, their cancellation, and their timed actions."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from konik.api.pb.enums_pb2 import INT, RUNNING
 from konik.api.pb.expressions_pb2 import UTActionTrigger, VariableAssignment
@@ -24,6 +24,9 @@ from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import evaluate
 from konik.statemachine.values.value import is_null, kind
+
+_FIRST_EPOCH = 1
+"""The epoch of a form that has been assigned once, on arrival."""
 
 OPEN: frozenset[UserTaskRunStatus] = frozenset((UNASSIGNED, ASSIGNED))
 
@@ -79,12 +82,30 @@ def schedule_actions(at: At, task: UserTaskRun, hook: UTActionTrigger.UTHook) ->
                 raise EvaluationError("the delay of an action must be an INT")
             if at.waited_ms and delay.int * 1000 <= at.waited_ms:
                 continue  # It was due for the form that this one replaces.
-            subject = UserTaskAction(node_run_id=at.node_run.id, action=number, epoch=task.epoch)
-            if version.INCARNATIONS.is_active(at.run.context.txn):
-                subject.user_task_guid = task.id.user_task_guid
-            timer = Timer(user_task_action=subject, subject_created_ms=milliseconds(task.scheduled_time))
-            owner = user_task_run_key(at.run.context.tenant, task.id) + keys.number(number) + keys.number(task.epoch)
-            timers.start(at.run.context, at.run.now_ms - at.waited_ms + delay.int * 1000, owner, timer)
+            _start_action(at, task, number, task.epoch, at.run.now_ms - at.waited_ms + delay.int * 1000)
+
+
+def move_reminders(at: At, old_ms: Mapping[int, int], new_ms: Mapping[int, int]) -> None:
+    """Replaces the timers of the ON_ARRIVAL actions that are still to come. The mappings have due times by index."""
+    task = require(at.run.context, at.node_run.user_task.user_task_run_id)
+    for number, due_ms in old_ms.items():
+        if due_ms > at.run.now_ms:
+            timers.stop(at.run.context, due_ms, _timer_owner(at, task, number, _FIRST_EPOCH))
+    for number, due_ms in new_ms.items():
+        if due_ms > at.run.now_ms:
+            _start_action(at, task, number, _FIRST_EPOCH, due_ms)
+
+
+def _start_action(at: At, task: UserTaskRun, number: int, epoch: int, due_ms: int) -> None:
+    subject = UserTaskAction(node_run_id=at.node_run.id, action=number, epoch=epoch)
+    if version.INCARNATIONS.is_active(at.run.context.txn):
+        subject.user_task_guid = task.id.user_task_guid
+    timer = Timer(user_task_action=subject, subject_created_ms=milliseconds(task.scheduled_time))
+    timers.start(at.run.context, due_ms, _timer_owner(at, task, number, epoch), timer)
+
+
+def _timer_owner(at: At, task: UserTaskRun, number: int, epoch: int) -> bytes:
+    return user_task_run_key(at.run.context.tenant, task.id) + keys.number(number) + keys.number(epoch)
 
 
 def assign(at: At, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:
@@ -115,6 +136,8 @@ def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -
     if task is None or task.status not in OPEN or milliseconds(task.scheduled_time) != created_ms:
         return
     if subject.user_task_guid not in ("", task.id.user_task_guid):
+        return
+    if subject.action >= len(at.plan.node.user_task.actions):  # The timer was overdue when the run migrated.
         return
     action = at.plan.node.user_task.actions[subject.action]
     _ACTIONS[action.WhichOneof("action") or ""](at, task, action, subject.epoch)

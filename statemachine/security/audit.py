@@ -2,7 +2,8 @@
 
 User data in a WfRun, an event or a form must not outlive the state in the audit trail, and masked values must not
 appear in it. So requests are filtered by an allowlist: numbers, enums, times, ids, permissions, and the strings in
-`TEXTS`. A string or message field that a later release adds is omitted until it is allowed here.
+`TEXTS`. A repair is kept without the values that it sets. A string or message field that a later release adds is
+omitted until it is allowed here.
 """
 
 from collections.abc import Mapping
@@ -17,6 +18,7 @@ from google.protobuf.message_factory import GetMessageClass
 from konik.api.pb import bulk_job_pb2, ids_pb2, runs_pb2, schedule_control_pb2, security_pb2, service_pb2
 from konik.api.pb.cluster_pb2 import AuditRecord
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
+from konik.api.pb.repairs_pb2 import RepairAction
 from konik.statemachine.entry import Accepted
 from konik.statemachine.registry import METHODS, Kind, Method
 from konik.statemachine.storage import keys
@@ -54,6 +56,10 @@ def record(accepted: Accepted) -> AuditRecord:
     subject = _subject(METHODS[command.method], request, kinds.answer.FromString(accepted.answer))
     for field in kinds.omitted:
         request.ClearField(field)
+    for _, content in request.ListFields():
+        if isinstance(content, RepairAction):
+            for value in content.assign.variables.values():
+                value.Clear()
     request.DiscardUnknownFields()
     kept = request.SerializeToString(deterministic=True)
     return AuditRecord(
@@ -89,7 +95,7 @@ def _is_kept(field: FieldDescriptor) -> bool:
     if kind is not None and kind.GetOptions().map_entry:
         kind = kind.fields_by_name["value"].message_type
     if kind is not None:
-        return kind.file in _HARMLESS and kind is not _SECRET_ID
+        return (kind.file in _HARMLESS and kind is not _SECRET_ID) or kind is RepairAction.DESCRIPTOR
     return field.name in TEXTS if field.cpp_type == FieldDescriptor.CPPTYPE_STRING else True
 
 

@@ -115,6 +115,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         StopWfRun ResumeWfRun AbortWfRun TerminateWfRun RescueThreadRun GetInactiveThreadRun ListThreadRuns
         GetNodeRun ListNodeRuns GetTaskRun ListTaskRuns GetUserTaskRun ListUserTaskRuns GetVariable ListVariables
         PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply
+        RepairWfRun GetVariablesAtStep
         GetWorkflowEvent ListWorkflowEvents AwaitWorkflowEvent AwaitWorkflowEvents
         FailWfRun RetryCompensations
     """,

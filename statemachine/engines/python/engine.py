@@ -1,23 +1,28 @@
 """The operations of `runs/engine.py` with Python's semantics."""
 
 from collections.abc import Mapping
+from functools import partial
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEvent
-from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import Failure, FailureHold
+from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, StepVariables
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.engines.python import inputs, migration, mirror, rescue, scheduler, timeouts
-from konik.statemachine.engines.python.control import abort, pause, termination
+from konik.statemachine.engines.python.control import abort, failure_holds, pause, termination
 from konik.statemachine.engines.python.evaluation import evaluator
+from konik.statemachine.engines.python.retracing import assignments, inspection, moves, rewinds, workspace
 from konik.statemachine.plan.compiled import PYTHON, Plan
-from konik.statemachine.runs import failures
+from konik.statemachine.rejection import failed_precondition, invalid, not_found
+from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.engine import Engine
 from konik.statemachine.runs.node_type import at_node, current_node
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import wf_spec_key
 
 
 class PythonEngine(Engine):
@@ -64,10 +69,42 @@ class PythonEngine(Engine):
         rescue.rescue(run, thread or 0, skip=skip)
 
     def end_hold(self, run: Run, thread: int, outcome: FailureHold.Outcome) -> None:
-        rescue.end_hold(current_node(run, run.thread(thread)), outcome)
+        at = current_node(run, run.thread(thread))
+        if not failure_holds.is_held(at):
+            return  # The retry of another thread's code has continued this one too.
+        if outcome == FailureHold.RETRIED and failure_holds.is_of_code(at):
+            moves.retry(run)
+        else:
+            rescue.end_hold(at, outcome)
 
     def on_child_rescued(self, parent: Run, child: Run) -> None:
         rescue.on_child_rescued(child)
+
+    def repair(self, run: Run, action: RepairAction) -> RepairResult:
+        if run.wf_run.has_earlier_heap:
+            raise failed_precondition("it has not finished a restart; try again")
+        match action.WhichOneof("action"):
+            case "migrate":
+                plan = run.context.plan(key := wf_spec_key(run.context.tenant, action.migrate.wf_spec_id))
+                if plan is None or (run.context.txn.get(key) is None and plan.spec.id != run.wf_run.wf_spec_id):
+                    raise not_found("the version to which the run is to move is not registered")
+                result = moves.migrate(run, plan, action.migrate)
+            case "rewind":
+                result = rewinds.rewind(run, action.rewind)
+            case "assign":
+                assignments.assign(run, action.assign.variables)
+                result = RepairResult(is_done=True)
+            case _:
+                raise invalid("the action is missing: migrate, assign or rewind")
+        return result
+
+    def preview(self, reader: Reader, id: WfRunId, plan: Plan, request: RepairAction.Migrate) -> RepairResult:
+        run = wf_runs.require(reader.as_context(), id)
+        return workspace.in_query(run, request, plan, partial(moves.preview, run, plan, request))
+
+    def variables_at(self, reader: Reader, id: NodeRunId) -> StepVariables:
+        run = wf_runs.require(reader.as_context(), id.wf_run_id)
+        return workspace.in_query(run, id, None, partial(inspection.variables_at, run, id))
 
     def evaluate(self, run: Run, thread: int, assignment: VariableAssignment) -> VariableValue:
         with evaluator(run, thread) as programs:

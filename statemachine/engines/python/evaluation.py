@@ -12,6 +12,7 @@ from konik.statemachine.engines.python import mirror, wakeups
 from konik.statemachine.engines.python.host import RunHost
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
+from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs.meter import LimitExceeded
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.runs import failures
@@ -26,12 +27,15 @@ WARNING = 30
 class Evaluator:
     """Evaluates programs for one thread with one budget of fuel. Failures are raised as `NodeFailed`."""
 
-    def __init__(self, run: Run, thread: int) -> None:
+    def __init__(self, run: Run, thread: int, scratch: tuple[Programs, RunHost, Session] | None = None) -> None:
+        """With `scratch`, it runs those programs in that session, and must not be committed."""
         self._run = run
         self._thread = thread
-        self._programs = run.plan.programs
-        self.host = RunHost(run)
-        self._session = Session(self._programs.module, self.host)
+        if scratch is None:
+            self._programs, self.host = run.plan.programs, RunHost(run)
+            self._session = Session(self._programs.module, self.host)
+        else:
+            self._programs, self.host, self._session = scratch
         self.logs: list[LogLine] = []
 
     def run(self, node: NodePlan, keeps_compensations: bool = False) -> str:
@@ -93,11 +97,11 @@ class Evaluator:
         """Makes the name take the value that a child workflow has stored in its Variable."""
         self._session.reset(self._thread, name)
 
-    def assign(self, name: str, value: VariableValue) -> None:
-        """Binds a name to a value that is known to decode within one budget of fuel."""
+    def assign(self, name: str, value: VariableValue, *, is_strict: bool = False) -> None:
+        """Binds a name to a value from outside. Raises ProgramFailed."""
         self.refill()
         is_typed = version.FAITHFUL_HANDOVER.is_active(self._run.context.txn)
-        self._session.assign(self._thread, name, value, is_typed=is_typed)
+        self._session.assign(self._thread, name, value, is_typed=is_typed, is_strict=is_strict)
 
     def rename(self, names: Iterable[str], kept: Mapping[str, str]) -> None:
         self._session.rename(self._thread, names, kept)

@@ -4,11 +4,12 @@ The heap holds the true value of a name. A stored Variable holds the run's input
 indexed. Every other value is rendered when it is read, so that changing a large collection does not rewrite it.
 """
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable, Mapping
 from copy import deepcopy
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
+from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadVarDef
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
@@ -20,6 +21,8 @@ from konik.statemachine.runs import variable_waiters
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import VARIABLES, variable_part
+
+_COLLECTIONS = ("json_obj", "json_arr", "struct", "array", "map")
 
 
 def update(run: Run, session: Session, changes: Iterable[Rebinding], thread: int) -> None:
@@ -41,6 +44,21 @@ def update(run: Run, session: Session, changes: Iterable[Rebinding], thread: int
             if (value := session.render(name, owner.number)) is not None:
                 _store(run, owner.number, name, value)
         owner = run.parent(owner)
+
+
+def rebuild(run: Run, thread: ThreadRun, inputs: Mapping[str, VariableValue], assigned: Container[str]) -> None:
+    """Updates a thread's Variables after the heap was replaced. An input that is not `assigned` has its first value."""
+    session, changes = Session(run.plan.programs.module, ReadOnlyHost(run.context, run.prefix)), []
+    for name in run.thread_plan(thread).variables:
+        if name in run.plan.programs.module.definitions.variables and (name in assigned or name not in inputs):
+            value = session.render(name, thread.number) or VariableValue()
+            changes.append(Rebinding(thread.number, name, value.WhichOneof("value") not in _COLLECTIONS))
+        elif (
+            variable := run.context.load(VARIABLES, key := run.prefix + variable_part(thread.number, name))
+        ) is not None:
+            variable.value.CopyFrom(inputs.get(name, VariableValue()))
+            run.context.save(VARIABLES, key, variable)
+    update(run, session, changes, thread.number)
 
 
 def _is_indexed(declared: ThreadVarDef) -> bool:

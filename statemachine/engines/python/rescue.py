@@ -7,16 +7,16 @@ child workflows, so a rescue starts at the top of that chain and resumes everyth
 A thread that holds its failure (`control/failure_holds.py`) has not ended, and nothing above it has seen the failure.
 """
 
-from functools import partial
+from collections.abc import Iterator
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.node_run_pb2 import FailureHold, Repair
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import version
-from konik.statemachine.engines.python import pruning, threads, transitions, wakeups
+from konik.statemachine.engines.python import continuations, pruning, threads, transitions, wakeups
 from konik.statemachine.engines.python.control import abort, deadline, failure_holds, handler_failures, interrupts
-from konik.statemachine.engines.python.steps import child_wf, group, task
+from konik.statemachine.engines.python.steps import child_wf, group
 from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.runs import node_type, repairs, wf_runs
@@ -90,7 +90,7 @@ def _rescue_held(run: Run, number: int, *, skip: bool) -> None:
         holds.decide(run, ResolveIncidentRequest.RESCUE)
     else:
         held, _ = next(holds.threads(run, number))
-        end_hold(node_type.current_node(run, run.thread(held)), FailureHold.SKIPPED if skip else FailureHold.RETRIED)
+        engine_of(run.plan).end_hold(run, held, FailureHold.SKIPPED if skip else FailureHold.RETRIED)
 
 
 def end_hold(at: At, outcome: FailureHold.Outcome) -> None:
@@ -109,7 +109,7 @@ def _obstacle_after_hold(at: At, *, skip: bool) -> str | None:
     if skip and at.plan.kind == "wait_for_child_wf":
         return None
     if at.plan.kind == "nop" and not is_from_handler:
-        return "the workflow's own code raised the failure, so there is no step to repeat or skip"
+        return "the workflow's own code raised the failure, so there is no step to skip"
     return _obstacle(at)
 
 
@@ -121,6 +121,48 @@ def continue_after_hold(at: At) -> bool:
         return False
     _revive(at, skip=skip)
     return True
+
+
+def resume(run: Run, continuing: list[ThreadRun]) -> None:
+    """Rescues a run whose own code has failed, after a migration has given those threads a continuation."""
+    for thread in continuing:
+        for each in _lineage(run, thread):
+            at = node_type.current_node(run, each)
+            each.rescuable = True
+            threads.save(run, each)
+            if at.node_run.start_multiple_threads.group.unrescuable:
+                at.node_run.start_multiple_threads.group.unrescuable = False
+                run.save_node_run(at.node_run)
+    for waiting in _failed_parents(run):
+        waiting.thread.rescuable = True
+    _rescue_chain(_origin(node_type.current_node(run, run.threads[0])), skip=False)
+
+
+def obstacle_in_parents(run: Run) -> str | None:
+    """Returns why the runs that have waited for a failed one could not continue with it."""
+    for waiting in _failed_parents(run):
+        if waiting.thread.number or waiting.thread.status != ERROR or abort.is_pending(waiting.thread):
+            return "it has failed a branch of its parent workflow; rewind the parent instead"
+        run = waiting.run
+    if wf_runs.awaiting_parent(run) is None or at_node(run.context, run.wf_run.parent_trigger.waiting_node_run):
+        return None
+    return "it has failed, and its parent workflow has already handled that"
+
+
+def _lineage(run: Run, thread: ThreadRun | None) -> Iterator[ThreadRun]:
+    while thread is not None:
+        yield thread
+        thread = run.parent(thread)
+
+
+def _failed_parents(run: Run) -> Iterator[At]:
+    """Yields the nodes of Python runs that have failed because of this run, innermost first."""
+    while (parent := wf_runs.awaiting_parent(run)) is not None and parent.plan.semantics is PYTHON:
+        waiting = at_node(run.context, run.wf_run.parent_trigger.waiting_node_run)
+        if waiting is None or waiting.thread.status not in FAILED:
+            return
+        yield waiting
+        run = parent
 
 
 def _rescue_chain(origin: At, *, skip: bool) -> None:
@@ -230,10 +272,8 @@ def _revive(at: At, *, skip: bool) -> None:
         _reopen(at, "keeps_result")
     elif node_run.start_multiple_threads.HasField("group") or node_run.HasField("wait_for_child_wf"):
         _wait_again(at)
-    elif node_run.task.HasField("task_run_id"):
-        transitions.arrive(run, thread, at.plan, partial(task.repeat, earlier=task.task_of(at).task_run))
-    else:
-        transitions.arrive(run, thread, at.plan)
+    elif not node_run.HasField("continuation"):
+        continuations.repeat(at)
     if thread.number == 0 and has_ended:
         handler_failures.make_next_pending(run)
         for each in _aborted_handlers(run):

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python import current_version, masks, pruning, wakeups
+from konik.statemachine.engines.python.retracing import workspace
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.storage import cells
 from konik.statemachine.runs import indexed_inputs, variables
@@ -61,13 +62,16 @@ def restart(at: At, prepared: Restart) -> None:
 
 
 def _remove_variables(run: Run) -> None:
-    """Also removes those that migrations have left, the first values of the inputs, and their index entries."""
+    """Also removes those that migrations have left, their index entries, and what retracing has kept of them."""
     context, own = run.context, keys.PART_VARIABLE + keys.number(0)
     declared, kept = run.prefix + own, run.prefix + keys.PART_KEPT_VALUE + own
     for key, _ in list(context.scan(declared, keys.after(declared))):
         context.remove(VARIABLES, key)
     for key, _ in list(context.scan(kept, keys.after(kept))):
         context.remove(KEPT_VALUES, key)
+    if run.wf_run.repairs_made:
+        workspace.write_part(run, keys.PART_KEPT_REPAIR, {})
+    workspace.discard(run)
     context.remove(RUN_INPUTS, run.prefix + keys.PART_INPUTS)
     context.flush()  # Otherwise the new objects would count as updates of these.
 

@@ -13,6 +13,7 @@ from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import (
     backlog,
+    continuations,
     external_events,
     holds,
     migration,
@@ -35,6 +36,7 @@ from konik.statemachine.engines.python.control import (
     termination,
 )
 from konik.statemachine.engines.python.evaluation import evaluator
+from konik.statemachine.engines.python.retracing import rewinds
 from konik.statemachine.engines.python.steps import STEPS, group
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.failures import NodeFailed
@@ -129,7 +131,10 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
         at.turn = turn
     while True:
         if at.node_run.failures:
-            if not rescue.continue_after_hold(at):
+            if thread.number == 0 and run.wf_run.HasField("rewind") and rewinds.takes_over(at):
+                if not run.wf_run.HasField("rewind"):
+                    return [0]
+            elif not rescue.continue_after_hold(at):
                 if _holds_failure(at):
                     return []
                 if not transitions.recover(at):
@@ -138,7 +143,10 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
             node_runs.complete(at)
             if at.plan.kind == "exit":
                 return _end(at) if at.work is None else _restart(at)
-            transitions.leave(at, output)
+            if at.plan.kind == "entrypoint" and at.node_run.HasField("continuation"):
+                continuations.follow(at)
+            else:
+                transitions.leave(at, output)
         elif not at.node_run.failures:
             member = group.start_member(at) if at.plan.kind == "start_multiple_threads" else None
             if member is None:

@@ -80,6 +80,7 @@ def end(run: Run, thread: ThreadRun, failure: Failure | None, *, rescuable: bool
         run.wf_run.rescuable = rescuable and thread.status == ERROR
         clear_interrupts(run, "the run ended before it handled the request", keeps=True)
         run.wf_run.ClearField("concurrent_handlers")
+        run.wf_run.ClearField("rewind")
         run.follow(None)
         run.end(thread.status)
         return

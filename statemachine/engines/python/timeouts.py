@@ -15,7 +15,7 @@ from konik.statemachine.runs.events import remote_waits
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import TERMINAL
-from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.timing import timers
 from konik.statemachine.values.value import is_null
 
@@ -35,8 +35,25 @@ def start(at: At) -> None:
         if node_run.HasField("deadline") and milliseconds(node_run.deadline) <= at.run.now_ms:
             raise NodeFailed(failures.deadline_reached())
     if (due_ms := node_runs.due_ms(node_run)) is not None:
-        timer = Timer(node_timeout=node_run.id, subject_created_ms=milliseconds(node_run.arrival_time))
-        timers.start(at.run.context, due_ms, node_runs.timer_owner(at), timer)
+        _start_timer(at, due_ms)
+
+
+def reset(at: At, deadline_ms: int | None, timeout_ms: int | None) -> None:
+    """Gives a waiting node other time limits. One that has passed cancels the node in the next log entry."""
+    if (due_ms := node_runs.due_ms(at.node_run)) is not None:
+        timers.stop(at.run.context, max(due_ms, 0), node_runs.timer_owner(at))
+    for field, time_ms in (("deadline", deadline_ms), ("timeout", timeout_ms)):
+        if time_ms is None:
+            at.node_run.ClearField(field)
+        else:
+            set_timestamp(getattr(at.node_run, field), time_ms)
+    if (due_ms := node_runs.due_ms(at.node_run)) is not None:
+        _start_timer(at, due_ms)
+
+
+def _start_timer(at: At, due_ms: int) -> None:
+    timer = Timer(node_timeout=at.node_run.id, subject_created_ms=milliseconds(at.node_run.arrival_time))
+    timers.start(at.run.context, due_ms, node_runs.timer_owner(at), timer)
 
 
 def cancel(at: At, failure: Failure) -> None:

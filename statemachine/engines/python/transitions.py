@@ -30,7 +30,8 @@ def leave(at: At, output: VariableValue | None) -> None:
             at.node_run.keeps_result = True
             fail(at, failure)
             return
-        clause = handler_failures.clause_for(at, is_cleanup=abort.is_cleanup(at))
+        clauses = at.run.plan.programs.clauses[at.thread.thread_spec_name]
+        clause = handler_failures.clause_for(clauses, at.plan, failure, is_cleanup=abort.is_cleanup(at))
     _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause)
 
 
@@ -40,11 +41,12 @@ def recover(at: At) -> bool:
     sink = _failure_sink(at.run, at.thread, at.plan, failure)
     if sink is None:
         return False
-    _catch(at, sink)
+    catch(at, sink)
     return True
 
 
-def _catch(at: At, sink: str) -> None:
+def catch(at: At, sink: str) -> None:
+    """Continues at the program `sink` with the NodeRun's failure."""
     failure, caught = at.node_run.failures[-1], Failure()
     caught.CopyFrom(failure)
     failure.was_properly_handled = True
@@ -133,7 +135,7 @@ def _continue_at(
         sink = _failure_sink(run, thread, node, failure)
         is_stored = programs.logs or failure_holds.is_wanted(run, thread, node, failure)
         if sink is None or is_stored or not backlog.has_fuel(run.context):
-            at = _enter(run, thread, node)
+            at = enter(run, thread, node)
             programs.move_logs_to(at.node_run)
             node_runs.fail(at, failure)
             return
@@ -141,9 +143,9 @@ def _continue_at(
         failures.shorten(failure)
         name, output, caught, clause = sink, None, failure, None
     assert clause is not None
-    at = _enter(run, thread, nodes[clause])
+    at = enter(run, thread, nodes[clause])
     fail(at, thread.pending_failure)
-    _catch(at, clause)
+    catch(at, clause)
 
 
 def _has_left(run: Run, thread: ThreadRun, clause: str, node: NodePlan) -> bool:
@@ -164,20 +166,21 @@ def _session(
             logger = node
         node = following
     if logger is not None:
-        at = _enter(run, thread, logger)
+        at = enter(run, thread, logger)
         programs.move_logs_to(at.node_run)
         node_runs.complete(at)
     return node, None
 
 
-def _enter(run: Run, thread: ThreadRun, node: NodePlan) -> At:
+def enter(run: Run, thread: ThreadRun, node: NodePlan) -> At:
+    """Moves the thread to a new NodeRun, and starts nothing."""
     run.context.fuel += limits.FUEL_PER_NODE
     thread.current_node_position += 1
     threads.save(run, thread)
     if run.plan.steps_kept:
         pruning.on_step(run, thread)
     node_run = new_node_run(run, thread, node)
-    if run.wf_run.greatest_threadrun_number:
+    if run.wf_run.greatest_threadrun_number or run.wf_run.repairs_made:
         kept.set_sequence(run, node_run)
     return At(run, thread, node_run, node)
 
@@ -194,7 +197,7 @@ def arrive(
 
     A wait that replaces one of an earlier version begins `waited_ms` ago. No evaluator may then be open.
     """
-    at = _enter(run, thread, node)
+    at = enter(run, thread, node)
     with evaluator(run, thread.number) as programs:
         if waited_ms:
             at.waited_ms = programs.host.waited_ms = waited_ms

@@ -20,7 +20,7 @@ from konik.statemachine.values.value import is_null
 
 
 def _arrive(at: At) -> None:
-    _schedule(at, _maturation_ms(at, at.run.now_ms - at.waited_ms))
+    schedule(at, _maturation_ms(at, at.run.now_ms - at.waited_ms))
 
 
 def _maturation_ms(at: At, now_ms: int) -> int:
@@ -56,7 +56,7 @@ def _iso_ms(text: str) -> int:
     return elapsed.days * 86_400_000 + elapsed.seconds * 1000 + elapsed.microseconds // 1000
 
 
-def _schedule(at: At, due_ms: int) -> None:
+def schedule(at: At, due_ms: int) -> None:
     set_timestamp(at.node_run.sleep.maturation_time, due_ms)
     at.run.save_node_run(at.node_run)
     node_type.start_timer(at, due_ms, "sleep")
@@ -69,7 +69,7 @@ def _proceed(at: At) -> bool:
     if not at.plan.node.sleep.HasField("raw_seconds"):
         due = _maturation_ms(at, at.run.now_ms)
         if due != milliseconds(sleep.maturation_time):
-            _schedule(at, due)
+            schedule(at, due)
     return False
 
 

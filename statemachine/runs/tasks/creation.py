@@ -33,6 +33,13 @@ def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope, *, may_be_
     schedule(run, task_run, may_be_held=may_be_held)
 
 
+def inputs(run: Run, node: TaskNode, scope: Scope) -> list[VariableValue]:
+    """Returns the inputs that `create` would give a TaskRun."""
+    task_run = TaskRun()
+    _fill_inputs(run, task_run, node, _task_def(run, node, scope), scope)
+    return [each.value for each in task_run.input_variables]
+
+
 def schedule(run: Run, task_run: TaskRun, *, may_be_held: bool = False) -> None:
     """Stores a TaskRun that has its inputs, and offers it to the workers. Raises Rejection if it is too large."""
     set_timestamp(task_run.scheduled_at, run.now_ms)

@@ -22,11 +22,25 @@ def abort_run(run: Run, reason: str, *, by_parent: bool = False) -> None:
     main = run.threads[0]
     if main.status in TERMINAL or _ignores_abort(run, main):
         return
+    if run.wf_run.HasField("rewind"):
+        _abort_after_rewind(run, reason, by_parent=by_parent)
+        return
     threads.clear_interrupts(run, "the run was aborted before it handled the event")
     abort_handlers(run, reason)
     abort_thread(run, main, reason, by_parent=by_parent)
     wakeups.wake(run, 0)
     wakeups.wake_all(run, wakeups.INTERRUPTED, removes=True)
+
+
+def _abort_after_rewind(run: Run, reason: str, *, by_parent: bool) -> None:
+    """The abort is raised where the rewind ends. Until then it only removes what could hold the rewind up."""
+    main, pending = run.threads[0], run.wf_run.rewind
+    pending.is_abort_by_parent = by_parent and (pending.is_abort_by_parent or not pending.HasField("abort_reason"))
+    pending.abort_reason = failures.cut(reason, limits.FAILURE_MESSAGE_BYTES_MAX)
+    run.save()
+    abort_children_again(node_type.current_node(run, main))
+    pause.resume(run, main)
+    wakeups.wake(run, 0)
 
 
 def abort_handlers(run: Run, reason: str) -> None:

@@ -39,6 +39,12 @@ def is_held(at: At) -> bool:
     return steps.is_held(at.node_run)
 
 
+def is_of_code(at: At) -> bool:
+    """Returns whether the thread's own code has raised the NodeRun's failure, in a program or in a step's arguments."""
+    is_raised_here = at.plan.kind == "nop" or at.node_run.failures[-1].failure_name == "VAR_ERROR"
+    return is_raised_here and _source(at) is None
+
+
 def is_caught(plan: Plan, thread_spec: str, node: str, failure: Failure) -> bool:
     """Returns whether an `except` clause of the node's own thread would catch the failure, perhaps after `finally`."""
     classes = frozenset(failure.classes)

@@ -7,9 +7,12 @@ set only when it is raised, so neither an abort nor a failure of thread 0 that i
 from typing import Final
 
 from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import version
 from konik.statemachine.engines.python import pruning, threads, wakeups
+from konik.statemachine.plan.clauses import Clauses
+from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
@@ -70,17 +73,16 @@ def origin_of(at: At) -> ThreadRun | None:
     return handler if handler.status in FAILED and handler.failure == at.node_run.failures[-1] else None
 
 
-def clause_for(at: At, *, is_cleanup: bool) -> str | None:
+def clause_for(clauses: Clauses, step: NodePlan, failure: Failure, *, is_cleanup: bool) -> str | None:
     """Returns the `except` clause that would have caught a handler's pending failure at a step that has succeeded.
 
     The step delivers its result, so that the code after it can register a compensation. The failure is then raised at
     the next step, or at the end of the `try` body if that comes first. A `try` inside clean-up does not get it.
     Neither does one that `undo` follows before the next step, because the clause would skip that registration.
     """
-    clauses = at.run.plan.programs.clauses[at.thread.thread_spec_name]
-    classes = frozenset(at.thread.pending_failure.classes)
-    undos = [] if at.plan.kind == "user_task" else list(filter(clauses.registers_undo, clauses.following(at.plan.name)))
-    for edge in clauses.around(at.plan.name):
+    classes = frozenset(failure.classes)
+    undos = [] if step.kind == "user_task" else list(filter(clauses.registers_undo, clauses.following(step.name)))
+    for edge in clauses.around(step.name):
         is_match = not edge.classes or not classes.isdisjoint(edge.classes)
         if is_match and (not is_cleanup or edge.sink_node_name in clauses.outside_cleanup):
             if all(clauses.guards(edge.sink_node_name, each) for each in undos):

@@ -80,8 +80,8 @@ def start_handlers(run: Run) -> list[int]:
 
 
 def has_capacity(run: Run) -> bool:
-    """Returns whether a further handler may start."""
-    return len(handlers(run)) < limits.INTERRUPT_HANDLERS_MAX
+    """Returns whether a further handler may start. A rewind has already computed the heap, so none may then."""
+    return len(handlers(run)) < limits.INTERRUPT_HANDLERS_MAX and not run.wf_run.HasField("rewind")
 
 
 def is_restarting(run: Run) -> bool:

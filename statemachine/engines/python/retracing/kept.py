@@ -4,15 +4,21 @@ Programs are deterministic, and the steps hold most of what they have read. This
 thread that only calls tasks, and assigns none of its inputs, stores nothing more. No query returns a `KeptValue`.
 """
 
+from collections.abc import Sequence
 from typing import Final
 
 from konik.api.pb.internal_pb2 import KeptValue
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine import version
+from konik.statemachine import limits, version
+from konik.statemachine.plan.compiled import NodePlan, Plan
+from konik.statemachine.plan.dataflow import Preamble
+from konik.statemachine.rejection import Rejection
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES, child_result_part, first_input_part
 
 _COUNTER_BITS: Final = 24
@@ -43,6 +49,44 @@ def drop_child_result(run: Run, node_run: NodeRun) -> None:
 
 def set_sequence(run: Run, node_run: NodeRun) -> None:
     """Orders a new NodeRun by its place in the log, so that the threads need not write a shared counter."""
-    context = run.context
-    if version.RETRACEABLE_HISTORY.is_active(context.txn):
-        node_run.sequence = (context.index << _COUNTER_BITS) + context.next_number()
+    if version.RETRACEABLE_HISTORY.is_active(run.context.txn):
+        node_run.sequence = next_sequence(run)
+
+
+def next_sequence(run: Run) -> int:
+    return (run.context.index << _COUNTER_BITS) + run.context.next_number()
+
+
+def keep_repair(run: Run, repair: KeptRepair) -> None:
+    key = run.prefix + keys.PART_KEPT_REPAIR + keys.long(next_sequence(run))
+    run.context.txn.put(key, repair.SerializeToString(deterministic=True))
+
+
+def next_repair(run: Run, after: int) -> tuple[int, KeptRepair] | None:
+    """Returns the first repair whose sequence is greater, with that sequence."""
+    prefix = run.prefix + keys.PART_KEPT_REPAIR
+    found = (
+        run.context.txn.first(prefix + keys.long(after + 1), keys.after(prefix)) if run.wf_run.repairs_made else None
+    )
+    return None if found is None else (int.from_bytes(found[0][len(prefix) :], "big"), KeptRepair.FromString(found[1]))
+
+
+def assigned_since(run: Run, after: int, before: int = 2**64) -> list[str]:
+    """Returns the variables that operators have set between two sequences."""
+    names = set()
+    while (found := next_repair(run, after)) is not None and found[0] < before:
+        run.context.fuel += limits.FUEL_PER_VARIABLE
+        after = found[0]
+        names.add(found[1].name)
+    return sorted(names - {""})
+
+
+def preamble(plan: Plan, thread: ThreadRun, step: NodePlan, names: Sequence[str]) -> Preamble | None:
+    """Returns the statements that compute a step's arguments from these variables, if they can run again."""
+    if not names or thread.number:
+        return None
+    try:
+        found = plan.programs.dataflow.preamble(step.name)
+    except Rejection:
+        return None
+    return None if found is None else found.after_change(names)

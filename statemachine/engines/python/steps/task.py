@@ -38,6 +38,15 @@ def _arrive(at: At) -> None:
     at.node_run.task.task_run_id.CopyFrom(task_run.id)
 
 
+def repeat_or_replace(at: At, earlier: TaskRun) -> None:
+    """Like `repeat`, after an operator has set variables. If they change the inputs, it is a new call."""
+    inputs = creation.inputs(at.run, at.plan.node.task, Scope(at.run, at.thread))
+    if inputs == [each.value for each in earlier.input_variables]:
+        repeat(at, earlier)
+    else:
+        _arrive(at)
+
+
 def repeat(at: At, earlier: TaskRun) -> None:
     """Starts a rescued task again, as the same call: its TaskRun passes to the new NodeRun, and gets more attempts.
 

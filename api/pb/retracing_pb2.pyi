@@ -1,0 +1,153 @@
+from konik.api.pb import node_run_pb2 as _node_run_pb2
+from konik.api.pb import repairs_pb2 as _repairs_pb2
+from konik.api.pb import values_pb2 as _values_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class KeptRepair(_message.Message):
+    __slots__ = ("name", "value")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    value: _values_pb2.VariableValue
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
+
+class RetracingProgress(_message.Message):
+    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables")
+    class Place(_message.Message):
+        __slots__ = ("next", "standing")
+        NEXT_FIELD_NUMBER: _ClassVar[int]
+        STANDING_FIELD_NUMBER: _ClassVar[int]
+        next: int
+        standing: int
+        def __init__(self, next: _Optional[int] = ..., standing: _Optional[int] = ...) -> None: ...
+    class ThreadsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: int
+        value: RetracingProgress.Place
+        def __init__(self, key: _Optional[int] = ..., value: _Optional[_Union[RetracingProgress.Place, _Mapping]] = ...) -> None: ...
+    PURPOSE_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    THREADS_FIELD_NUMBER: _ClassVar[int]
+    LAST_THREAD_FIELD_NUMBER: _ClassVar[int]
+    LAST_REPAIR_FIELD_NUMBER: _ClassVar[int]
+    UNRAISED_FIELD_NUMBER: _ClassVar[int]
+    TRACES_FIELD_NUMBER: _ClassVar[int]
+    FINDINGS_FIELD_NUMBER: _ClassVar[int]
+    TARGET_FIELD_NUMBER: _ClassVar[int]
+    VARIABLES_FIELD_NUMBER: _ClassVar[int]
+    purpose: bytes
+    steps: int
+    threads: _containers.MessageMap[int, RetracingProgress.Place]
+    last_thread: int
+    last_repair: int
+    unraised: _containers.RepeatedScalarFieldContainer[int]
+    traces: _containers.RepeatedCompositeFieldContainer[Trace]
+    findings: _containers.RepeatedCompositeFieldContainer[_repairs_pb2.Finding]
+    target: int
+    variables: _repairs_pb2.StepVariables
+    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ...) -> None: ...
+
+class Trace(_message.Message):
+    __slots__ = ("cursors", "failures", "assigned")
+    class CursorsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: int
+        value: TraceCursor
+        def __init__(self, key: _Optional[int] = ..., value: _Optional[_Union[TraceCursor, _Mapping]] = ...) -> None: ...
+    class FailuresEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: int
+        value: _node_run_pb2.Failure
+        def __init__(self, key: _Optional[int] = ..., value: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ...) -> None: ...
+    class AssignedEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    CURSORS_FIELD_NUMBER: _ClassVar[int]
+    FAILURES_FIELD_NUMBER: _ClassVar[int]
+    ASSIGNED_FIELD_NUMBER: _ClassVar[int]
+    cursors: _containers.MessageMap[int, TraceCursor]
+    failures: _containers.MessageMap[int, _node_run_pb2.Failure]
+    assigned: _containers.ScalarMap[str, str]
+    def __init__(self, cursors: _Optional[_Mapping[int, TraceCursor]] = ..., failures: _Optional[_Mapping[int, _node_run_pb2.Failure]] = ..., assigned: _Optional[_Mapping[str, str]] = ...) -> None: ...
+
+class TraceCursor(_message.Message):
+    __slots__ = ("thread_spec", "node", "state", "position", "failure", "alarms", "cut", "has_crashed")
+    class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        AT_STEP: _ClassVar[TraceCursor.State]
+        BEFORE_STEP: _ClassVar[TraceCursor.State]
+        FAILED: _ClassVar[TraceCursor.State]
+    AT_STEP: TraceCursor.State
+    BEFORE_STEP: TraceCursor.State
+    FAILED: TraceCursor.State
+    class Alarm(_message.Message):
+        __slots__ = ("kind", "due_ms", "action", "call")
+        class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+            __slots__ = ()
+            DEADLINE: _ClassVar[TraceCursor.Alarm.Kind]
+            TIMEOUT: _ClassVar[TraceCursor.Alarm.Kind]
+            END_OF_SLEEP: _ClassVar[TraceCursor.Alarm.Kind]
+            REMINDER: _ClassVar[TraceCursor.Alarm.Kind]
+        DEADLINE: TraceCursor.Alarm.Kind
+        TIMEOUT: TraceCursor.Alarm.Kind
+        END_OF_SLEEP: TraceCursor.Alarm.Kind
+        REMINDER: TraceCursor.Alarm.Kind
+        KIND_FIELD_NUMBER: _ClassVar[int]
+        DUE_MS_FIELD_NUMBER: _ClassVar[int]
+        ACTION_FIELD_NUMBER: _ClassVar[int]
+        CALL_FIELD_NUMBER: _ClassVar[int]
+        kind: TraceCursor.Alarm.Kind
+        due_ms: int
+        action: int
+        call: bytes
+        def __init__(self, kind: _Optional[_Union[TraceCursor.Alarm.Kind, str]] = ..., due_ms: _Optional[int] = ..., action: _Optional[int] = ..., call: _Optional[bytes] = ...) -> None: ...
+    class Cut(_message.Message):
+        __slots__ = ("position", "through", "assignments")
+        class AssignmentsEntry(_message.Message):
+            __slots__ = ("key", "value")
+            KEY_FIELD_NUMBER: _ClassVar[int]
+            VALUE_FIELD_NUMBER: _ClassVar[int]
+            key: str
+            value: int
+            def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+        POSITION_FIELD_NUMBER: _ClassVar[int]
+        THROUGH_FIELD_NUMBER: _ClassVar[int]
+        ASSIGNMENTS_FIELD_NUMBER: _ClassVar[int]
+        position: int
+        through: int
+        assignments: _containers.ScalarMap[str, int]
+        def __init__(self, position: _Optional[int] = ..., through: _Optional[int] = ..., assignments: _Optional[_Mapping[str, int]] = ...) -> None: ...
+    THREAD_SPEC_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_FIELD_NUMBER: _ClassVar[int]
+    ALARMS_FIELD_NUMBER: _ClassVar[int]
+    CUT_FIELD_NUMBER: _ClassVar[int]
+    HAS_CRASHED_FIELD_NUMBER: _ClassVar[int]
+    thread_spec: str
+    node: str
+    state: TraceCursor.State
+    position: int
+    failure: _node_run_pb2.Failure
+    alarms: _containers.RepeatedCompositeFieldContainer[TraceCursor.Alarm]
+    cut: TraceCursor.Cut
+    has_crashed: bool
+    def __init__(self, thread_spec: _Optional[str] = ..., node: _Optional[str] = ..., state: _Optional[_Union[TraceCursor.State, str]] = ..., position: _Optional[int] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[TraceCursor.Alarm, _Mapping]]] = ..., cut: _Optional[_Union[TraceCursor.Cut, _Mapping]] = ..., has_crashed: bool = ...) -> None: ...

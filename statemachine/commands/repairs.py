@@ -1,0 +1,16 @@
+"""RepairWfRun: an operator migrates one WfRun, sets its variables, or rewinds it."""
+
+from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR
+from konik.statemachine import version
+from konik.statemachine.context import Context
+from konik.statemachine.registry import command
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.engine import engine_of
+
+
+@command("RepairWfRun", RepairWfRunRequest, (ACL_WORKFLOW, REPAIR), "wf_run_id", since=version.REPAIRS)
+def repair_wf_run(context: Context, request: RepairWfRunRequest) -> RepairResult:
+    """Does one slice of the repair. Raises NOT_FOUND, INVALID_ARGUMENT or FAILED_PRECONDITION."""
+    run = wf_runs.require(context, request.wf_run_id)
+    return engine_of(run.plan).repair(run, request.action)

@@ -1,0 +1,45 @@
+"""An operator sets variables of a run. Nothing else changes, but a condition that they make true ends its wait."""
+
+from collections.abc import Mapping
+
+from konik.api.pb.enums_pb2 import COMPLETED
+from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits
+from konik.statemachine.engines.python.evaluation import evaluator
+from konik.statemachine.engines.python.retracing import kept
+from konik.statemachine.programs.session import ProgramFailed
+from konik.statemachine.rejection import failed_precondition, invalid
+from konik.statemachine.runs import repairs
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.values.errors import shortened
+
+
+def assign(run: Run, values: Mapping[str, VariableValue]) -> None:
+    """Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
+    declared, names = run.plan.entrypoint.variables, sorted(values)
+    if run.wf_run.status == COMPLETED:
+        raise failed_precondition("the run has completed, so nothing would read the variable")
+    if run.wf_run.HasField("rewind"):
+        raise failed_precondition("the run is being rewound; set the variable when it has reached its step")
+    if not names:
+        raise invalid("no variable is given")
+    for name in names:
+        if name not in declared:
+            raise invalid(
+                f"the workflow has no variable {shortened(name)}; it has {', '.join(sorted(declared)) or 'none'}"
+            )
+        if values[name].ByteSize() > limits.VALUE_BYTES_MAX:
+            raise invalid(f"the value for {name} exceeds the size limit of {limits.VALUE_BYTES_MAX:,} bytes")
+    repairs.record(run, run.node_run(run.threads[0]), Repair(kind=Repair.ASSIGNMENT, variables=names))
+    with evaluator(run, 0) as programs:
+        for name in names:
+            try:
+                programs.assign(name, values[name], is_strict=True)
+            except ProgramFailed as error:
+                variable = run.context.load(VARIABLES, run.prefix + variable_part(0, name))
+                reason = "" if variable is None or variable.masked else f": {error.failure.text}"
+                raise invalid(f"the value for {name} does not fit its type{reason}") from None
+            kept.keep_repair(run, KeptRepair(name=name, value=values[name]))
