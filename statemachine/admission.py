@@ -105,6 +105,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchUserTaskRunRequest.bookmark SearchVariableRequest.bookmark SearchWfMetricWindowRequest.bookmark
         SearchWfRunRequest.bookmark SearchWfSpecRequest.bookmark SearchWorkflowEventDefRequest.bookmark
         SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
+        PreviewMigrationRequest.bookmark
     """,
     # First the data, and then the references.
     STORED_BYTES_MAX: """

@@ -76,6 +76,24 @@ STEPS_RETRACED_MAX = 128
 MIGRATED_PER_BATCH = 10
 """WfRuns whose migration MigrateWfSpec starts in one entry."""
 
+MIGRATION_FUEL_PER_MS = 1_500
+MIGRATION_PAUSE_MS_MIN = 5
+"""The pace of MigrateWfRuns. A replica computes about 5,000 fuel in a millisecond, so the job takes a quarter of it."""
+
+MIGRATION_PASSED_PER_BATCH = 100
+FUEL_PER_PASSED_WF_RUN = 150
+"""WfRuns that need no migration, which MigrateWfRuns reads in one entry, and what each counts for its pace."""
+
+MIGRATION_SLICES_MAX = 2_000
+"""The slices that MigrateWfRuns gives to one WfRun. One that keeps taking steps must not hold up the job for ever."""
+
+MIGRATION_LINES_MAX = 30
+MIGRATION_REPORT_BYTES_MAX = 32_000
+"""Beyond either, the report of a migration counts WfRuns with new findings only by their kind of verdict."""
+
+MIGRATION_SAMPLES_MAX = 3
+"""WfRuns that a line of that report names."""
+
 INDEXED_PER_BATCH = 500
 """Keys that an index backfill reads in one entry."""
 

@@ -94,6 +94,7 @@ _ADDED_IN_3: Final = {
     "Restart": "inputs",
     "Restart.InputsEntry": "key value",
     "RunChildWfNode": "prefers_current",
+    "MigrateWfRunsRequest": "migrate",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

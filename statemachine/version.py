@@ -136,6 +136,8 @@ FAILURE_HOLDS: Final = Change(3)
 """A `@workflow` can hold an error that nothing will catch, until an operator decides or its time is over."""
 REPAIR_PERMISSION: Final = Change(3)
 """An ACL can grant the action REPAIR."""
+BULK_MIGRATIONS: Final = Change(3)
+"""A bulk job migrates the WfRuns of a WfSpec by retracing."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

@@ -16,12 +16,14 @@ class MigrateWfRunsRequest(_message.Message):
     def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ...) -> None: ...
 
 class BulkMigration(_message.Message):
-    __slots__ = ("migrate", "report")
+    __slots__ = ("migrate", "report", "latest")
     MIGRATE_FIELD_NUMBER: _ClassVar[int]
     REPORT_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FIELD_NUMBER: _ClassVar[int]
     migrate: _repairs_pb2.RepairAction.Migrate
     report: MigrationReport
-    def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., report: _Optional[_Union[MigrationReport, _Mapping]] = ...) -> None: ...
+    latest: _ids_pb2.WfSpecId
+    def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., report: _Optional[_Union[MigrationReport, _Mapping]] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
 
 class MigrationReport(_message.Message):
     __slots__ = ("lines",)

@@ -3,6 +3,7 @@ import datetime
 from google.protobuf import empty_pb2 as _empty_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import bulk_job_pb2 as _bulk_job_pb2
+from konik.api.pb import bulk_migration_pb2 as _bulk_migration_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
@@ -378,14 +379,18 @@ class ScheduledRunReport(_message.Message):
     def __init__(self, schedule_id: _Optional[_Union[_ids_pb2.ScheduledWfRunId, _Mapping]] = ..., run: _Optional[str] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., error_message: _Optional[str] = ...) -> None: ...
 
 class BulkWork(_message.Message):
-    __slots__ = ("id", "begin", "partition")
+    __slots__ = ("id", "begin", "partition", "until_ms", "slices")
     ID_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    SLICES_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.BulkJobId
     begin: bytes
     partition: int
-    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., begin: _Optional[bytes] = ..., partition: _Optional[int] = ...) -> None: ...
+    until_ms: int
+    slices: int
+    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., begin: _Optional[bytes] = ..., partition: _Optional[int] = ..., until_ms: _Optional[int] = ..., slices: _Optional[int] = ...) -> None: ...
 
 class BulkBatch(_message.Message):
     __slots__ = ("job", "work")
@@ -396,16 +401,30 @@ class BulkBatch(_message.Message):
     def __init__(self, job: _Optional[_Union[_bulk_job_pb2.BulkJob, _Mapping]] = ..., work: _Optional[_Union[BulkWork, _Mapping]] = ...) -> None: ...
 
 class BulkBatchResult(_message.Message):
-    __slots__ = ("work", "reached", "next", "last_start")
+    __slots__ = ("work", "reached", "next", "last_start", "judged", "fuel")
     WORK_FIELD_NUMBER: _ClassVar[int]
     REACHED_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     LAST_START_FIELD_NUMBER: _ClassVar[int]
+    JUDGED_FIELD_NUMBER: _ClassVar[int]
+    FUEL_FIELD_NUMBER: _ClassVar[int]
     work: BulkWork
     reached: int
     next: bytes
     last_start: _timestamp_pb2.Timestamp
-    def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    judged: _bulk_migration_pb2.MigrationReport
+    fuel: int
+    def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., judged: _Optional[_Union[_bulk_migration_pb2.MigrationReport, _Mapping]] = ..., fuel: _Optional[int] = ...) -> None: ...
+
+class MigrationSlice(_message.Message):
+    __slots__ = ("wf_run_id", "migration", "result")
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    MIGRATION_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    migration: _bulk_migration_pb2.BulkMigration
+    result: BulkBatchResult
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., result: _Optional[_Union[BulkBatchResult, _Mapping]] = ...) -> None: ...
 
 class IncidentMembership(_message.Message):
     __slots__ = ("incident", "entry", "rescuable", "causes")

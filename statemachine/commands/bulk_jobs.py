@@ -1,4 +1,4 @@
-"""Bulk jobs, which delete, rescue or abort WfRuns in background batches so that other requests are not delayed.
+"""Bulk jobs, which delete, rescue, abort or migrate WfRuns in background batches, between other requests.
 
 A tenant's jobs run one at a time, oldest first. Tenants take turns.
 
@@ -31,7 +31,7 @@ from konik.statemachine.partitions import outbox
 from konik.statemachine.queries.shared.pagination import created
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.runs import deletion
+from konik.statemachine.runs import bulk_migration, deletion, migration_reports
 from konik.statemachine.runs.incidents import resolution
 from konik.statemachine.security.subject import wf_spec_of_job
 from konik.statemachine.storage import keys
@@ -100,23 +100,31 @@ def _oldest_running(context: Context) -> BulkJobId | None:
     return None if found is None else BulkJobId.FromString(found[1])
 
 
-def _schedule_batch(context: Context, work: BulkWork) -> None:
-    timers.schedule_batch(context, keys.BULK_JOB + keys.text(context.tenant), Timer(bulk_work=work))
+def _schedule_batch(context: Context, work: BulkWork, pause_ms: int = limits.BACKGROUND_PAUSE_MS) -> None:
+    timers.schedule_batch(context, keys.BULK_JOB + keys.text(context.tenant), Timer(bulk_work=work), pause_ms)
 
 
 @timers.on("bulk_work")
 def _on_batch_due(context: Context, work: BulkWork, created_ms: int) -> None:
     """Runs the next batch of the tenant's oldest job, or asks the batch's partition to run it."""
     job = _running_job(context, work.id)
-    if work.partition == routing.own_number(context.txn):
-        _on_batch_done(context, _run_batch(context, job, work))
+    if work.partition != routing.own_number(context.txn):
+        batch = BulkBatch(job=job, work=work)
+        if job.HasField("bulk_migration"):
+            batch.job.bulk_migration.ClearField("report")
+        outbox.send_to(context, work.partition, _on_batch_requested, batch)
+    elif job.HasField("bulk_migration"):
+        bulk_migration.run_batch(context, job, work)
     else:
-        outbox.send_to(context, work.partition, _on_batch_requested, BulkBatch(job=job, work=work))
+        _on_batch_done(context, _run_batch(context, job, work))
 
 
 @messages.on("RunBatchOfBulkJob", BulkBatch)
 def _on_batch_requested(context: Context, batch: BulkBatch) -> None:
-    context.send(_BATCH_DONE, _run_batch(context, batch.job, batch.work))
+    if batch.job.HasField("bulk_migration"):
+        bulk_migration.run_batch(context, batch.job, batch.work)
+    else:
+        context.send(bulk_migration.BATCH_DONE, _run_batch(context, batch.job, batch.work))
 
 
 def _run_batch(context: Context, job: BulkJob, work: BulkWork) -> BulkBatchResult:
@@ -138,8 +146,12 @@ def _on_batch_done(context: Context, result: BulkBatchResult) -> None:
         share.last_seen_key.CopyFrom(result.last_start)
     if job.HasField("incident_resolution"):
         job.incident_resolution.reached += result.reached
+    for line in result.judged.lines:
+        migration_reports.count(job.bulk_migration.report, line.samples[0], line.verdict)
     if result.HasField("next"):
-        _schedule_batch(context, BulkWork(id=job.id, partition=work.partition, begin=result.next))
+        work.begin = result.next
+        pause_ms = bulk_migration.pause_ms(result) if job.HasField("bulk_migration") else limits.BACKGROUND_PAUSE_MS
+        _schedule_batch(context, work, pause_ms)
     elif resolution.awaits_outcomes(job):
         _schedule_batch(context, work)
     elif work.partition + 1 < job.total_subprocesses:
@@ -151,7 +163,7 @@ def _on_batch_done(context: Context, result: BulkBatchResult) -> None:
             _schedule_batch(context, BulkWork(id=following))
 
 
-_BATCH_DONE: Final = messages.MessageKind("RecordBatchOfBulkJob", BulkBatchResult, _on_batch_done)
+bulk_migration.BATCH_DONE.on_receipt()(_on_batch_done)
 
 
 def _running_job(context: Context, id: BulkJobId) -> BulkJob:

@@ -31,7 +31,11 @@ def name_of(state: Readable, tenant: str, method: Method, request: Message) -> s
 
 
 def wf_spec_of_job(job: BulkJob) -> str:
-    return job.bulk_delete_wf_run.wf_spec_name or job.incident_resolution.request.wf_spec_name
+    return (
+        job.bulk_delete_wf_run.wf_spec_name
+        or job.incident_resolution.request.wf_spec_name
+        or job.bulk_migration.migrate.wf_spec_id.name
+    )
 
 
 _STORED: Final[dict[type, tuple[Callable[[str, Any], bytes], Table[Any], Callable[[Any], Any]]]] = {

@@ -138,9 +138,9 @@ _LAST_DUE_KEY: Final = keys.META + b"turn"
 """The due time of the last batch that has been scheduled."""
 
 
-def schedule_batch(context: Context, owner: bytes, timer: Timer) -> None:
+def schedule_batch(context: Context, owner: bytes, timer: Timer, pause_ms: int = BACKGROUND_PAUSE_MS) -> None:
     """Starts the timer for a job's next batch, after all batches already scheduled. See `timers.key` for `owner`."""
     last_ms = int.from_bytes(context.txn.get(_LAST_DUE_KEY) or b"", "big")
-    due_ms = max(last_ms, meta.now_ms(context.txn)) + BACKGROUND_PAUSE_MS
+    due_ms = max(last_ms, meta.now_ms(context.txn)) + pause_ms
     context.txn.put(_LAST_DUE_KEY, keys.long(due_ms))
     start(context, due_ms, owner, timer)

@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 
 from google.protobuf.message import Message
 
+from konik.api.pb.bulk_migration_pb2 import PreviewMigrationRequest
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ScheduledWfRunId, WfRunId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
@@ -98,6 +99,10 @@ def _search_wf_run(tenant: str, request: SearchWfRunRequest) -> Route:
     return ALL
 
 
+def _preview_migration(tenant: str, request: PreviewMigrationRequest) -> Route:
+    return Route(Reach.SLOT, slots.of_wf_run(tenant, request.wf_run_id)) if request.HasField("wf_run_id") else ALL
+
+
 def _bulk_jobs(tenant: str, request: Message) -> Route:
     return Route(Reach.SLOT, slots.of_bulk_jobs(tenant))
 
@@ -106,6 +111,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     # WfRuns and their parts.
     _run_wf: "RunWf",
     _search_wf_run: "SearchWfRun ListRuns",
+    _preview_migration: "PreviewMigration",
     _by(slots.of_wf_run): "GetWfRun AwaitWfRun",
     _by(slots.of_wf_run, "id"): "DeleteWfRun",
     _by(slots.of_wf_run, "wfRun_id"): "ApplyWorkflowMigrationPlan",
@@ -130,7 +136,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _schedule_wf: "ScheduleWf",
     _by(slots.of_schedule): "GetScheduledWfRun PauseSchedule ResumeSchedule TriggerSchedule CancelBackfill",
     _by(slots.of_schedule, "id"): "BackfillSchedule RefreshTimeZone DeleteScheduledWfRun",
-    _bulk_jobs: "CreateBulkJob ResolveIncident GetBulkJob SearchBulkJob DeleteBulkJob",
+    _bulk_jobs: "CreateBulkJob ResolveIncident MigrateWfRuns GetBulkJob SearchBulkJob DeleteBulkJob",
     # Changes and searches of definitions, and what only partition 0 records: workers, and the use of quotas.
     _always(DEFINITIONS): """
         PutWfSpec DeleteWfSpec SearchWfSpec MigrateWfSpec

@@ -228,6 +228,7 @@ def world():
             {"old_wf_spec": {"name": "waiting"}, "migration": {"new_revision": 1, "thread_spec_migrations": steps}},
         ),
         ("CreateBulkJob", {"bulk_delete_wf_run": {"wf_spec_name": "wf", **period}}),
+        ("MigrateWfRuns", {"migrate": {"wf_spec_id": {"name": "python"}}}),
         ("DeleteBulkJob", {"id": {"id": "job"}}),
         ("PutPrincipal", {"id": "new", "per_tenant_acls": {"acme": ACLS}}),
         ("DeletePrincipal", {"id": {"id": "ada"}}),

@@ -39,6 +39,7 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
         "CountNodeRun": summaries.COUNT,
         "CountTaskRun": summaries.COUNT,
         "CountSteps": summaries.STEPS,
+        "PreviewMigration": summaries.MIGRATION,
         "GetTaskTimes": summaries.TASK_TIMES,
         "ListTaskQueues": paged(TaskQueueList, summaries.join_task_queues),
         "ListIncidents": paged(IncidentList, summaries.join_incidents),

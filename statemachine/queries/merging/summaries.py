@@ -1,15 +1,16 @@
-"""Merges the answers that summarise many objects: counts, steps, task queues, task times and incidents."""
+"""Merges the answers that summarise many objects: counts, steps, verdicts, task queues, task times and incidents."""
 
 from collections.abc import Sequence
 from itertools import islice
 
+from konik.api.pb.bulk_migration_pb2 import MigrationPreview, MigrationReport, PreviewMigrationRequest
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.incidents_pb2 import CountStepsRequest, Incident, StepCountList
 from konik.api.pb.overview_pb2 import TaskQueue, TaskTimes
 from konik.api.pb.queries_pb2 import Count, ScheduledWfRunIdList, SearchScheduledWfRunRequest
 from konik.api.pb.shares_pb2 import TaskTime
 from konik.statemachine.limits import PAGE_RESULTS_MAX, TASK_RUNS_TIMED_MAX
-from konik.statemachine.queries import overview, schedules, steps
+from konik.statemachine.queries import migration_previews, overview, schedules, steps
 from konik.statemachine.queries.merging import pages
 from konik.statemachine.queries.merging.merge import Merge, Shares
 from konik.statemachine.queries.shared.pagination import ShareReader
@@ -36,6 +37,24 @@ def _combine_steps(shares: Shares) -> StepCountList:
 
 
 STEPS = Merge(_combine_steps, _collect_steps)
+
+
+def _collect_verdicts(reader: ShareReader, request: PreviewMigrationRequest) -> None:
+    """Adds one row for each WfRun, like `_collect_steps`."""
+    judged, bookmark = migration_previews.judge_each(reader, request)
+    reader.share.limit = PAGE_RESULTS_MAX
+    for key, line in judged:
+        reader.add(key, line.SerializeToString())
+    if bookmark is not None:
+        reader.share.bookmark = bookmark
+
+
+def _combine_verdicts(shares: Shares) -> MigrationPreview:
+    rows, bookmark = pages.next_rows(shares._replace(last_first=True))
+    return migration_previews.added_up(map(MigrationReport.Line.FromString, rows), bookmark)
+
+
+MIGRATION = Merge(_combine_verdicts, _collect_verdicts)
 
 
 def _collect_task_times(reader: ShareReader, request: TaskDefId) -> None:

@@ -78,7 +78,8 @@ async def test_several_partitions_answer_like_one(
             assert content(method, short) == content(method, expected), (method, request, last_first)
             if not isinstance(expected, Result) and expected[0].ByteSize():
                 with_results.add(method)
-    assert with_results == set(MERGES), "the workload must give every merged query something to find"
+    tested = set(MERGES) - {"PreviewMigration"}  # It needs workflow functions, which test_bulk_migrations.py has.
+    assert with_results == tested, "the workload must give every merged query something to find"
 
 
 def is_filtered(request: Any) -> bool:

@@ -15,7 +15,7 @@ READERS = {
     "SearchWfRun SearchNodeRun SearchVariable SearchWfSpec SearchTaskDef RegisterTaskWorker "
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "
     "CountNodeRun GetBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
-    "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules",
+    "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration",
     "ACL_TASK": "GetTaskDef ListTaskRuns SearchTaskRun GetCheckpoint PollTask CountTaskRun GetTaskTimes",
     "ACL_TASK_WORKER_GROUP": "GetTaskWorkerGroup ListTaskQueues",
     "ACL_EXTERNAL_EVENT": "GetExternalEventDef GetExternalEvent GetCorrelatedEvent ListExternalEvents "

@@ -295,6 +295,7 @@ OF_THE_CLUSTER = ("SearchTenant",)
 REFUSED_EARLIER = {
     "ListThreadRuns": Code.NOT_FOUND,
     "CountSteps": Code.NOT_FOUND,
+    "PreviewMigration": Code.NOT_FOUND,
     "ListTaskQueues": Code.PERMISSION_DENIED,
 }
 """These first look up a WfRun, a WfSpec or a second permission, which the other tenants do not have."""

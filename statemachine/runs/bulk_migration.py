@@ -1,0 +1,104 @@
+"""The batches of a bulk job that migrates the WfRuns of a WfSpec by retracing.
+
+A batch is one slice of one WfRun, because every other caller of the partition waits for it. The pause after it is in
+proportion to its fuel. The job stores only its position and a bounded report, whatever the number of WfRuns.
+"""
+
+from typing import Final
+
+from konik.api.pb.bulk_job_pb2 import BulkJob
+from konik.api.pb.bulk_migration_pb2 import BulkMigration
+from konik.api.pb.ids_pb2 import BulkJobId, WfSpecId
+from konik.api.pb.internal_pb2 import BulkBatchResult, BulkWork, MigrationSlice
+from konik.api.pb.repairs_pb2 import RepairAction, Verdict
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.statemachine import limits, messages
+from konik.statemachine.context import Context
+from konik.statemachine.runs import migration_reports, wf_runs
+from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.storage import keys
+
+BATCH_DONE: Final = messages.MessageKind("RecordBatchOfBulkJob", BulkBatchResult)
+"""Every batch of every bulk job ends with exactly one. `commands/bulk_jobs.py` has its handler."""
+
+
+def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
+    """Sends a message to this partition's next WfRun, which answers the job.
+
+    WfRuns that start after the job has reached the partition are left alone, so that the job ends.
+    """
+    result, migration = BulkBatchResult(work=work), job.bulk_migration
+    result.work.until_ms = work.until_ms or context.now_ms
+    found = migration_reports.wf_runs(context, migration.migrate, work.begin, keys.long(result.work.until_ms + 1))
+    for passed, (position, wf_run) in enumerate(found):
+        result.next, result.fuel = position, passed * limits.FUEL_PER_PASSED_WF_RUN
+        result.last_start.CopyFrom(wf_run.start_time)
+        if _is_due(context, job.id, migration, wf_run):
+            if position != work.begin:
+                result.work.slices = 0
+            operation = BulkMigration(migrate=migration.migrate, latest=migration.latest)
+            context.send(_on_slice, MigrationSlice(wf_run_id=wf_run.id, migration=operation, result=result))
+            return
+        if passed == limits.MIGRATION_PASSED_PER_BATCH:
+            break
+    else:
+        result.ClearField("next")
+    result.work.slices = 0
+    context.send(BATCH_DONE, result)
+
+
+def _is_due(context: Context, job: BulkJobId, migration: BulkMigration, wf_run: WfRun) -> bool:
+    """A WfRun of a version that was deployed after the job's start must not be moved back."""
+    return (
+        migration_reports.is_subject(wf_run, migration.migrate)
+        and _number(wf_run.wf_spec_id) <= _number(migration.latest)
+        and context.txn.get(keys.wf_run(context.tenant, wf_run.id) + keys.PART_JUDGED_BY) != job.id.encode()
+    )
+
+
+def _number(id: WfSpecId) -> tuple[int, int]:
+    return id.major_version, id.revision
+
+
+def _on_refused(context: Context, request: MigrationSlice, reason: str) -> None:
+    _conclude(context, request, migration_reports.staying(reason))
+
+
+@messages.on("MigrateWfRunOfBulkJob", MigrationSlice, otherwise=_on_refused)
+def _on_slice(context: Context, request: MigrationSlice) -> None:
+    run, work = wf_runs.find(context, request.wf_run_id), request.result.work
+    if run is None or not _is_due(context, work.id, request.migration, run.wf_run):
+        _conclude(context, request, None)
+    elif work.slices == limits.MIGRATION_SLICES_MAX:
+        _conclude(context, request, migration_reports.staying("it has too many steps for a job; migrate it alone"))
+    elif (done := engine_of(run.plan).repair(run, RepairAction(migrate=request.migration.migrate))).is_done:
+        _conclude(context, request, done.verdict)
+    else:
+        result = _result(context, request)
+        result.work.slices += 1
+        context.send(BATCH_DONE, result)
+
+
+def _conclude(context: Context, request: MigrationSlice, verdict: Verdict | None) -> None:
+    """Lets the job continue after the WfRun. Without a verdict, the WfRun is not counted."""
+    result = _result(context, request)
+    result.next += b"\0"
+    result.work.slices = 0
+    if verdict is not None:
+        migration_reports.count(result.judged, request.wf_run_id, verdict)
+        # A split can give the WfRun to a partition that the job has yet to visit. It must not be counted again there.
+        if not verdict.moves and (run := wf_runs.find(context, request.wf_run_id)) is not None:
+            context.txn.put(run.prefix + keys.PART_JUDGED_BY, result.work.id.id.encode())
+    context.send(BATCH_DONE, result)
+
+
+def _result(context: Context, request: MigrationSlice) -> BulkBatchResult:
+    result = BulkBatchResult()
+    result.CopyFrom(request.result)
+    result.fuel += context.fuel
+    return result
+
+
+def pause_ms(result: BulkBatchResult) -> int:
+    """Returns the time from a batch to the next one."""
+    return limits.MIGRATION_PAUSE_MS_MIN + result.fuel // limits.MIGRATION_FUEL_PER_MS
