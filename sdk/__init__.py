@@ -11,6 +11,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from konik.sdk.client.long_polls import Published
+from konik.sdk.client.migration_reports import Finding, MigrationGroup, MigrationReport
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import SCHEDULED_TIME, Firing, Repeated, Schedule, ScheduleStatus
 from konik.sdk.client.starts import WithOptions
@@ -108,6 +109,7 @@ __all__ = [
     "FailedCompensation",
     "FailedPrecondition",
     "Failure",
+    "Finding",
     "Firing",
     "HandlerFailed",
     "Incident",
@@ -116,6 +118,8 @@ __all__ = [
     "KonikError",
     "LHErrorType",
     "LHStatus",
+    "MigrationGroup",
+    "MigrationReport",
     "NotFound",
     "OutcomeUnknown",
     "PermissionDenied",

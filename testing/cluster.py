@@ -3,7 +3,7 @@
 import copy
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
-from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
+from typing import Any, Literal, ParamSpec, TypeVar, Unpack, cast, overload
 from uuid import UUID
 
 from konik import sdk
@@ -28,10 +28,13 @@ from konik.sdk import (
     Workflow,
     WorkflowFunction,
 )
+from konik.sdk.client import migrations
+from konik.sdk.client.deployment import plans
 from konik.sdk.client.deployment.registration import register_served, register_workflows
 from konik.sdk.client.deployment.specs import nodes_of, task_calls
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.long_polls import put_request, reply_of
+from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
 from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule
 from konik.sdk.client.searches import RunFilters
@@ -121,17 +124,74 @@ class Cluster:
         """Returns the WfSpec to register in place of this one."""
         return request if self._retries else _without_retries(request)
 
-    def deploy(self, *workflows: WorkflowFunction[..., Any], force: bool = False) -> None:
+    @overload
+    def deploy(
+        self, *workflows: WorkflowFunction[..., Any], force: bool = False, migrate: Literal[False] = False
+    ) -> None: ...
+    @overload
+    def deploy(
+        self,
+        *workflows: WorkflowFunction[..., Any],
+        force: bool = False,
+        migrate: Literal[True],
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+        on_progress: migrations.OnProgress | None = None,
+    ) -> MigrationReport: ...
+    def deploy(
+        self,
+        *workflows: WorkflowFunction[..., Any],
+        force: bool = False,
+        migrate: bool = False,
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+        on_progress: migrations.OnProgress | None = None,
+    ) -> MigrationReport | None:
         """Makes new code the current version while runs are in flight, like `Client.deploy`. Raises DeployError.
 
-        Live runs keep their versions, and their calls go to the new task functions, as after a restart of all workers.
-        A task that is defined again also loses the function that `replace` has set.
+        Live runs keep their versions, unless `migrate`. Their calls go to the new task functions, as after a restart of
+        all workers. A task that is defined again also loses the function that `replace` has set.
         """
+
+        def restart_workers() -> None:
+            for task in (task for each in workflows for task in each.tasks):
+                self._worker.serve(task)
+            self._work()
+
         run_blocking(register_served(self._client, list(self._worker.tasks.values())))
+        if migrate:
+            return self._do(
+                plans.deploy_and_migrate(
+                    self._client,
+                    workflows,
+                    accept,
+                    force=force,
+                    dry_run=dry_run,
+                    on_progress=on_progress,
+                    on_deployed=restart_workers,
+                )
+            )
+        plans.require_migrate(accept, dry_run)
         run_blocking(self._client.deploy(*workflows, force=force))
-        for task in (task for each in workflows for task in each.tasks):
-            self._worker.serve(task)
-        self._work()
+        restart_workers()
+        return None
+
+    def migrate(
+        self,
+        workflow: WorkflowFunction[..., Any] | str,
+        *,
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+        failed: bool = False,
+        on_progress: migrations.OnProgress | None = None,
+    ) -> MigrationReport:
+        """Moves the live runs of a workflow to its current version, like `Client.migrate`.
+
+        The clock advances as it would during the bulk job on a cluster.
+        """
+        return self._do(
+            self._client.migrate(workflow, accept=accept, dry_run=dry_run, failed=failed, on_progress=on_progress)
+        )
 
     def rollback(
         self, workflow: WorkflowFunction[..., Any] | str, to: str | None = None, *, force: bool = False

@@ -1,7 +1,7 @@
 """The handles through which a test inspects runs and schedules. They read properties instead of waiting."""
 
 import logging
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from datetime import datetime
 from types import MappingProxyType
 from typing import Any, Generic, TypeVar
@@ -25,6 +25,8 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import RunFailed, ScheduleStatus, WorkflowEvent, from_value
 from konik.sdk.client.inspection import log_lines
 from konik.sdk.client.long_polls import Published
+from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import TypedWorkflow
 from konik.sdk.client.searches import every_page
 from konik.sdk.names import step_label
@@ -37,6 +39,21 @@ T = TypeVar("T")
 
 PAGE = 1_000
 EMPTY: Mapping[str, str] = MappingProxyType({})
+
+
+class Variables(dict[str, Any]):
+    """The current variables of a run. Calling it reads them like a client: `run.variables(at=charge)`."""
+
+    def __init__(self, run: sdk.Run[Any]) -> None:
+        super().__init__(finish(run.variables()))
+        self._run = run
+
+    def __call__(self, *, at: "Step | None" = None) -> dict[str, Any]:
+        return finish(self._run.variables(at=at))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy is a plain dict, because the run cannot be copied."""
+        return dict, (dict(self),)
 
 
 class Run(Generic[R]):
@@ -112,9 +129,29 @@ class Run(Generic[R]):
         )
 
     @property
-    def variables(self) -> dict[str, Any]:
-        """The current inputs and variables of the workflow's body by name, as their Python types."""
-        return finish(self._run.variables())
+    def variables(self) -> Variables:
+        """A dict of the current inputs and variables of the workflow's body by name, as their Python types.
+
+        `run.variables(at=step)` returns those with which a step began, as the client's handle does.
+        """
+        return Variables(self._run)
+
+    def set(self, /, **values: object) -> None:
+        """Assigns variables of the workflow's body like the client's handle, and advances the run."""
+        self._do(self._run.set(**values))
+
+    def rewind(self, to: Step, *, compensate: bool = False) -> None:
+        """Continues the run from an earlier step like the client's handle, and advances it."""
+        self._do(self._run.rewind(to, compensate=compensate))
+
+    def migrate(self, *, accept: Iterable[str] = (), dry_run: bool = False) -> MigrationReport:
+        """Moves the run to the current version of its workflow like the client's handle, and advances it."""
+        return self._do(self._run.migrate(accept=accept, dry_run=dry_run))
+
+    def _do(self, command: Coroutine[Any, Any, T]) -> T:
+        answer = finish(command)
+        self._work()
+        return answer
 
     @property
     def failure(self) -> str | None:

@@ -1,8 +1,8 @@
 """`Client`, the async client. It adds typed methods for definitions, runs and events to a `Connection`."""
 
 import logging
-from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, Unpack, overload
+from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, Unpack, overload
 from uuid import UUID
 
 import grpc
@@ -24,11 +24,12 @@ from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest, RegisterTa
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
-from konik.sdk.client import incidents
+from konik.sdk.client import incidents, migrations
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.machine_version import require_version
+from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, status_of
 from konik.sdk.client.searches import RunFilters, matching_ids, search_request
@@ -120,15 +121,69 @@ class Client(Connection):
     def _on_tasks_registered(self, tasks: "Sequence[Task[Any]]", *, by_worker: bool) -> None:
         """Lets the test kit's client learn the functions of tasks, which no request contains."""
 
-    async def deploy(self, *workflows: "WorkflowFunction[..., Any]", force: bool = False) -> list[WfSpec]:
+    @overload
+    async def deploy(
+        self, *workflows: "WorkflowFunction[..., Any]", force: bool = False, migrate: Literal[False] = False
+    ) -> list[WfSpec]: ...
+    @overload
+    async def deploy(
+        self,
+        *workflows: "WorkflowFunction[..., Any]",
+        force: bool = False,
+        migrate: Literal[True],
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+        on_progress: migrations.OnProgress | None = None,
+    ) -> MigrationReport: ...
+    async def deploy(
+        self,
+        *workflows: "WorkflowFunction[..., Any]",
+        force: bool = False,
+        migrate: bool = False,
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+        on_progress: migrations.OnProgress | None = None,
+    ) -> list[WfSpec] | MigrationReport:
         """Makes these workflows and their children the current versions. Returns the version of each that was given.
 
-        Live runs keep their versions. Unlike `register`, it also makes older code current again. Raises DeployError,
-        and changes nothing, if a type has changed incompatibly or a schedule could no longer start, unless `force`.
+        Unlike `register`, it also makes older code current again. Raises DeployError, and changes nothing, if a type
+        has changed incompatibly or a schedule could no longer start, unless `force`.
+
+        Live runs keep their versions, unless `migrate`. It then moves those of all these workflows and their children
+        like `Client.migrate`, and returns the report. With `dry_run`, it deploys nothing and moves nothing.
         """
+        if migrate:
+            return await plans.deploy_and_migrate(
+                self, workflows, accept, force=force, dry_run=dry_run, on_progress=on_progress
+            )
+        plans.require_migrate(accept, dry_run)
         specs = await plans.deploy(self, await plans.plan_deploy(self, workflows), force=force)
         by_name = {spec.id.name: spec for spec in specs}
         return [by_name[each.name] for each in workflows]
+
+    async def migrate(
+        self,
+        workflow: "WorkflowFunction[..., Any] | str",
+        *,
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+        failed: bool = False,
+        on_progress: migrations.OnProgress | None = None,
+    ) -> MigrationReport:
+        """Moves the live runs of a workflow to its current version, if that would have taken the same steps.
+
+        The others stay, and the report says why. `accept` has the differences that are allowed anyway, such as
+        `"skip:check_fraud"`. With `failed`, runs that have ended with ERROR move too, and continue if the new code gets
+        past their failure. `dry_run` changes nothing.
+
+        It returns when every run has been judged, and calls `on_progress` with the report so far. The cluster does the
+        work as a bulk job, which continues if the caller stops waiting.
+        """
+        consents = migrations.consents(accept)
+        current = await migrations.current(self, workflow if isinstance(workflow, str) else workflow.name)
+        return await migrations.migrate(
+            self, [current], consents, dry_run=dry_run, failed=failed, on_progress=on_progress
+        )
 
     async def rollback(
         self, workflow: "WorkflowFunction[..., Any] | str", to: str | None = None, *, force: bool = False

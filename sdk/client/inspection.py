@@ -7,6 +7,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.node_run_pb2 import LogLine, NodeRun
 from konik.api.pb.queries_pb2 import ListVariablesRequest, VariableList
 from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.sdk.errors import ValueConversionError
@@ -34,15 +35,16 @@ def values_of(variables: Iterable[Variable], types: Mapping[str, Any]) -> dict[s
     A value that does not fit is returned as JSON would give it. That happens to masked values, and to values from
     another version of the workflow.
     """
-    values: dict[str, Any] = {}
-    for variable in variables:
-        if variable.id.thread_run_number == 0:
-            name = variable.id.name
-            try:
-                values[name] = from_value(variable.value, object if variable.masked else types.get(name, object))
-            except ValueConversionError:
-                values[name] = from_value(variable.value)
-    return values
+    own = (each for each in variables if each.id.thread_run_number == 0)
+    return {each.id.name: value_of(each.value, each.masked, types.get(each.id.name, object)) for each in own}
+
+
+def value_of(value: VariableValue, is_masked: bool, wanted: Any) -> Any:
+    """Returns one value of `values_of`."""
+    try:
+        return from_value(value, object if is_masked else wanted)
+    except ValueConversionError:
+        return from_value(value)
 
 
 def log_lines(node_runs: Iterable[NodeRun], threads: Iterable[ThreadRun]) -> list[tuple[NodeRun, LogLine]]:

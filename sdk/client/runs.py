@@ -1,6 +1,6 @@
 """`Run`, the handle of a workflow run on the cluster."""
 
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast
@@ -18,6 +18,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
+from konik.sdk.client import migrations, repairs
 from konik.sdk.client.failures import Namespace, run_failed
 from konik.sdk.client.inspection import main_variables, values_of
 from konik.sdk.client.long_polls import (
@@ -31,6 +32,8 @@ from konik.sdk.client.long_polls import (
     stream,
 )
 from konik.sdk.client.machine_version import REPAIRS, require_version
+from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.repairs import Step
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, ValueConversionError, WorkflowError
 from konik.sdk.ids import wf_run_id_text
@@ -180,14 +183,50 @@ class Run(Generic[R]):
     def _missing(self, error: NotFound) -> NotFound:
         return NotFound(error.request, error.code, f"there is no run {self.id}")
 
-    async def variables(self) -> dict[str, Any]:
+    async def variables(self, *, at: "Step | None" = None) -> dict[str, Any]:
         """Returns the current inputs and variables of the workflow's body by name, as their Python types.
 
-        A variable that has no value yet is None, and a masked one is `"*****"`.
+        A variable that has no value yet is None, and a masked one is `"*****"`. With `at`, they are the values with
+        which that step began. A step is a task, an event or a child workflow, its name, or its position. A name stands
+        for its latest step.
         """
         await self._read()
-        found = await main_variables(self._client, self._id)
-        return values_of(found, {} if self._workflow is None else self._workflow.variable_types)
+        if at is None:
+            return values_of(await main_variables(self._client, self._id), self._types)
+        _, found = await repairs.variables_at(self._client, self._id, at)
+        return repairs.values_before(found, self._types)
+
+    @property
+    def _types(self) -> Mapping[str, Any]:
+        return {} if self._workflow is None else self._workflow.variable_types
+
+    async def set(self, /, **values: object) -> None:
+        """Assigns variables of the workflow's body, and changes nothing else: `run.set(total=Decimal("35.00"))`.
+
+        Either all are assigned or none. Raises InvalidArgument for an unknown name or a value of another type, and
+        ValueConversionError for a value that cannot be sent.
+        """
+        action = repairs.assignment(values, self._types)
+        await self._check()
+        await repairs.repair(self._client, self._id, action)
+
+    async def rewind(self, to: Step, *, compensate: bool = False) -> None:
+        """Continues the run from an earlier step of the workflow's body, with the variables that it had then.
+
+        `to` is a step as in `variables`. That step and the later ones run again, with new idempotency keys. Raises
+        FailedPrecondition if they have registered compensations, unless `compensate`, which runs those first.
+        """
+        action = repairs.rewinding(to, compensate)
+        await self._check()
+        await repairs.repair(self._client, self._id, action)
+
+    async def migrate(self, *, accept: Iterable[str] = (), dry_run: bool = False) -> MigrationReport:
+        """Moves the run to the current version of its workflow, like `Client.migrate`, also if it has failed.
+
+        It does not raise if the run stays. The report says why.
+        """
+        consents = migrations.consents(accept)
+        return await migrations.migrate_run(self._client, await self._read(), consents, dry_run=dry_run)
 
     async def request(
         self,

@@ -2,21 +2,25 @@
 
 import asyncio
 import threading
-from collections.abc import AsyncIterator, Coroutine, Iterator
+from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
 from datetime import datetime, timedelta
 from types import TracebackType
-from typing import Any, Generic, ParamSpec, Self, TypeVar, Unpack, overload
+from typing import Any, Generic, Literal, ParamSpec, Self, TypeVar, Unpack, overload
 from uuid import UUID
 
 import grpc
 
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment.plans import require_migrate
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.long_polls import Published
+from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import INSTEAD_OF_CANCEL, Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus
 from konik.sdk.client.searches import RunFilters
@@ -107,9 +111,52 @@ class SyncClient:
         """Registers a workflow function, with the tasks, events and child workflows that it needs."""
         self.wait_for(workflow.register(self._client))
 
-    def deploy(self, *workflows: WorkflowFunction[..., Any], force: bool = False) -> list[WfSpec]:
+    @overload
+    def deploy(
+        self, *workflows: WorkflowFunction[..., Any], force: bool = False, migrate: Literal[False] = False
+    ) -> list[WfSpec]: ...
+    @overload
+    def deploy(
+        self,
+        *workflows: WorkflowFunction[..., Any],
+        force: bool = False,
+        migrate: Literal[True],
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+        on_progress: migrations.OnProgress | None = None,
+    ) -> MigrationReport: ...
+    def deploy(
+        self,
+        *workflows: WorkflowFunction[..., Any],
+        force: bool = False,
+        migrate: bool = False,
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+        on_progress: migrations.OnProgress | None = None,
+    ) -> list[WfSpec] | MigrationReport:
         """Makes these workflows and their children the current versions, like `Client.deploy`."""
+        if migrate:
+            return self.wait_for(
+                self._client.deploy(
+                    *workflows, force=force, migrate=True, accept=accept, dry_run=dry_run, on_progress=on_progress
+                )
+            )
+        require_migrate(accept, dry_run)
         return self.wait_for(self._client.deploy(*workflows, force=force))
+
+    def migrate(
+        self,
+        workflow: WorkflowFunction[..., Any] | str,
+        *,
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+        failed: bool = False,
+        on_progress: migrations.OnProgress | None = None,
+    ) -> MigrationReport:
+        """Moves the live runs of a workflow to its current version, like `Client.migrate`."""
+        return self.wait_for(
+            self._client.migrate(workflow, accept=accept, dry_run=dry_run, failed=failed, on_progress=on_progress)
+        )
 
     def rollback(
         self, workflow: WorkflowFunction[..., Any] | str, to: str | None = None, *, force: bool = False
@@ -272,9 +319,21 @@ class SyncRun(Generic[R]):
         """Waits until the run has finished with any status, and returns its WfRun. Raises TimeoutError."""
         return self._client.wait_for(self._run.ended(timeout))
 
-    def variables(self) -> dict[str, Any]:
-        """Returns the current inputs and variables of the workflow's body by name, as their Python types."""
-        return self._client.wait_for(self._run.variables())
+    def variables(self, *, at: "Step | None" = None) -> dict[str, Any]:
+        """Returns the inputs and variables of the workflow's body, now or `at` a step, like `Run.variables`."""
+        return self._client.wait_for(self._run.variables(at=at))
+
+    def set(self, /, **values: object) -> None:
+        """Assigns variables of the workflow's body, and changes nothing else, like `Run.set`."""
+        self._client.wait_for(self._run.set(**values))
+
+    def rewind(self, to: Step, *, compensate: bool = False) -> None:
+        """Continues the run from an earlier step, like `Run.rewind`."""
+        self._client.wait_for(self._run.rewind(to, compensate=compensate))
+
+    def migrate(self, *, accept: Iterable[str] = (), dry_run: bool = False) -> MigrationReport:
+        """Moves the run to the current version of its workflow, like `Run.migrate`."""
+        return self._client.wait_for(self._run.migrate(accept=accept, dry_run=dry_run))
 
     def request(
         self,

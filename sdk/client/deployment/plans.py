@@ -2,7 +2,7 @@
 
 import copy
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -13,6 +13,7 @@ from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.client import migrations
 from konik.sdk.client.deployment import meanings, schedule_inputs, shared_types
 from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.client.deployment.registration import (
@@ -25,8 +26,10 @@ from konik.sdk.client.deployment.registration import (
 from konik.sdk.client.deployment.specs import latest_version, required_inputs, started_by, version_text, versions
 from konik.sdk.client.deployment.tasks import TaskChange, task_change
 from konik.sdk.client.machine_version import language_of, require_version
+from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.migrations import Destination, OnProgress
 from konik.sdk.client.schedules import list_schedules
-from konik.sdk.errors import DeployError, FailedPrecondition, abridged
+from konik.sdk.errors import DeployError, FailedPrecondition, WorkflowError, abridged
 from konik.sdk.language.workflows import WorkflowFunction, with_children
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
@@ -117,6 +120,51 @@ async def deploy(client: MetadataClient, plan: DeployPlan, *, force: bool = Fals
     """Returns the current version of each workflow of the plan. Raises DeployError if it has refusals."""
     refuse(plan.refusals, force)
     return await register_workflows(client, [each.compiled for each in plan.workflows], is_deploy=True, force=force)
+
+
+def destinations(plan: DeployPlan, registered: Sequence[WfSpec] | None = None) -> list[Destination]:
+    """Returns the versions that a deploy's runs move to: those that it has `registered`, or else its candidates.
+
+    Parents come first. A parent that has not moved yet still starts the old version of its child.
+    """
+    found = list[Destination]()
+    for number, change in enumerate(plan.changes):
+        if change.current is None:
+            continue
+        if registered is not None:
+            found.append(Destination(registered[number].id))
+        else:
+            found.append(Destination(change.current.id, change.request if change.is_changed else None))
+    return found[::-1]
+
+
+async def deploy_and_migrate(
+    client: MetadataClient,
+    workflows: Sequence[WorkflowFunction[..., Any]],
+    accept: Iterable[str],
+    *,
+    force: bool,
+    dry_run: bool,
+    on_progress: OnProgress | None,
+    on_deployed: Callable[[], object] = lambda: None,
+) -> MigrationReport:
+    """Raises before anything has changed if the consents are malformed, or the cluster is too old."""
+    consents = migrations.consents(accept)
+    await migrations.require_migrations(client)
+    plan = await plan_deploy(client, workflows)
+    refuse(plan.refusals, force)
+    registered = None
+    if not dry_run:
+        registered = await deploy(client, plan, force=force)
+        on_deployed()
+    targets = destinations(plan, registered)
+    return await migrations.migrate(client, targets, consents, dry_run=dry_run, on_progress=on_progress)
+
+
+def require_migrate(accept: Iterable[str], dry_run: bool) -> None:
+    """Raises WorkflowError if a deploy without `migrate` has options that it would ignore."""
+    if dry_run or list(accept):
+        raise WorkflowError("accept and dry_run concern the migration of live runs; pass migrate=True too")
 
 
 async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> tuple[WfSpecId, WorkflowChange]:

@@ -1,0 +1,178 @@
+"""Moves live runs to another version of their workflow, or says what that would do."""
+
+import difflib
+import logging
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import Final, Literal
+
+from konik.api.pb import bulk_migration_pb2 as pb
+from konik.api.pb import repairs_pb2
+from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
+from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
+from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, PutWfSpecRequest
+from konik.api.pb.repairs_pb2 import RepairAction, Verdict
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.client import repairs
+from konik.sdk.client.machine_version import REPAIRS, require_version
+from konik.sdk.client.migration_reports import Finding, MigrationGroup, MigrationReport
+from konik.sdk.client.searches import pages
+from konik.sdk.errors import NotFound, WorkflowError, abridged
+from konik.sdk.ids import wf_run_id_text
+from konik.sdk.transport.interfaces import ApiClient
+
+log = logging.getLogger(__name__)
+
+_POLL_S: Final = 0.2
+_SAMPLES_MAX: Final = 3
+_GROUPS_MAX: Final = 30
+"""A dry run groups like the cluster's job: further runs of a workflow are counted only by their verdict."""
+
+_CONSENTS: Final = ("skip", "extra", "arguments", "timing", "rescued")
+_UNCHECKED: Final = "unchecked"
+
+_Kind = Literal["same", "recomputed", "differs", "stays"]
+_KINDS: Final[dict[int, _Kind]] = {
+    Verdict.SAME: "same",
+    Verdict.RECOMPUTED: "recomputed",
+    Verdict.DIFFERS: "differs",
+    Verdict.STAYS: "stays",
+}
+
+
+OnProgress = Callable[[MigrationReport], object]
+
+
+@dataclass(frozen=True, slots=True)
+class Destination:
+    """A version to migrate to. Only a dry run can have a `candidate`, which replaces the numbers of `id`."""
+
+    id: WfSpecId
+    candidate: PutWfSpecRequest | None = None
+
+
+def consents(accept: str | Iterable[str]) -> list[str]:
+    """Returns the distinct consents. Raises WorkflowError for one that is not `KIND:NAME` or `unchecked`."""
+    given = list(dict.fromkeys([accept] if isinstance(accept, str) else accept))
+    for consent in given:
+        kind, _, name = str(consent).partition(":")
+        if consent != _UNCHECKED and not (kind in _CONSENTS and name and name == name.strip()):
+            spellings = [_UNCHECKED, *(f"{each}:{name.strip() or 'NAME'}" for each in _CONSENTS)]
+            similar = difflib.get_close_matches(str(consent), spellings, n=1)
+            raise WorkflowError(
+                f"{abridged(repr(consent))} is not a consent{f'; did you mean {similar[0]}?' if similar else '.'} "
+                f"Write KIND:NAME with the name of a step and one of {', '.join(_CONSENTS)}, or write {_UNCHECKED}. "
+                "A dry run shows the consents that the runs need"
+            )
+    return given
+
+
+async def require_migrations(client: ApiClient) -> None:
+    await require_version(client, "migrating runs", needed=REPAIRS)
+
+
+async def current(client: ApiClient, name: str) -> Destination:
+    """Returns the current version of a workflow. Raises WorkflowError if there is none."""
+    try:
+        return Destination((await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=name), WfSpec)).id)
+    except NotFound:
+        raise WorkflowError(f"there is no workflow {abridged(name)}; `konik deploy` registers one") from None
+
+
+async def migrate(
+    client: ApiClient,
+    destinations: Iterable[Destination],
+    accept: Sequence[str],
+    *,
+    dry_run: bool,
+    failed: bool = False,
+    on_progress: OnProgress | None = None,
+) -> MigrationReport:
+    """Migrates the runs of one workflow after the other."""
+    await require_migrations(client)
+    finished = list[MigrationGroup]()
+
+    def show(groups: list[MigrationGroup]) -> None:
+        if on_progress is not None:
+            on_progress(MigrationReport((*finished, *groups)))
+
+    for destination in destinations:
+        action = RepairAction.Migrate(wf_spec_id=destination.id, accept=accept, failed=failed)
+        if dry_run:
+            request = pb.PreviewMigrationRequest(migrate=action, candidate=destination.candidate)
+            finished += await _preview(client, request, show)
+        else:
+            finished += await _follow_job(client, action, show)
+    return _concluded(finished, accept)
+
+
+async def migrate_run(client: ApiClient, run: WfRun, accept: Sequence[str], *, dry_run: bool) -> MigrationReport:
+    """Migrates one run to the current version of its workflow, also if it has failed."""
+    await require_migrations(client)
+    destination = await current(client, run.wf_spec_id.name)
+    if destination.id == run.wf_spec_id:
+        return MigrationReport()
+    action = RepairAction.Migrate(wf_spec_id=destination.id, accept=accept, failed=True)
+    if dry_run:
+        request = pb.PreviewMigrationRequest(migrate=action, wf_run_id=run.id)
+        return _concluded(await _preview(client, request, lambda groups: None), accept)
+    result = await repairs.repair(client, run.id, RepairAction(migrate=action))
+    return _concluded([_group(destination.id.name, result.verdict, 1, [run.id])], accept)
+
+
+async def _follow_job(
+    client: ApiClient, action: RepairAction.Migrate, show: Callable[[list[MigrationGroup]], None]
+) -> list[MigrationGroup]:
+    job = await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action), BulkJob)
+    while True:
+        groups = _ordered(_groups(action.wf_spec_id.name, job.bulk_migration.report))
+        show(groups)
+        if job.status != BULK_JOB_RUNNING:
+            return groups
+        await client.clock.sleep(_POLL_S)
+        job = await client.call("GetBulkJob", GetBulkJobRequest(id=job.id), BulkJob)
+
+
+async def _preview(
+    client: ApiClient, request: pb.PreviewMigrationRequest, show: Callable[[list[MigrationGroup]], None]
+) -> list[MigrationGroup]:
+    totals: dict[tuple[str, bool, tuple[Finding, ...]], MigrationGroup] = {}
+    async for page in pages(client, "PreviewMigration", request, pb.MigrationPreview):
+        for group in _groups(request.migrate.wf_spec_id.name, page.report):
+            if (group.verdict, group.moves, group.findings) not in totals and len(totals) >= _GROUPS_MAX:
+                group = replace(group, findings=())
+            if (known := totals.get(key := (group.verdict, group.moves, group.findings))) is not None:
+                samples = (*known.samples, *group.samples)[:_SAMPLES_MAX]
+                group = replace(known, runs=known.runs + group.runs, samples=samples)
+            totals[key] = group
+        show(_ordered(totals.values()))
+    return _ordered(totals.values())
+
+
+def _groups(workflow: str, report: pb.MigrationReport) -> list[MigrationGroup]:
+    return [_group(workflow, line.verdict, line.wf_runs, line.samples) for line in report.lines]
+
+
+def _group(workflow: str, verdict: repairs_pb2.Verdict, runs: int, samples: Iterable[WfRunId]) -> MigrationGroup:
+    """The worst findings come first, because they decide."""
+    found = sorted(verdict.findings, key=lambda each: -each.kind)
+    findings = tuple(Finding(each.text, each.place, each.consent) for each in found)
+    kind = _KINDS.get(verdict.kind, "stays")
+    return MigrationGroup(workflow, kind, verdict.moves, findings, runs, tuple(map(wf_run_id_text, samples)))
+
+
+def _ordered(groups: Iterable[MigrationGroup]) -> list[MigrationGroup]:
+    kinds = list(_KINDS.values())
+    return sorted(groups, key=lambda each: (not each.moves, kinds.index(each.verdict), -each.runs, str(each.findings)))
+
+
+def _concluded(groups: Sequence[MigrationGroup], accept: Sequence[str]) -> MigrationReport:
+    """A consent with a misspelled name accepts nothing. It is reported if runs stay because they lack one."""
+    needed = {finding.consent for group in groups for finding in group.findings}
+    lacking = {finding.consent for group in groups if not group.moves for finding in group.findings} - {"", *accept}
+    for consent in accept:
+        if consent not in needed and lacking:
+            similar = difflib.get_close_matches(consent, sorted(lacking), n=1)
+            log.warning("no run needs the consent %s%s", consent, f"; did you mean {similar[0]}?" if similar else "")
+    return MigrationReport(tuple(groups))

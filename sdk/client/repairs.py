@@ -1,0 +1,118 @@
+"""Sets the variables of a live run, rewinds it, and reads its variables at an earlier step."""
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
+from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, RepairWfRunRequest, StepVariables
+from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
+from konik.sdk.client.inspection import value_of
+from konik.sdk.client.machine_version import REPAIRS, require_version
+from konik.sdk.client.searches import pages
+from konik.sdk.errors import ValueConversionError, WorkflowError, abridged
+from konik.sdk.ids import wf_run_id_text
+from konik.sdk.names import step_label
+from konik.sdk.values.conversion import to_value
+
+if TYPE_CHECKING:
+    from konik.sdk.language.primitives import Event
+    from konik.sdk.language.tasks import Task
+    from konik.sdk.language.workflows import WorkflowFunction
+    from konik.sdk.transport.interfaces import ApiClient
+
+Step: TypeAlias = "Task[Any] | Event[Any] | WorkflowFunction[..., Any] | str | int"
+
+_POSITION_MAX: Final = 2**31 - 1
+_PAGE: Final = 1_000
+
+
+async def repair(client: "ApiClient", run: WfRunId, action: RepairAction) -> RepairResult:
+    """Repeats the request until the cluster has retraced the whole history."""
+    await require_version(client, "repairing a run", needed=REPAIRS)
+    request = RepairWfRunRequest(wf_run_id=run, action=action)
+    while not (result := await client.call("RepairWfRun", request, RepairResult)).is_done:
+        pass
+    return result
+
+
+def assignment(values: Mapping[str, object], types: Mapping[str, Any]) -> RepairAction:
+    """Encodes each value as its variable's type. Raises WorkflowError without values, or ValueConversionError."""
+    if not values:
+        raise WorkflowError("name a variable to set, as in set(total=3500)")
+    action = RepairAction()
+    for name, value in values.items():
+        try:
+            action.assign.variables[name].CopyFrom(to_value(value, types.get(name, object)))
+        except ValueConversionError as error:
+            raise ValueConversionError(f"variable {name!r}: {error}") from error
+    return action
+
+
+def rewinding(to: Step, compensate: bool) -> RepairAction:
+    step = _name_or_position(to)
+    if isinstance(step, int):
+        return RepairAction(rewind=RepairAction.Rewind(position=step, compensate=compensate))
+    return RepairAction(rewind=RepairAction.Rewind(step=step, compensate=compensate))
+
+
+def _name_or_position(step: object) -> str | int:
+    if isinstance(step, int) and not isinstance(step, bool) and 0 <= step <= _POSITION_MAX:
+        return step
+    name = step if isinstance(step, str) else getattr(step, "name", None)
+    if not isinstance(name, str) or not name:
+        raise WorkflowError(
+            f"{abridged(repr(step))} is not a step. Pass a task, an event or a child workflow, its name, or the "
+            "position that `konik show` lists"
+        )
+    return name
+
+
+async def variables_at(client: "ApiClient", run: WfRunId, step: Step) -> tuple[NodeRunId, StepVariables]:
+    """Returns the step, and the variables at it. Raises WorkflowError if the run has no step of that name."""
+    wanted = _name_or_position(step)
+    await require_version(client, "reading the variables at a step", needed=REPAIRS)
+    id = NodeRunId(wf_run_id=run, position=wanted) if isinstance(wanted, int) else await _latest(client, run, wanted)
+    while not (found := await client.call("GetVariablesAtStep", id, StepVariables)).is_done:
+        pass
+    return id, found
+
+
+def values_before(found: StepVariables, types: Mapping[str, Any]) -> dict[str, Any]:
+    return {each.name: value_of(each.before, each.masked, types.get(each.name, object)) for each in found.variables}
+
+
+async def _latest(client: "ApiClient", run: WfRunId, name: str) -> NodeRunId:
+    """Returns the latest step of any thread with this name or label."""
+    specs, seen = dict[bytes, WfSpec](), dict[str, None]()
+    latest: NodeRun | None = None
+    async for page in pages(client, "ListNodeRuns", ListNodeRunsRequest(wf_run_id=run, limit=_PAGE), NodeRunList):
+        for step in (each for each in page.results if not each.HasField("entrypoint") and not each.HasField("exit")):
+            if (version := step.wf_spec_id.SerializeToString()) not in specs:
+                specs[version] = await client.call("GetWfSpec", step.wf_spec_id, WfSpec)
+            names = _names(specs[version].thread_specs[step.thread_spec_name], step.node_name)
+            seen[names[0]] = None
+            if name in names and (latest is None or _arrival(step) >= _arrival(latest)):
+                latest = step
+    if latest is None:
+        others = f"; its steps are {', '.join(seen)}" if seen else ""
+        raise WorkflowError(abridged(f"run {wf_run_id_text(run)} has no step {name!r}{others}"))
+    return latest.id
+
+
+def _names(thread: ThreadSpec, node_name: str) -> list[str]:
+    """Returns the step's name if it has one, and its labels in incidents and in `konik show`."""
+    node = thread.nodes[node_name]
+    named = {
+        "task": node.task.task_def_id.name,
+        "event": node.external_event.external_event_def_id.name,
+        "form": node.user_task.user_task_def_name,
+        "publish": node.throw_event.event_def_id.name,
+        "child workflow": node.run_child_wf.wf_spec_name,
+    }
+    return [*(each for kind, name in named.items() if name for each in (name, f"{kind} {name}")), step_label(node_name)]
+
+
+def _arrival(step: NodeRun) -> int:
+    return step.arrival_time.ToMilliseconds()
