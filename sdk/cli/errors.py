@@ -15,6 +15,8 @@ from konik.sdk.errors import AddressError, KonikError, RequestError, SettingErro
 
 USAGE_ERROR = 2
 FAILED = 1
+RUNS_STAY = 3
+"""A migration has finished, and some runs keep their version."""
 
 
 class UsageError(KonikError):

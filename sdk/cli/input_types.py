@@ -17,6 +17,7 @@ from typing import Any
 from uuid import UUID
 
 from konik.api.inputs.quantities import parse_seconds
+from konik.sdk.client.machine_version import LOCALS
 from konik.sdk.values.narrowing import is_dict, is_list
 
 _SCALARS: dict[str, tuple[str, tuple[type, ...]]] = {
@@ -74,6 +75,13 @@ def input_types(module: str) -> dict[str, InputType]:
     """Returns the types of a WfSpec's inputs by name. A WfSpec without a module has none."""
     parts = json.loads(module or "{}")
     return {name: InputType(each, parts.get("classes", {})) for name, each in parts.get("variables", {}).items()}
+
+
+def variable_types(module: str) -> dict[str, InputType]:
+    """Like `input_types`, with the other variables whose types the compiler knows."""
+    parts = json.loads(module or "{}")
+    local = {name: InputType(each, parts.get("classes", {})) for name, each in parts.get(LOCALS, {}).items()}
+    return local | input_types(module)
 
 
 def _is_duration(description: Any) -> bool:

@@ -29,10 +29,12 @@ from konik.sdk.cli.commands.incidents import app as incidents
 from konik.sdk.cli.commands.incidents import steps
 from konik.sdk.cli.commands.member import app as member
 from konik.sdk.cli.commands.member import leader_app as leader
+from konik.sdk.cli.commands.migrate import migrate
 from konik.sdk.cli.commands.new import new
 from konik.sdk.cli.commands.outcomes import events, request, result, variables
 from konik.sdk.cli.commands.partition import app as partition
 from konik.sdk.cli.commands.partition import rebalance
+from konik.sdk.cli.commands.repair import rewind, set_variables
 from konik.sdk.cli.commands.run import interrupt, retry, run, send
 from konik.sdk.cli.commands.runs import list_runs, tail
 from konik.sdk.cli.commands.schedule import app as schedule
@@ -120,6 +122,7 @@ app.command()(status)
 app.command()(new)
 app.command()(graph)
 app.command()(deploy)
+app.command()(migrate)
 app.command()(rollback)
 app.command()(undeploy)
 app.command()(run)
@@ -143,6 +146,8 @@ app.command("stop", help="The same as `konik pause`, under lhctl's name.")(pause
 app.command()(resume)
 app.command()(rescue)
 app.command()(fail)
+app.command("set")(set_variables)
+app.command()(rewind)
 app.command()(retry)
 app.command()(delete)
 app.command()(get)

@@ -1,7 +1,8 @@
 """The commands for workflow definitions: `konik graph`, `deploy`, `rollback` and `undeploy`."""
 
+import sys
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from contextlib import redirect_stdout, suppress
 from functools import partial
 from typing import Annotated
 
@@ -11,19 +12,23 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.arguments import Yes, confirmed
+from konik.sdk.cli.commands.migrate import Accept, checked, conclude, print_report, with_progress
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.differences import changed_lines, workflow_difference
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.loader import workflows_in
 from konik.sdk.cli.outline import outline
-from konik.sdk.cli.output import printable
+from konik.sdk.cli.output import Format, Output, printable
+from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment import plans, specs
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
 from konik.sdk.client.deployment.specs import nodes_of, task_calls, version_text
 from konik.sdk.client.deployment.tasks import TaskChange
 from konik.sdk.client.machine_version import language_of, require_version
+from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.drawing import drawing
 from konik.sdk.errors import PermissionDenied
 
@@ -57,29 +62,59 @@ def deploy(
     force: Annotated[
         bool, typer.Option("--force", help="Deploy even if a changed type or a schedule is incompatible.")
     ] = False,
+    migrate: Annotated[
+        bool,
+        typer.Option("--migrate", help="Move the live runs for which the new code would have taken the same steps."),
+    ] = False,
+    accept: Accept = None,
+    output: Output = Format.TABLE,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Make workflow functions the current versions, after showing what changes. Live runs keep their versions."""
+    """Make workflow functions the current versions, after showing what changes.
+
+    Live runs keep their versions, unless --migrate moves them. The cluster does that as a job, which continues after
+    Ctrl-C. The exit code is then 3 if a run stays.
+    """
+    if not migrate and (accept or output is not Format.TABLE):
+        raise UsageError(f"{'--accept' if accept else '--output'} needs --migrate")
+    consents = checked(accept)
     found = workflows_in(where)
     for workflow in found:
         workflow.compile()  # A compile error needs no cluster.
 
     async def show(client: Client) -> DeployPlan:
+        if migrate:
+            await migrations.require_migrations(client)
         plan = await plans.plan_deploy(client, found)
         for task in plan.tasks:
             _show_task(task)
         for change in plan.changes:
-            await _show_workflow(client, change, plan)
+            await _show_workflow(client, change, plan, migrates=migrate)
         await _show_callers(client, plan.changes, "deploy")
         return plan
 
-    plan = ask_cluster(server, certificates, show)
-    plans.refuse(plan.refusals, force)
-    changed = [each.name for each in plan.changes if each.is_changed]
-    if dry_run or (changed and not yes and not confirmed(f"register {', '.join(changed)}?")):
-        return
-    registered = ask_cluster(server, certificates, partial(plans.deploy, plan=plan, force=force))
+    def move(plan: DeployPlan, registered: Sequence[WfSpec] | None) -> MigrationReport:
+        to, is_dry = plans.destinations(plan, registered), registered is None
+        return ask_cluster(server, certificates, lambda client: with_progress(client, to, consents, dry_run=is_dry))
+
+    with redirect_stdout(sys.stdout if output is Format.TABLE else sys.stderr):
+        plan = ask_cluster(server, certificates, show)
+        plans.refuse(plan.refusals, force)
+        changed, registered = ", ".join(each.name for each in plan.changes if each.is_changed), None
+        if not dry_run:
+            if changed and not yes:
+                if migrate:
+                    print_report(move(plan, None), dry_run=True)
+                if not confirmed(f"register {changed}{', and move these runs' if migrate else ''}?"):
+                    return
+            registered = ask_cluster(server, certificates, partial(plans.deploy, plan=plan, force=force))
+            _show_registered(plan, registered)
+    if migrate:
+        conclude(move(plan, registered), output, dry_run=dry_run)
+
+
+def _show_registered(plan: DeployPlan, registered: Sequence[WfSpec]) -> None:
     for change, spec in zip(plan.changes, registered, strict=True):
         if change.current is None or change.current.id != spec.id:
             typer.echo(f"{change.name} {version_text(spec.id)} is registered")
@@ -164,7 +199,9 @@ def _show_task(task: TaskChange) -> None:
         _show_notes(["Calls of new runs wait for a worker with the new code. Any worker serves those of older runs."])
 
 
-async def _show_workflow(client: Client, change: WorkflowChange, plan: DeployPlan | None) -> None:
+async def _show_workflow(
+    client: Client, change: WorkflowChange, plan: DeployPlan | None, *, migrates: bool = False
+) -> None:
     if change.current is None or not change.is_changed:
         typer.echo(f"{change.name} is {'unchanged' if change.current else 'new'}")
         return
@@ -177,7 +214,7 @@ async def _show_workflow(client: Client, change: WorkflowChange, plan: DeployPla
     if not lines and not notes:
         notes.append("Its source is the same. A form, a helper's value or the version of Konik differs.")
     with suppress(PermissionDenied):
-        if count := len(await specs.live_runs(client, change.name)):
+        if not migrates and (count := len(await specs.live_runs(client, change.name))):
             notes.append(f"{_runs(count)} will continue unchanged, with the same child workflows.")
     notes += [f"The schedule {id} will start the new version." for id in change.following]
     notes += [f"The schedule {id} keeps the version that it asked for." for id in change.pinned]

@@ -10,15 +10,20 @@ from rich.markup import escape
 from rich.table import Table
 
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, LHStatus
+from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.repairs_pb2 import StepVariables
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.commands.control import Id, existing
+from konik.sdk.cli.commands.repair import step_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, as_dict, coloured, console, print_one
 from konik.sdk.cli.run_page.history import FAILED
 from konik.sdk.cli.run_page.page import STEPS_MAX, Page, read_page
 from konik.sdk.cli.run_page.sections import sections
 from konik.sdk.cli.run_page.table import steps_view
-from konik.sdk.cli.values import moment, took
+from konik.sdk.cli.values import moment, shown, took
+from konik.sdk.client import repairs
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.failures import cause_of
 from konik.sdk.client.recordings import Recording, record
@@ -33,12 +38,24 @@ def show(
     watch: Annotated[
         bool, typer.Option("--watch", "-w", help="Show its steps as they happen, until it finishes, pauses or is held.")
     ] = False,
+    at: Annotated[
+        str | None,
+        typer.Option(
+            metavar="STEP", help="Show only the variables at this step: a position, or a name for the latest such step."
+        ),
+    ] = None,
     output: Output = Format.TABLE,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
     """Show a run's steps and variables, what it waits for or why it failed, and what can be done."""
     terminal = console()
+    if at is not None:
+        if watch:
+            raise UsageError("--at shows a past step, so it cannot be combined with --watch")
+        step, found = ask_cluster(server, certificates, lambda client: _read_at(client, run, at, terminal))
+        print_one(output, {"step": as_dict(step), **as_dict(found)}, lambda: _variables_at(step, found))
+        return
     page = ask_cluster(server, certificates, lambda client: _read(client, run, terminal, watch=watch))
     if output is not Format.TABLE:
         print_one(output, _as_data(page), Table)
@@ -81,6 +98,24 @@ async def _read(client: Client, id: str, console: Console, *, watch: bool) -> Pa
             below = ("\n" + "\n".join(section) for section in sections(page))
             live.update(Group(_head(page.run), steps_view(page, console.width), *below), refresh=True)
             await client.clock.sleep(REFRESH_S)
+
+
+async def _read_at(client: Client, id: str, step: str, console: Console) -> tuple[NodeRunId, StepVariables]:
+    with Live("Retracing the run…", console=console, transient=True, auto_refresh=False):
+        return await repairs.variables_at(client, (await existing(client, id)).id, step_of(step))
+
+
+def _variables_at(step: NodeRunId, found: StepVariables) -> str:
+    thread = f" of thread {step.thread_run_number}" if step.thread_run_number else ""
+    version = f"{found.wf_spec_id.name} {found.wf_spec_id.major_version}.{found.wf_spec_id.revision}"
+    lines = [f"[bold]Variables at step #{step.position}{thread}[/], computed by {version}"]
+    for each in found.variables:
+        before, after = (
+            escape(shown(value)) if value.ByteSize() else "[dim]no value[/]" for value in (each.before, each.after)
+        )
+        if each.before.ByteSize() or each.is_changed:
+            lines.append(f"  {escape(each.name)} = {before}" + (f"  [bold]->[/] {after}" if each.is_changed else ""))
+    return "\n".join(lines)
 
 
 def _head(run: WfRun) -> str:

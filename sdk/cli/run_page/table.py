@@ -29,13 +29,15 @@ def steps_view(page: Page, width: int) -> RenderableType:
     if width < TABLE_WIDTH_MIN:
         lines = [line for step in page.steps for line in _item(step, page, has_threads=has_threads)]
         return "\n".join(["", f"[bold]Steps[/] ({caption})" if caption else "[bold]Steps[/]", *lines])
-    table = Table(*(["thread"] if has_threads else []), "step", "status", "started", "took", caption=caption)
     has_sources = any(step.place for step in page.steps)
+    leading = [*(["position"] if has_sources else []), *(["thread"] if has_threads else [])]
+    table = Table(*leading, "step", "status", "started", "took", caption=caption)
     for name in ("result", "source")[: 1 + has_sources]:
         table.add_column(name, overflow="fold")
     for step in page.steps:
         node_run = step.node_run
         table.add_row(
+            *([_position(step)] if has_sources else []),
             *([str(node_run.id.thread_run_number)] if has_threads else []),
             escape(_name(step)),
             coloured(_status(step, page)) + _attempts(step),
@@ -45,8 +47,13 @@ def steps_view(page: Page, width: int) -> RenderableType:
             *([escape(step.source)] if has_sources else []),
         )
         for done, time in _repairs(step):
-            table.add_row(*([""] if has_threads else []), f"[dim]{done}[/]", "", time)
+            table.add_row(*[""] * len(leading), f"[dim]{done}[/]", "", time)
     return table
+
+
+def _position(step: Step) -> str:
+    """How `--at` and `konik rewind` name the step. Only the steps of a workflow function's body have one."""
+    return f"#{step.node_run.id.position}" if step.place and step.node_run.id.thread_run_number == 0 else ""
 
 
 def _status(step: Step, page: Page) -> str:
@@ -61,7 +68,7 @@ def _item(step: Step, page: Page, *, has_threads: bool) -> Iterator[str]:
     node_run, run, status = step.node_run, page.run, _status(step, page)
     time = took(node_run.arrival_time, node_run.end_time)
     thread = has_threads and f"thread {node_run.id.thread_run_number}"
-    facts = ", ".join(each for each in (moment(node_run.arrival_time), time and f"took {time}", thread) if each)
+    facts = ", ".join(filter(None, (moment(node_run.arrival_time), time and f"took {time}", _position(step), thread)))
     padding = " " * (len("COMPLETED") - len(status))
     yield f"  {coloured(status)}{padding} [bold]{escape(_name(step))}[/]{_attempts(step)}  [dim]{facts}[/]"
     if step.source:

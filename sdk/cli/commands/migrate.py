@@ -1,0 +1,141 @@
+"""`konik migrate`, and what `konik deploy --migrate` shares with it: the options, the progress and the report."""
+
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import asdict
+from typing import Annotated, Final
+
+import typer
+from rich.console import Console
+from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
+
+from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING
+from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk.cli.commands.incidents import LINE_EVERY_S
+from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.errors import RUNS_STAY, UsageError
+from konik.sdk.cli.output import Format, Output, print_one, printable
+from konik.sdk.client import migrations
+from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment.specs import latest_version, versions
+from konik.sdk.client.migration_reports import MigrationReport, table
+from konik.sdk.client.migrations import Destination
+from konik.sdk.client.searches import pages
+from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied, WorkflowError
+
+Accept = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="KIND:NAME",
+        help="Move runs in spite of this difference, such as skip:check_fraud. The report lists the consents that "
+        "runs need. May be repeated.",
+    ),
+]
+
+_PAGE: Final = 1_000
+
+
+def migrate(
+    what: Annotated[str, typer.Argument(metavar="WORKFLOW|RUN", help="A workflow's name, or the id of one run.")],
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what would happen, and move nothing.")] = False,
+    accept: Accept = None,
+    failed: Annotated[
+        bool, typer.Option("--failed", help="Also move the workflow's runs that have ended with ERROR.")
+    ] = False,
+    every_run: Annotated[
+        bool, typer.Option("--all", help="Take the argument as a workflow, even if a run has that id.")
+    ] = False,
+    output: Output = Format.TABLE,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Move live runs to the current version of their workflow, if it would have taken the same steps.
+
+    A failed run continues if the new code gets past its failure. The cluster migrates a workflow's runs as a job, which
+    continues after Ctrl-C. The exit code is 3 if a run stays.
+    """
+    consents = checked(accept)
+
+    async def move(client: Client) -> MigrationReport:
+        if not every_run and (run := await _run_named(client, what)) is not None:
+            return await migrations.migrate_run(client, run, consents, dry_run=dry_run)
+        if (current := await latest_version(client, what)) is None:
+            raise UsageError(f"there is no workflow{'' if every_run else ' or run'} {what}")
+        return await with_progress(client, [Destination(current.id)], consents, dry_run=dry_run, failed=failed)
+
+    conclude(ask_cluster(server, certificates, move), output, dry_run=dry_run)
+
+
+async def _run_named(client: Client, id: str) -> WfRun | None:
+    """A caller whose permission is limited to some workflows is denied a run that does not exist."""
+    with suppress(NotFound, PermissionDenied, InvalidArgument):
+        return await client.get_wf_run(id)
+    return None
+
+
+def checked(accept: list[str] | None) -> list[str]:
+    """Returns the consents. Raises UsageError for a malformed one."""
+    try:
+        return migrations.consents(accept or ())
+    except WorkflowError as error:
+        raise UsageError(f"--accept: {error}") from None
+
+
+async def with_progress(
+    client: Client, destinations: Sequence[Destination], accept: Sequence[str], *, dry_run: bool, failed: bool = False
+) -> MigrationReport:
+    """Migrates, and shows the progress on standard error."""
+    errors, verb = Console(stderr=True, highlight=False), "checked" if dry_run else "migrated"
+    columns = (TextColumn(verb), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
+    with Progress(*columns, console=errors, transient=True, disable=not errors.is_terminal) as bar:
+        task, printed_s = bar.add_task(verb, total=None), time.monotonic()
+        expected = sum([await _count(client, each, failed) for each in destinations])
+
+        def show(report: MigrationReport) -> None:
+            nonlocal printed_s
+            done = report.moved + report.stayed
+            bar.update(task, completed=done, total=max(done, expected))
+            if not errors.is_terminal and time.monotonic() - printed_s >= LINE_EVERY_S:
+                printed_s = time.monotonic()
+                errors.print(f"{done:,} of {max(done, expected):,} runs")
+
+        return await migrations.migrate(client, destinations, accept, dry_run=dry_run, failed=failed, on_progress=show)
+
+
+async def _count(client: Client, destination: Destination, failed: bool) -> int:
+    """Returns how many runs the migration will judge, if none starts or finishes meanwhile."""
+    count, name = 0, destination.id.name
+    for id in await versions(client, name):
+        if id == destination.id and destination.candidate is None:
+            continue
+        for status in (RUNNING, HALTED, ERROR) if failed else (RUNNING, HALTED):
+            request = SearchWfRunRequest(
+                wf_spec_name=name,
+                wf_spec_major_version=id.major_version,
+                wf_spec_revision=id.revision,
+                status=status,
+                limit=_PAGE,
+            )
+            async for page in pages(client, "SearchWfRun", request, WfRunIdList):
+                count += len(page.results)
+    return count
+
+
+def print_report(report: MigrationReport, *, dry_run: bool) -> None:
+    typer.echo(printable(table(report, has_samples=dry_run)))
+
+
+def conclude(report: MigrationReport, output: Format, *, dry_run: bool) -> None:
+    """Prints the report, and exits with RUNS_STAY if a run stays."""
+    if output is Format.TABLE:
+        print_report(report, dry_run=dry_run)
+    else:
+        groups = [
+            asdict(each) | {"findings": list(map(asdict, each.findings)), "samples": list(each.samples)}
+            for each in report.groups
+        ]
+        print_one(output, {"dry_run": dry_run, "moved": report.moved, "stayed": report.stayed, "groups": groups}, str)
+    if report.stayed:
+        raise typer.Exit(RUNS_STAY)

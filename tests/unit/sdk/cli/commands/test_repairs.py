@@ -1,0 +1,110 @@
+"""`konik deploy --migrate`, `migrate`, `set`, `rewind` and `show --at`, against the test kit's cluster."""
+
+import json
+import re
+from decimal import Decimal
+
+import pytest
+from typer.testing import CliRunner
+
+from konik.sdk import Finding, MigrationGroup, MigrationReport
+from konik.sdk.cli.main import app
+from tests.workflows import test_migrating_deploys as shop
+
+NEW = f"{shop.__name__}:buy"
+
+
+@pytest.fixture
+def cluster(monkeypatch):
+    cluster = shop.with_runs()
+    monkeypatch.setattr("konik.sdk.cli.connection.Client", lambda **options: cluster.client())
+    return cluster
+
+
+def konik(*words, code=0, answer=None):
+    result = CliRunner().invoke(app, words, input=answer)
+    assert result.exit_code == code, result.output
+    return result
+
+
+def test_the_table_has_a_line_for_each_group():
+    total, fraud = Finding("`total` changes", "orders.py:14", ""), "it has not called check_fraud"
+    groups = (
+        MigrationGroup("buy", "same", True, (), 8_112, ()),
+        MigrationGroup("buy", "recomputed", True, (total,), 340, ()),
+        MigrationGroup("buy", "differs", False, (Finding(fraud, "orders.py:17", "skip:check_fraud"),), 61, ()),
+        MigrationGroup("buy", "stays", False, (), 1, ()),
+    )
+    assert str(MigrationReport(groups)).splitlines() == [
+        "  8,112 runs move unchanged",
+        "    340 move, and `total` changes                orders.py:14",
+        "     61 stay: they have not called check_fraud   orders.py:17   (--accept skip:check_fraud)",
+        "      1 stays, for other reasons",
+    ]
+
+
+def test_a_dry_run_shows_samples_and_deploys_nothing(cluster):
+    shown = konik("deploy", NEW, "--migrate", "--dry-run", code=3).stdout
+    assert re.search(r"4 runs move unchanged\n +such as plain-\d, plain-\d, plain-\d\n", shown)
+    assert re.search(
+        r"1 stays: it has not called check_fraud +\S+:\d+ +\(--accept skip:check_fraud\)\n +large\n", shown
+    )
+    assert "registered" not in shown and "continue unchanged" not in shown
+    assert "no run needs to move" in konik("migrate", "buy").stdout
+
+
+def test_the_question_of_a_deploy_follows_its_dry_run(cluster):
+    shown = konik("deploy", NEW, "--migrate", answer="n\n").stdout
+    assert shown.index("4 runs move unchanged") < shown.index("register buy, and move these runs?")
+    assert shop.revision(cluster, "plain-0") == 0
+
+
+def test_the_exit_code_says_whether_runs_stay(cluster):
+    result = konik("deploy", NEW, "--migrate", "--yes", "--output", "json", code=3)
+    report = json.loads(result.stdout)
+    assert (report["moved"], report["stayed"], report["groups"][2]["samples"]) == (6, 1, ["large"])
+    assert "buy 0.1 is registered" in result.stderr
+    assert "consent: skip:check_fraud" in konik("migrate", "large", "--dry-run", "-o", "yaml", code=3).stdout
+    assert "1 run moves, although" in konik("migrate", "large", "--accept", "skip:check_fraud").stdout
+
+
+def test_a_run_with_the_name_of_a_workflow_is_meant_unless_all_are(cluster):
+    cluster.start(shop.old_buy.options(id="buy"), "o")
+    konik("deploy", NEW, "--yes")
+    assert "1 run moves" in konik("migrate", "buy").stdout
+    assert "4 runs move" in konik("migrate", "buy", "--all", code=3).stdout
+
+
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        (("deploy", NEW, "--migrate", "--accept", "skipp:check_fraud"), "did you mean skip:check_fraud?"),
+        (("deploy", NEW, "--accept", "skip:check_fraud"), "--accept needs --migrate"),
+        (("migrate", "by"), "there is no workflow or run by"),
+        (("set", "large", "totl=1"), "has no variable 'totl'; did you mean 'total'?"),
+        (("set", "large", "total=much"), "total: expected a decimal number"),
+        (("set", "large", "total"), "write NAME=VALUE"),
+        (("rewind", "small", "--to", "paid"), "there is no run small"),
+        (("show", "large", "--at", "paid", "--watch"), "cannot be combined"),
+    ],
+)
+def test_a_mistake_is_a_usage_error(cluster, words, message):
+    assert message in konik(*words, code=2).stderr
+
+
+def test_repairs_show_in_the_history(cluster):
+    run = cluster.run(shop.old_buy, "fee-0")
+    konik("set", "fee-0", "total=35.50", "is_large=true")
+    assert (run.variables["total"], run.variables["is_large"]) == (Decimal("35.50"), True)
+    konik("rewind", "fee-0", "--to", "approved")
+    assert run.variables["total"] == Decimal(10)
+    shown = konik("show", "fee-0").stdout
+    assert "set is_large, total" in shown and "rewound" in shown and "(abandoned)" in shown
+
+
+def test_a_step_shows_the_variables_that_it_has_changed(cluster):
+    position = re.search(r"#(\d+)\W+approved", konik("show", "fee-0").stdout)[1]
+    shown = konik("show", "fee-0", "--at", position).stdout
+    assert "  fee = 1\n" in shown and "  total = 10  -> 11\n" in shown
+    found = json.loads(konik("show", "fee-0", "--at", "approved", "-o", "json").stdout)
+    assert found["step"]["position"] == int(position)
