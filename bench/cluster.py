@@ -114,12 +114,13 @@ async def started(
     python: str = sys.executable,
     partitions: int = 1,
     variables: Mapping[str, str] | None = None,
+    backup: Path | None = None,
 ) -> AsyncIterator[Cluster]:
     """Starts a cluster with `konik dev` in a new directory under `base`, and removes both afterwards.
 
     With `tls`, nodes and clients authenticate with certificates, and the environment names this process's certificate.
     `python` is the interpreter whose Konik is started. `under` is a command that wraps it, such as valgrind.
-    `variables` are added to its environment.
+    `variables` are added to its environment. With `backup`, the nodes are restored from that file.
     """
     base.mkdir(parents=True, exist_ok=True)
     file_system = machine.file_system(base)
@@ -128,6 +129,8 @@ async def started(
             os.environ[CERTIFICATES] = await _certificate(Path(directory) / DATA / "certificates")
         options = [*(["--tls"] if tls else []), *(["--partitions", str(partitions)] if partitions > 1 else [])]
         port = free_ports(nodes, partitions)
+        if backup is not None:
+            await _restore(backup, nodes, port, Path(directory))
         process, addresses = await _start(nodes, port, Path(directory), options, (*under, python), variables or {})
         try:
             async with Client(addresses, credentials=from_environment()["credentials"]) as client:
@@ -146,6 +149,27 @@ async def _certificate(directory: Path) -> str:
     if await process.wait():
         raise ClusterNotWhole("`konik certs` could not make a certificate")
     return str(directory / "clients" / ADMIN.id)
+
+
+async def _restore(backup: Path, nodes: int, port: int, directory: Path) -> None:
+    """Creates the data directories that `konik dev` will find, with its names and addresses."""
+    names, configuration = [f"node-{number + 1}" for number in range(nodes)], directory / "restore.toml"
+    members = (
+        f'[members.{name}]\nclient = "127.0.0.1:{port + number}"\n'
+        f'peer = "127.0.0.1:{port + DEV_PORT_OFFSETS[1] + number}"\n'
+        for number, name in enumerate(names)
+    )
+    configuration.write_text("".join(('cluster_id = "dev"\n', *members)))
+    for name in names:
+        process = await asyncio.create_subprocess_exec(
+            *(sys.executable, "-m", "konik.sdk.cli", "restore", str(backup), "--config", str(configuration)),
+            *("--node", name, "--data-dir", str(directory / DATA / name)),
+            stdout=asyncio.subprocess.DEVNULL,
+            stderr=asyncio.subprocess.PIPE,
+        )
+        _, errors = await process.communicate()
+        if process.returncode:
+            raise ClusterNotWhole(errors.decode().strip())
 
 
 def own_packages_only() -> dict[str, str]:

@@ -20,6 +20,7 @@ from konik.bench.scenarios import failover as failover_bench
 from konik.bench.scenarios import instructions as instructions_bench
 from konik.bench.scenarios import items as items_bench
 from konik.bench.scenarios import latency as latency_bench
+from konik.bench.scenarios import migration as migration_bench
 from konik.bench.scenarios import neighbours as neighbours_bench
 from konik.bench.scenarios import overhead as overhead_bench
 from konik.bench.scenarios import search as search_bench
@@ -34,7 +35,7 @@ app = typer.Typer(
     no_args_is_help=True,
     add_completion=False,
     help="Measure throughput, latency, fail-over, scaling with partitions, single features, searches, mass disconnects "
-    "of workers, isolation between tenants, instructions per task, and the SDK's CPU overhead."
+    "of workers, isolation between tenants, migrations, instructions per task, and the SDK's CPU overhead."
     "\n\n"
     "A benchmark uses a running cluster on this machine (--servers), or starts its own (--nodes).",
 )
@@ -230,6 +231,34 @@ def neighbours(
     """Measure a tenant's latency while another floods the cluster with calls, searches, streams and programs."""
     settings = neighbours_bench.Settings(callers, quota, rate, seconds, rounds)
     _run(lambda cluster, bars: neighbours_bench.measure(cluster, settings, bars), servers, nodes, data_dir, json)
+
+
+@app.command()
+def migration(
+    nodes: Annotated[int, typer.Option(min=1, help="How many nodes to start.")] = 3,
+    data_dir: Directory = Path("."),
+    runs: Annotated[int, typer.Option(min=1, help="Live runs of 20 tasks each.")] = 20_000,
+    backup: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE", dir_okay=False, help="Keep the prepared runs in this file, or reuse them from it."
+        ),
+    ] = None,
+    rate: Annotated[float, typer.Option(min=1, help="Calls per second of the other tenant.")] = 50.0,
+    seconds: Annotated[float, duration(least_s=1, help="How long to measure that tenant alone.")] = 30.0,
+    json: Json = None,
+) -> None:
+    """Migrate many live runs, and measure the speed, the nodes' memory, and another tenant's latency.
+
+    It starts its own cluster. It prepares the runs on one node first, which takes longer than their migration.
+    """
+    settings = migration_bench.Settings(runs, nodes, rate, seconds)
+
+    async def measured(console: Console) -> Report:
+        with progress(console) as bars:
+            return await migration_bench.measure(data_dir, _GlobalOptions.tls, backup, settings, bars)
+
+    _report(measured, json)
 
 
 @app.command()

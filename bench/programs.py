@@ -1,6 +1,6 @@
 """The Python workflows of the benchmarks."""
 
-from konik.sdk.language.primitives import parallel, undo
+from konik.sdk.language.primitives import Event, WorkflowEvent, parallel, undo
 from konik.sdk.language.tasks import task
 from konik.sdk.language.workflows import workflow
 
@@ -61,3 +61,29 @@ def burn(key: str) -> None:
     """Computes until its fuel runs out, which fails the run."""
     while True:
         key = key[::-1]
+
+
+MONTHS = 20
+billed = WorkflowEvent("bench-billed", str)
+closed = Event("bench-closed", str)
+
+
+@workflow(name="bench-billing")
+async def billing(account: str) -> int:
+    total = 0
+    for month in range(MONTHS):
+        total += await double(month)
+    billed.throw(account)
+    closed.wait(account)
+    return total
+
+
+@workflow(name="bench-billing")
+async def corrected_billing(account: str) -> int:
+    """It takes the same steps as `billing`, with another total."""
+    total = 0
+    for month in range(MONTHS):
+        total += await double(month) + 1
+    billed.throw(account)
+    closed.wait(account)
+    return total
