@@ -32,3 +32,7 @@ def test_the_program_on_a_page_passes_its_tests(page: Path, tmp_path: Path) -> N
                 workflow.compile()
     finally:
         del sys.modules["page"]
+
+
+def test_the_guide_to_repairs_needs_none_of_the_servers_terms() -> None:
+    assert not re.findall(r"(?i)wf_?spec|wf_?run|\bnodes?\b", (ROOT / "docs" / "guides" / "repairs.md").read_text())
