@@ -196,7 +196,7 @@ def test_a_deploy_migrates_parents_and_then_their_children(dry_run):
     assert run.result == (1 if dry_run else 2)
 
 
-@struct("address")
+@struct(name="address")
 @dataclass
 class Address:
     city: str

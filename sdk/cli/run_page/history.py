@@ -3,6 +3,7 @@
 import re
 import shlex
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from konik.api.pb.enums_pb2 import ERROR, EXCEPTION, RUNNING
 from konik.api.pb.ids_pb2 import WfRunId
@@ -54,6 +55,17 @@ class History:
     def dropped_steps(self) -> int:
         return dropped_steps(self.node_runs)
 
+    def is_abandoned(self, step: NodeRun) -> bool:
+        """Whether a rewind or a migration has given up the step."""
+        id = step.id
+        return any(id.thread_run_number == thread and id.position in span for thread, span in self._abandoned)
+
+    @cached_property
+    def _abandoned(self) -> list[tuple[int, range]]:
+        """The number of a thread, with positions in it."""
+        firsts = (each for each in self.node_runs if each.HasField("abandoned"))
+        return [(each.id.thread_run_number, range(each.id.position, each.abandoned.resumes_at)) for each in firsts]
+
     def of_thread(self, number: int) -> list[NodeRun]:
         return [each for each in self.node_runs if each.id.thread_run_number == number]
 
@@ -84,7 +96,7 @@ def as_written(error: str) -> str:
 
 def _is_step(step: NodeRun) -> bool:
     if is_program(step):
-        return step.status == RUNNING or step.HasField("hold")
+        return step.status == RUNNING or step.HasField("hold") or bool(step.repairs)
     if step.HasField("exit"):
         return step_label(step.node_name) == "restart" or (bool(step.failures) and not _is_undone(step))
     return True

@@ -39,7 +39,7 @@ def steps_view(page: Page, width: int) -> RenderableType:
         table.add_row(
             *([_position(step)] if has_sources else []),
             *([str(node_run.id.thread_run_number)] if has_threads else []),
-            escape(_name(step)),
+            escape(_name(step)) + _abandonment(step, page),
             coloured(_status(step, page)) + _attempts(step),
             moment(node_run.arrival_time),
             took(node_run.arrival_time, node_run.end_time),
@@ -70,7 +70,7 @@ def _item(step: Step, page: Page, *, has_threads: bool) -> Iterator[str]:
     thread = has_threads and f"thread {node_run.id.thread_run_number}"
     facts = ", ".join(filter(None, (moment(node_run.arrival_time), time and f"took {time}", _position(step), thread)))
     padding = " " * (len("COMPLETED") - len(status))
-    yield f"  {coloured(status)}{padding} [bold]{escape(_name(step))}[/]{_attempts(step)}  [dim]{facts}[/]"
+    yield f"  {coloured(status)}{padding} [bold]{escape(_name(step))}[/]{_abandonment(step, page)}{_attempts(step)}  [dim]{facts}[/]"
     if step.source:
         yield f"    [dim]{escape(step.source)}[/]"
     if result := _result_line(step, run):
@@ -91,11 +91,17 @@ def _name(step: Step) -> str:
     return step.label + (" (undo)" if step.node.compensates else "")
 
 
+def _abandonment(step: Step, page: Page) -> str:
+    return " [dim](abandoned)[/]" if page.history.is_abandoned(step.node_run) else ""
+
+
 def _repairs(step: Step) -> Iterator[tuple[str, str]]:
     """What operators have done at the step, each with its time."""
     for repair in step.node_run.repairs:
         version = f"{repair.wf_spec_id.major_version}.{repair.wf_spec_id.revision}"
         done = {Repair.RESCUE: "rescued", Repair.SKIP: "skipped", Repair.MIGRATION: f"migrated to version {version}"}
+        done[Repair.ASSIGNMENT] = escape(f"set {', '.join(repair.variables)}")
+        done[Repair.REWIND] = f"rewound to #{repair.position}"
         yield {**done, Repair.RELEASE: "let fail"}.get(repair.kind, "repaired"), moment(repair.time)
     if step.node_run.hold.outcome == FailureHold.EXPIRED:
         yield "hold expired", moment(step.node_run.hold.until)
