@@ -65,7 +65,8 @@ def consents(accept: str | Iterable[str]) -> list[str]:
                 f"Write KIND:NAME with the name of a step and one of {', '.join(_CONSENTS)}, or write {_UNCHECKED}. "
                 "A dry run shows the consents that the runs need"
             )
-    return given
+    parts = (each.partition(":") for each in given)
+    return [kind + colon + repairs.as_registered(name) for kind, colon, name in parts]
 
 
 async def require_migrations(client: ApiClient) -> None:

@@ -66,7 +66,12 @@ def _name_or_position(step: object) -> str | int:
             f"{abridged(repr(step))} is not a step. Pass a task, an event or a child workflow, its name, or the "
             "position that `konik show` lists"
         )
-    return name
+    return as_registered(name)
+
+
+def as_registered(step: str) -> str:
+    """Returns `check-fraud` for `check_fraud`, so that a step can be named like its function."""
+    return step if step == "wait_until" else step.replace("_", "-")
 
 
 async def variables_at(client: "ApiClient", run: WfRunId, step: Step) -> tuple[NodeRunId, StepVariables]:

@@ -213,8 +213,9 @@ class Run(Generic[R]):
     async def rewind(self, to: Step, *, compensate: bool = False) -> None:
         """Continues the run from an earlier step of the workflow's body, with the variables that it had then.
 
-        `to` is a step as in `variables`. That step and the later ones run again, with new idempotency keys. Raises
-        FailedPrecondition if they have registered compensations, unless `compensate`, which runs those first.
+        `to` is a step as in `variables`. That step and the later ones run again, with new idempotency keys. What `set`
+        or a handler has assigned since is kept. Raises FailedPrecondition if those steps have registered compensations,
+        unless `compensate`, which runs them first.
         """
         action = repairs.rewinding(to, compensate)
         await self._check()

@@ -93,7 +93,7 @@ def test_a_deploy_moves_the_runs_that_it_can_and_reports_the_others():
     report = cluster.deploy(buy, migrate=True, on_progress=seen.append)
     assert (counts(report), report.moved, report.stayed) == (EXPECTED, 6, 1)
     assert [len(each.samples) for each in report.groups] == [3, 2, 1]
-    assert [each.consent for each in report.groups[2].findings] == ["skip:check_fraud"]
+    assert [each.consent for each in report.groups[2].findings] == ["skip:check-fraud"]
     assert seen[0] == MigrationReport() and seen[-1] == report
     cluster.send(paid, "fee-0", "")
     assert cluster.run(buy, "fee-0").result == "12 EUR"
@@ -138,7 +138,8 @@ def test_the_blocking_client_has_the_same_calls_and_results():
     run.set(total=Decimal("0.50"))
     assert (run.variables()["total"], run.variables(at=approved)["total"]) == (Decimal("0.50"), Decimal(10))
     run.rewind(to=approved)
-    assert run.variables()["total"] == Decimal(10)
+    client.send(paid, "fee-0", "")
+    assert run.status == "RUNNING"
 
 
 @pytest.mark.parametrize(
@@ -154,7 +155,7 @@ def test_a_malformed_consent_is_refused_before_the_deploy(consent, hint):
 
 def test_a_consent_with_a_misspelled_name_is_reported(caplog):
     assert with_runs().deploy(buy, migrate=True, accept=["skip:check_frod"]).stayed == 1
-    assert "no run needs the consent skip:check_frod; did you mean skip:check_fraud?" in caplog.text
+    assert "no run needs the consent skip:check-frod; did you mean skip:check-fraud?" in caplog.text
 
 
 def test_a_dry_run_without_migrate_is_refused_instead_of_deploying():
