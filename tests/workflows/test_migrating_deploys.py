@@ -39,7 +39,8 @@ def release(order: str) -> None: ...
 
 
 @task
-def check_fraud(order: str) -> None: ...
+def check_fraud(order: str) -> None:
+    pass
 
 
 @task
