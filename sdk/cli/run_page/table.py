@@ -70,7 +70,8 @@ def _item(step: Step, page: Page, *, has_threads: bool) -> Iterator[str]:
     thread = has_threads and f"thread {node_run.id.thread_run_number}"
     facts = ", ".join(filter(None, (moment(node_run.arrival_time), time and f"took {time}", _position(step), thread)))
     padding = " " * (len("COMPLETED") - len(status))
-    yield f"  {coloured(status)}{padding} [bold]{escape(_name(step))}[/]{_abandonment(step, page)}{_attempts(step)}  [dim]{facts}[/]"
+    name = f"[bold]{escape(_name(step))}[/]{_abandonment(step, page)}"
+    yield f"  {coloured(status)}{padding} {name}{_attempts(step)}  [dim]{facts}[/]"
     if step.source:
         yield f"    [dim]{escape(step.source)}[/]"
     if result := _result_line(step, run):
