@@ -53,7 +53,7 @@ layers: setup ## import-linter: the order of packages
 # Tests that wait for real processes, sockets and timers leave CPU time unused. The checks that only compute run
 # concurrently with them, at a low priority, so that they cannot cause a timeout.
 COMPUTING := tests/engine tests/limits tests/sim tests/workflows tests/house tests/contract tests/scenarios tests/hazards \
-	tests/mutants tests/linearisability tests/unit/statemachine tests/explorer
+	tests/mutants tests/linearisability tests/unit/statemachine tests/explorer tests/migrations
 
 test: lint layers ## Everything that CI checks
 	@$(MAKE) --no-print-directory -j2 test-waiting test-computing

@@ -67,6 +67,7 @@ THOROUGH = (
     Part("dependencies", "`make dependencies`", Lane.WAITING, _make("dependencies")),
     Part("other", "the slow tests that no other part has", Lane.WAITING, _thorough(*BY_FILE), ("tests",)),
     Part("explorer", "the laws of a run in every small history", Lane.COMPUTING, _thorough(), ("tests/explorer",)),
+    Part("migrations", "20,000 migrations of random workflows", Lane.COMPUTING, _thorough(), ("tests/migrations",)),
     Part(
         "partitions",
         "100 seeds of the simulation of partitions",

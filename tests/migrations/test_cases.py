@@ -1,0 +1,40 @@
+"""Cases in which a run has once moved wrongly, reduced to a source, an edit and a script."""
+
+from textwrap import indent
+
+import pytest
+
+from tests.migrations import scripts
+from tests.migrations.cluster import KEY, MOVE
+from tests.migrations.comparison import Case, Version, replayed
+from tests.migrations.programs import HEADER
+
+CASES = {
+    "a failed run that the new code would have compensated": (
+        "flaky(2)",
+        "undo(note, key)\nflaky(2)",
+        [(120, MOVE)],
+    ),
+    "a failed run that the new code would have cleaned up": (
+        "flaky(2)",
+        "try:\n    flaky(2)\nfinally:\n    note(key)",
+        [(120, MOVE)],
+    ),
+    "a failed branch that the new code would have compensated": (
+        "with parallel():\n    flaky(2)\n    paid.wait(key)",
+        "undo(note, key)\nwith parallel():\n    flaky(2)\n    paid.wait(key)",
+        [(120, MOVE)],
+    ),
+}
+
+
+def version(body):
+    return Version(f"{HEADER}@workflow\ndef flow(key: str) -> None:\n{indent(body, '    ')}\n")
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_a_run_moves_rightly_or_stays(name):
+    *bodies, script = CASES[name]
+    comparison = replayed(Case(tuple(map(version, bodies)), tuple(script)), [KEY], scripts.close)
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts["cases"] == len(bodies) - 1

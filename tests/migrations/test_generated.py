@@ -1,0 +1,33 @@
+"""A run that moves without consent ends like a run that began on the new code. See `comparison.py` for the rules."""
+
+import pytest
+
+from tests.migrations import campaigns
+
+FAILURES_SHOWN_MAX = 3
+FEATURES = (
+    *("that must move", "with a task in flight", "with branches or handlers", "with a live child", "paused"),
+    *("rescued", "after a failure", "held", "from before an upgrade", "for the second time"),
+)
+
+
+def checked(*arguments):
+    found = campaigns.run(*arguments)
+    print(found)
+    if found.failures:
+        shown = found.kinds()[:FAILURES_SHOWN_MAX]
+        pytest.fail("\n\n".join(each.shrunk().described() for each in shown), pytrace=False)
+    return found.counts
+
+
+def test_a_sample_of_runs_moves_rightly():
+    counts = checked([1, 2])
+    assert counts["cases"] > counts["moved"] > counts["moved that must move"] > 0
+
+
+@pytest.mark.thorough
+def test_twenty_thousand_runs_move_rightly(capsys):
+    with capsys.disabled():
+        counts = checked(range(*campaigns.SEEDS), 2, 20_000)
+    assert counts["cases"] >= 20_000
+    assert [each for each in (*campaigns.VERDICTS, *(f"moved {name}" for name in FEATURES)) if not counts[each]] == []
