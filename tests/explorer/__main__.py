@@ -26,6 +26,7 @@ def _arguments():
     parser.add_argument("--stride", type=int, default=1, help="with --size: explore only every nth workflow")
     parser.add_argument("--basic", action="store_true", help="with --size: only basic constructs and stimuli")
     parser.add_argument("--cluster", choices=CLUSTERS, default="OnePartition", help="with --size or --seeds")
+    parser.add_argument("--repairs", action="store_true", help="with --size or --seeds: also migrate, set and rewind")
     parser.add_argument("--rule", default="", help="print only the violations of rules whose names contain this")
     parser.add_argument("--processes", type=int, default=2)
     return parser.parse_args()
@@ -45,7 +46,8 @@ def main():
         script = scripts.parse(given.replay)
         print(script.described())
         return bool(script.replay()[1])
-    found = campaigns.run(_parts(given), given.processes).of_rules(lambda rule: given.rule in rule)
+    parts = [campaigns.Repaired(each) if given.repairs else each for each in _parts(given)]
+    found = campaigns.run(parts, given.processes).of_rules(lambda rule: given.rule in rule)
     for rule, script in found.kinds():
         print(f"\n{rule}\n{script.described()}", flush=True)
     return bool(found.failures)

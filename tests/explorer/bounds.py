@@ -1,6 +1,6 @@
 """How much `make test`, `make thorough` and `make soak` explore."""
 
-from tests.explorer.campaigns import Exhaustive, Sampled
+from tests.explorer.campaigns import Exhaustive, Repaired, Sampled
 from tests.explorer.clusters import SmallBatches, TwoPartitions
 from tests.explorer.failure_holds import Holding
 
@@ -11,6 +11,7 @@ GATE = (
     Sampled(range(30, 40), TwoPartitions),
     Sampled(range(40, 50), SmallBatches),
     Sampled(range(50, 60), Holding),
+    Repaired(Sampled(range(50, 53))),
 )
 
 THOROUGH = (
@@ -22,6 +23,11 @@ THOROUGH = (
     Sampled(range(200, 250), TwoPartitions),
     Sampled(range(250, 300), SmallBatches),
     Sampled(range(300, 360), Holding),
+    Repaired(Exhaustive(size=1, depth=3)),
+    Repaired(Exhaustive(size=2, depth=2, only_basic=True)),
+    Repaired(Sampled(range(400, 480))),
+    Repaired(Sampled(range(480, 500), TwoPartitions)),
+    Repaired(Sampled(range(500, 520), SmallBatches)),
 )
 
 SOAK = (
@@ -33,4 +39,6 @@ SOAK = (
     Sampled(range(1_000, 4_000)),
     Sampled(range(4_000, 5_000), TwoPartitions),
     Sampled(range(5_000, 6_000), SmallBatches),
+    Repaired(Exhaustive(size=2, depth=3)),
+    Repaired(Sampled(range(10_000, 11_000))),
 )

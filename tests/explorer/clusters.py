@@ -44,7 +44,9 @@ class OnePartition:
     def __init__(self, program):
         self.program = program
         self.engines = self._start()
-        finish(register_workflows(EngineClient(self.engines[0]), [library.next_waiter.compiled, *program.workflows]))
+        for version in filter(None, (program.revised, program)):
+            workflows = [library.next_waiter.compiled, *version.workflows]
+            finish(register_workflows(EngineClient(self.engines[0]), workflows))
         self._settle()
         self.start_worker()
 

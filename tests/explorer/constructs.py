@@ -139,6 +139,15 @@ class Release(Construct):
         to.line("is_released = True")
 
 
+@construct
+class Repairable(Construct):
+    """Makes the stimuli of `repairs.py` possible, and gives the workflow a second version. It follows the handlers."""
+
+    def write(self, site, to):
+        to.line("setting = 0")
+        to.revision()
+
+
 # Statements with blocks
 
 

@@ -12,6 +12,7 @@ from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.wf_run_pb2 import INTERRUPT, WfRun
 from konik.sdk import from_value
 from konik.sdk.language.task_context import TaskContext
+from tests.explorer.abandonment import Abandonment, Part
 from tests.explorer.constructs import Child, Deadline, OnInterrupt, RetriedTask, Timeout
 from tests.explorer.library import BACKOFF_S
 from tests.explorer.programs import Program, Site
@@ -30,6 +31,8 @@ class Outcome(NamedTuple):
 
 
 OK = Outcome()
+GIVEN_UP = Outcome("given up")
+"""A rewind has stopped the step."""
 
 
 class Sent(NamedTuple):
@@ -127,6 +130,23 @@ class Handler(NamedTuple):
     outcome: Outcome | None
 
 
+class Repairs(NamedTuple):
+    """What the stimuli of `repairs.py` have done to the run."""
+
+    migrations: int = 0
+    setting: int = 0
+    is_released: bool = False
+    """This and `setting` are the values that were assigned to the variables of these names."""
+    refusal: str = ""
+    """Why the last repair was refused, if it was."""
+    rewinds: int = 0
+    target: int = 0
+    """The position to which the run was last rewound."""
+    is_rewinding: bool = False
+    abandoned_steps: tuple[Step, ...] = ()
+    abandoned_marks: tuple[Mark, ...] = ()
+
+
 class Ledger(NamedTuple):
     program: Program
     now_ms: int
@@ -147,6 +167,7 @@ class Ledger(NamedTuple):
     attempts: tuple[Attempt, ...] = ()
     parts: tuple[str, ...] = ()
     """Each execution of a checkpointed part of a task."""
+    repairs: Repairs = Repairs()
 
     runs: tuple[Run, ...] = ()
     """The root, and then its children."""
@@ -247,7 +268,10 @@ def observed(ledger, cluster):
     if not ledger.generation:
         return ledger
     root = WfRunId(id=cluster.run_id)
-    current, earlier = _Reader(ledger, cluster), _Reader(ledger, cluster)
+    earlier = _Reader(ledger, cluster)
+    if ledger.repairs.rewinds:
+        ledger, cluster = _without_abandoned(ledger, Abandonment(cluster, ledger))
+    current = _Reader(ledger, cluster)
     current.read_handlers(root)
     current.read(root, None)
     for orphan in ledger.orphans:
@@ -266,6 +290,25 @@ def observed(ledger, cluster):
     if not ledger.is_live or _has_deadline_ended_pause(ledger):
         return ledger._replace(is_paused=False)
     return ledger
+
+
+def _without_abandoned(ledger, abandonment):
+    """Returns the ledger with the abandoned part of the history set aside, and a cluster that lists only the rest."""
+    found = _Reader(ledger, Part(abandonment, is_abandoned=True))
+    found.read(abandonment.root, None)
+    attempts = sorted(abandonment.renamed(ledger.attempts), key=lambda each: each.call)
+    reported = {each.call for each in attempts if each.has_succeeded is not None}
+    known = {each.work for each in ledger.repairs.abandoned_steps}
+    ledger = ledger._replace(
+        attempts=tuple(attempts),
+        parts=tuple(each for each in ledger.parts if each.partition(":")[0] in reported),
+        answered=ledger.answered - {e.call for e in found.steps if e.kind == "user_task" and e.work not in known},
+        receipts=ledger.receipts | {each for each in found.marks if each.word == "received"},
+        repairs=ledger.repairs._replace(
+            is_rewinding=abandonment.is_pending, abandoned_steps=tuple(found.steps), abandoned_marks=tuple(found.marks)
+        ),
+    )
+    return ledger, Part(abandonment, is_abandoned=False)
 
 
 def _is_aborted(step):
@@ -309,7 +352,6 @@ class _Reader:
         run = self._cluster.get("GetWfRun", id, WfRun)
         self.runs.append(Run(id.SerializeToString(), started_by, run.status, _outcome(run.status, run.failure)))
         scopes = {} if started_by else {each.thread: each.scope for each in self.handlers}
-        name, sites = run.wf_spec_id.name, self._program.site_of_node
         for node in self._cluster.get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList).results:
             kind, failures = node.WhichOneof("node_type"), node.failures
             for line in node.logs:
@@ -317,12 +359,13 @@ class _Reader:
                 time_ms = node.arrival_time.ToMilliseconds()
                 self.marks.append(Mark(self._program.sites[int(site)], scope, word, value, time_ms))
             if kind == "run_child_wf" and not failures:
-                self.read(node.run_child_wf.child_wf_run_id, sites[name, node.node_name])
+                self.read(node.run_child_wf.child_wf_run_id, self._program.site_of(node))
             elif kind in STEPS or failures:
-                site, thread = sites.get((name, node.node_name)), node.id.thread_run_number
+                site, thread = self._program.site_of(node), node.id.thread_run_number
                 if kind == "task" and "compensate" in node.node_name:
                     kind, site = "compensation", None  # All compensations of one task share a graph node.
                 work = node.user_task.user_task_run_id if kind == "user_task" else node.task.task_run_id
+                is_given_up = node.status == HALTED and node.HasField("end_time")
                 self.steps.append(
                     Step(
                         (started_by, thread),
@@ -331,7 +374,7 @@ class _Reader:
                         site,
                         scopes.get(thread, self._scope),
                         node.arrival_time.ToMilliseconds(),
-                        _outcome(node.status, failures[-1] if failures else None),
+                        GIVEN_UP if is_given_up else _outcome(node.status, failures[-1] if failures else None),
                         work.SerializeToString(),
                         node.HasField("hold"),
                         node.hold.until.ToMilliseconds() if node.HasField("hold") and not node.hold.outcome else None,

@@ -4,11 +4,12 @@ import linecache
 import sys
 import types
 from contextlib import contextmanager
+from copy import copy
 from functools import cached_property
 from itertools import count
 
 from konik.sdk.language.workflows import with_children
-from tests.explorer.constructs import Deadline, OnInterrupt, Release, Restart, Until
+from tests.explorer.constructs import Deadline, OnInterrupt, Release, Repairable, Restart, Until
 
 IMPORTS = """\
 from datetime import timedelta
@@ -63,14 +64,20 @@ class Site:
 class Writer:
     """Collects the source. Each line is kept with the site whose step it starts."""
 
-    def __init__(self, prefix):
+    def __init__(self, prefix, is_revised):
         self.lines, self._function, self._depth, self._prefix = [], [], 0, prefix
+        self._is_revised = is_revised
 
     def line(self, text, site=None):
         self._function.append(("    " * self._depth + text, site))
 
     def mark(self, site, word, value=None):
         self.line(f'mark({site.number}, scope, "{word}"{"" if value is None else f", {value}"})', site)
+
+    def revision(self):
+        """In the revised version, adds a step that is never taken. It renumbers the graph nodes after it."""
+        if self._is_revised:
+            self.line('unused = work("never") if key == "" else [key]')
 
     def declare(self, text):
         """Adds a line to the top of the module."""
@@ -97,6 +104,8 @@ class Writer:
         with self.indented(f"def {name}(scope: str, key: str{again}) -> None:"):
             if has_flag:
                 self.line("is_released = False")
+            if name != "flow":
+                self.revision()
             self.block(sites)
             if has_flag:
                 self.line("is_released = True")
@@ -111,7 +120,14 @@ class Program:
         self.sites = {}
         self.body = [Site(each, self.sites) for each in constructs]
         self.handlers = {site.construct.action: site for site in self.find(OnInterrupt)}
-        writer = Writer(prefix)
+        self.revised = None
+        """The other version of a `Repairable` program. It is registered first, so that runs start on this one."""
+        if self.find(Repairable):
+            self.revised = copy(self)
+            self.revised._write(Writer(prefix, is_revised=True))
+        self._write(Writer(prefix, is_revised=False))
+
+    def _write(self, writer):
         writer.workflow("flow", self.body, has_flag=bool(self.find(Until | Release)))
         self._lines = writer.lines
         self.source = "".join(f"{text}\n" for text, _ in self._lines)
@@ -139,8 +155,13 @@ class Program:
     def tasks(self):
         return sorted({task.name for each in self.workflows for task in each.tasks})
 
+    def site_of(self, node_run):
+        """Returns the site of a NodeRun, or None."""
+        version = self.revised if self.revised and node_run.wf_spec_id.revision == 0 else self
+        return version._site_of_node.get((node_run.wf_spec_id.name, node_run.node_name))
+
     @cached_property
-    def site_of_node(self):
+    def _site_of_node(self):
         """Maps the names of a workflow and of one of its graph nodes to a site."""
         first_line = IMPORTS.count("\n") + 1
         return {

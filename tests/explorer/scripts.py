@@ -6,7 +6,7 @@ from textwrap import indent
 from typing import NamedTuple
 
 from konik.sdk import WorkflowSyntaxError
-from tests.explorer import clusters, constructs, failure_holds, stimuli
+from tests.explorer import clusters, constructs, failure_holds, repairs, stimuli
 from tests.explorer.constructs import Compound, Deadline, OnInterrupt
 from tests.explorer.programs import Program
 from tests.explorer.search import Space
@@ -82,7 +82,8 @@ class Script(NamedTuple):
 
 
 def parse(text):
-    return eval(text, {**vars(constructs), **vars(stimuli), **vars(clusters), **vars(failure_holds), "Script": Script})
+    modules = constructs, stimuli, repairs, clusters, failure_holds
+    return eval(text, {name: each for module in modules for name, each in vars(module).items()} | {"Script": Script})
 
 
 @lru_cache(maxsize=64)
@@ -114,7 +115,7 @@ def _consequences(before, edge):
     for each in sorted(after.marks - before.marks, key=lambda each: (each.site.number, each.word)):
         yield f"site {each.site.number} {each.word} {each.value}".rstrip()
     for each in after.open_attempts:
-        if each not in before.attempts:
+        if all(each.scheduled != other.scheduled for other in before.attempts):
             yield f"the worker gets {each.task}({each.call}) with the key {each.key}"
     if after.outcome is not None and (before.outcome is None or isinstance(stimulus, Start)):
         yield f"the run fails with {after.outcome.exception}" if after.outcome.exception else "the run completes"

@@ -9,6 +9,7 @@ from tests.explorer.laws import (
     held_failures,
     holding,
     progress,
+    repairs,
     stopping,
 )
 
@@ -21,5 +22,6 @@ __all__ = [
     "held_failures",
     "holding",
     "progress",
+    "repairs",
     "stopping",
 ]

@@ -138,7 +138,8 @@ def interrupt_is_handled_once(t):
     started = Counter(each.scope for each in after.handlers)
     handled = {each.scope for each in after.marked("handles")}
     has_capacity = len(after.open_handlers) < t.cluster.limits["INTERRUPT_HANDLERS_MAX"]
-    is_due = after.outcome is not None or has_capacity and not after.is_paused and not after.aborted
+    is_stopped = after.is_paused or after.aborted or after.repairs.is_rewinding
+    is_due = after.outcome is not None or has_capacity and not is_stopped
     for sent in (each for each in after.sent if each.name in after.program.handlers):
         if started[sent.content] > 1:
             yield f"{sent.content} has started {started[sent.content]} handlers"

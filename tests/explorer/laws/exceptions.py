@@ -10,7 +10,7 @@ from tests.explorer.ledger import MAIN, OK
 
 def _unraised(ledger, handlers):
     """Those interrupt handlers whose exceptions the body has yet to raise. An abort takes their place."""
-    raised = {each.outcome for each in ledger.steps if each.thread == MAIN}
+    raised = {each.outcome for each in (*ledger.steps, *ledger.repairs.abandoned_steps) if each.thread == MAIN}
     return [
         each
         for each in handlers

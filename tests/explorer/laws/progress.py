@@ -48,7 +48,7 @@ def _can_be_released(ledger):
 @rule
 def stuck_run_is_an_incident(t):
     after = t.after
-    if not after.is_live or after.is_paused or not after.is_connected or after.held_steps:
+    if not after.is_live or after.is_paused or not after.is_connected or after.held_steps or after.repairs.is_rewinding:
         return
     if any(site.is_a(Deadline) for site in after.program.body):
         return

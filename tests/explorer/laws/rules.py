@@ -24,8 +24,8 @@ class Transition(NamedTuple):
 
     @property
     def new_attempts(self):
-        known = {(each.call, each.scheduled) for each in self.before.attempts}
-        return [each for each in self.after.attempts if (each.call, each.scheduled) not in known]
+        known = {(each.key, each.scheduled) for each in self.before.attempts}
+        return [each for each in self.after.attempts if (each.key, each.scheduled) not in known]
 
     @property
     def new_marks(self):

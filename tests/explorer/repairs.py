@@ -1,0 +1,116 @@
+"""The stimuli of an operator who repairs a run. They are possible only in a workflow that is `Repairable`."""
+
+from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk import to_value
+from konik.testing.engine import Refused
+from tests.explorer.constructs import Child, Repairable, Undo, Until
+from tests.explorer.ledger import MAIN, OK
+from tests.explorer.stimuli import Stimulus, stimulus
+
+REPAIRS_MAX = 2
+"""Of each kind."""
+SLICES_MAX = 1_000
+
+
+def _is_repairable(ledger):
+    return bool(ledger.runs) and ledger.outcome != OK and bool(ledger.program.find(Repairable))
+
+
+def _repair(cluster, id, **action):
+    request = RepairWfRunRequest(wf_run_id=id, action=action)
+    for _ in range(SLICES_MAX):
+        if (result := cluster.call("RepairWfRun", request, RepairResult)).is_done:
+            return result
+    raise AssertionError(f"the repair is not done after {SLICES_MAX} calls")
+
+
+def _with(ledger, **changes):
+    return ledger._replace(repairs=ledger.repairs._replace(**changes))
+
+
+class Migrate(Stimulus):
+    """Moves the run and its children to their other version, which has the same behaviour and other graph nodes."""
+
+    weight = 2.0
+
+    @staticmethod
+    def is_possible(ledger):
+        is_open = ledger.is_live or bool(ledger.runs) and ledger.runs[0].status == ERROR
+        return _is_repairable(ledger) and is_open and ledger.repairs.migrations < REPAIRS_MAX
+
+    def apply(self, ledger, cluster):
+        reasons = []
+        for each in (each for each in ledger.runs if each.outcome is None or each is ledger.runs[0]):
+            run = cluster.get("GetWfRun", WfRunId.FromString(each.id), WfRun)
+            run.wf_spec_id.revision = 1 - run.wf_spec_id.revision
+            migrate = {"wf_spec_id": run.wf_spec_id, "failed": each.outcome is not None}
+            try:
+                verdict = _repair(cluster, run.id, migrate=migrate).verdict
+                reasons += [] if verdict.moves else [verdict.findings[0].text]
+            except Refused as refused:
+                reasons.append(refused.message)
+        return _with(ledger, migrations=ledger.repairs.migrations + 1, refusal="; ".join(reasons))
+
+
+@stimulus
+class Set(Stimulus):
+    """Sets a variable that no code reads, or the flag that `Until` waits for."""
+
+    name: str
+
+    @classmethod
+    def choices(cls, ledger):
+        if not _is_repairable(ledger):
+            return []
+        names = ["setting"] * (ledger.repairs.setting < REPAIRS_MAX)
+        names += ["is_released"] * (bool(ledger.program.find(Until)) and not ledger.repairs.is_released)
+        return [cls(name) for name in names]
+
+    def apply(self, ledger, cluster):
+        value = ledger.repairs.setting + 1 if self.name == "setting" else True
+        try:
+            _repair(cluster, WfRunId(id=cluster.run_id), assign={"variables": {self.name: to_value(value)}})
+        except Refused as refused:
+            return _with(ledger, refusal=refused.message)
+        return _with(ledger, refusal="", **{self.name: value})
+
+
+@stimulus
+class Rewind(Stimulus):
+    """Rewinds the run to one of the steps of its body."""
+
+    index: int
+    compensate: bool
+
+    @staticmethod
+    def _steps(ledger):
+        steps = [each for each in ledger.steps if each.thread == MAIN and each.site is not None]
+        return [each for each in steps if each.kind not in ("nop", "exit", "entrypoint", None)]
+
+    @classmethod
+    def choices(cls, ledger):
+        if not _is_repairable(ledger) or ledger.repairs.rewinds >= REPAIRS_MAX:
+            return []
+        options = (False, True) if ledger.program.find(Undo | Child) else (False,)
+        return [cls(index, each) for index in range(len(cls._steps(ledger))) for each in options]
+
+    def step(self, ledger):
+        return self._steps(ledger)[self.index]
+
+    def subject(self, ledger):
+        return self.step(ledger).call
+
+    def apply(self, ledger, cluster):
+        step = self.step(ledger)
+        try:
+            _repair(
+                cluster, WfRunId(id=cluster.run_id), rewind={"position": step.position, "compensate": self.compensate}
+            )
+        except Refused as refused:
+            return _with(ledger, refusal=refused.message)
+        target = step.position - (step.kind == "wait_for_child_wf")  # The node before it starts the child.
+        ledger = ledger if ledger.is_live else ledger._replace(aborted=frozenset())
+        return _with(ledger, rewinds=ledger.repairs.rewinds + 1, target=target, refusal="")

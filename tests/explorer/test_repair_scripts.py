@@ -1,0 +1,34 @@
+"""Histories in which repairs meet the other features. Most are beyond the bounds of the gate's search."""
+
+import pytest
+
+from tests.explorer import scripts
+
+SCRIPTS = {
+    "migrated-attempt": "[Repairable(), RetriedTask()], [Start(), Fail(0), Migrate(), Time(), Migrate(), Succeed(0)]",
+    "migrated-race": (
+        "[Repairable(), First([Child([Wait()])], [Sleep()])], [Start(), Pause(), Send('a'), Time(), Migrate()]"
+    ),
+    "released-handler": "[Beside('blocks'), Repairable(), Wait()], [Start(), Interrupt('blocks'), Set('is_released')]",
+    "assignment-and-rewind": (
+        "[Repairable(), Task(), Wait()], [Start(), Succeed(0), Set('setting'), Rewind(0, False), Migrate()]"
+    ),
+    "rewind-of-a-rescue": "[Repairable(), Task()], [Start(), Fail(0), Rescue(), Rewind(1, False), Succeed(0)]",
+    "rewind-before-an-undo": "[Repairable(), Task(), Undo(), Wait()], [Start(), Rewind(0, False), Succeed(0)]",
+    "failed-compensation": (
+        "[Repairable(), Undo(), Task(), Undo(), Wait()],"
+        " [Start(), Succeed(0), Rewind(0, False), Rewind(0, True), Fail(0), Rescue(), Abort()]"
+    ),
+    "abort-during-a-rewind": (
+        "[Repairable(), Undo(), Task(), Undo(), Wait()], [Start(), Succeed(0), Rewind(0, True), Abort()]"
+    ),
+    "rewind-of-a-child": "[Repairable(), Child([Undo(), Wait()])], [Start(), Rewind(0, True), Pause(), Succeed(0)]",
+}
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_the_laws_hold_in_a_script(name):
+    script = scripts.parse(f"Script({SCRIPTS[name]})")
+    history, violations = script.replay()
+    assert not violations, script.described()
+    assert [each.stimulus for each in history[1 : 1 + len(script.stimuli)]] == script.stimuli
