@@ -358,7 +358,7 @@ class _Reader:
                 site, scope, word, value = line.text.split(" ", 3)
                 time_ms = node.arrival_time.ToMilliseconds()
                 self.marks.append(Mark(self._program.sites[int(site)], scope, word, value, time_ms))
-            if kind == "run_child_wf" and not failures:
+            if node.run_child_wf.HasField("child_wf_run_id") and not failures:
                 self.read(node.run_child_wf.child_wf_run_id, self._program.site_of(node))
             elif kind in STEPS or failures:
                 site, thread = self._program.site_of(node), node.id.thread_run_number

@@ -22,6 +22,17 @@ SCRIPTS = {
     "abort-during-a-rewind": (
         "[Repairable(), Undo(), Task(), Undo(), Wait()], [Start(), Succeed(0), Rewind(0, True), Abort()]"
     ),
+    "reminder-of-an-ended-branch": (
+        "[Repairable(), First([Wait()], [Form()]), Sleep()], [Start(), Send('a'), Migrate(), Time()]"
+    ),
+    "handler-that-fails-after-a-rewind": (
+        "[OnInterrupt('raises'), Repairable(), Reraise([Task()], [Undo()])],"
+        " [Start(), Rewind(0, False), Interrupt('raises'), Succeed(0), Migrate()]"
+    ),
+    "handler-that-outlasts-the-body": (
+        "[Beside('waits'), Repairable(), Wait()], [Start(), Interrupt('waits'), Send('a'), Migrate(), Send('reply')]"
+    ),
+    "rewind-before-a-child": "[Repairable(), Task(), Child([Task()])], [Start(), Rewind(0, True), Succeed(0)]",
     "rewind-of-a-child": "[Repairable(), Child([Undo(), Wait()])], [Start(), Rewind(0, True), Pause(), Succeed(0)]",
 }
 

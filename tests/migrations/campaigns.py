@@ -70,6 +70,8 @@ def _without(program, id, keeps_block):
     """Returns a copy without one statement, or with the statement's first block in its place."""
     program = deepcopy(program)
     for block in [block for root in program.roots for block in root.nested()]:
+        if keeps_block and (block is program.functions or block is program.handlers):
+            continue
         for index, each in enumerate(block.statements):
             if each.id == id and (each.blocks or not keeps_block):
                 block.statements[index : index + 1] = each.blocks[0].statements if keeps_block else []
