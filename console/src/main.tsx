@@ -4,6 +4,7 @@ import { render } from "preact";
 import { caller, Refusal } from "./api/calls";
 import { useCalled } from "./api/hooks";
 import { finishLogin } from "./api/login";
+import { CurrentPrincipal } from "./api/permissions";
 import { Empty, Trouble } from "./components/layout";
 import { Access } from "./pages/access";
 import { Cluster } from "./pages/cluster";
@@ -44,7 +45,7 @@ function Console({ loginError }: { loginError?: Error }) {
   const me = useCalled("littlehorse.LittleHorse/Whoami", {});
   const isUnknown = me.trouble instanceof Refusal && me.trouble.code === "unauthenticated";
   return (
-    <>
+    <CurrentPrincipal.Provider value={me.answer}>
       <Sidebar
         groups={PAGES}
         current={page}
@@ -54,7 +55,7 @@ function Console({ loginError }: { loginError?: Error }) {
         <Trouble of={loginError} />
         {isUnknown ? <Login trouble={me.trouble} /> : <Page name={page} rest={rest} />}
       </div>
-    </>
+    </CurrentPrincipal.Provider>
   );
 }
 

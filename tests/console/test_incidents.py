@@ -105,7 +105,9 @@ def test_runs_are_found_by_a_field_of_their_input(page):
     where(page, "order.customer = Grace")
     expect(rows(page)).to_have_count(10)
     page.get_by_label("State").select_option("failed")
-    expect(rows(page)).to_have_count(6)
+    expect(rows(page)).to_have_count(5)
+    page.get_by_label("State").select_option("business error or aborted")
+    expect(rows(page)).to_have_count(1)
 
 
 @pytest.mark.parametrize(

@@ -85,7 +85,7 @@ def test_a_run_is_started_again_with_its_first_inputs_and_a_masked_one_is_asked_
     dialog = page.get_by_role("dialog")
     expect(dialog.get_by_label(re.compile("^loan"))).to_have_value(re.compile("Edsger"))
     expect(dialog.get_by_label(re.compile("^pin"))).to_have_value("")
-    expect(dialog.get_by_label(re.compile("^renewals"))).to_have_value("1")
+    expect(dialog.get_by_label(re.compile("^renewals"))).to_have_value("2")
     look(page, "run-again")
     dialog.get_by_label(re.compile("^pin")).fill(library.PIN)
     dialog.get_by_role("button", name="Run again").click()

@@ -175,7 +175,7 @@ def test_threads_children_and_who_did_what(page: Page) -> None:
     expect(page.get_by_role("region", name="Step")).to_contain_text("invoice 21")
     page.get_by_text("Audit trail").click()
     expect(page.get_by_role("listitem").filter(has_text="RunWf")).to_contain_text("anonymous")
-    page.get_by_role("region", name="Child runs").get_by_role("link", name="bill").click()
+    page.get_by_role("region", name="Child runs").get_by_role("row", name="bill").get_by_role("link").click()
     expect(page.get_by_text("invoice 5").first).to_be_visible()
 
 
@@ -258,7 +258,7 @@ def test_what_does_not_fit_is_said_where_it_was_typed(page: Page) -> None:
     page.get_by_role("button", name="Run").click()
     page.get_by_label(re.compile("^number")).fill("seven")
     page.get_by_role("dialog").get_by_role("button", name="Run").click()
-    expect(page.get_by_role("alert")).to_contain_text("'number': the field variables.int has a value of the wrong type")
+    expect(page.get_by_role("alert")).to_contain_text("seven is not a whole number.")
 
 
 def test_the_page_goes_on_while_the_leader_dies(page: Page, cluster: Cluster, images: Path) -> None:

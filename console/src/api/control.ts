@@ -23,6 +23,7 @@ export function hasPythonFailure(run: WfRun): boolean {
 
 /** The thread to rescue, if the run can be rescued. */
 export function rescuedThread(run: WfRun): number | undefined {
+  if (run.threadsHeld) return 0;
   if (hasPythonFailure(run)) return run.rescuable ? 0 : undefined;
   return run.status === "ERROR" ? failedThread(run) : undefined;
 }
@@ -34,7 +35,7 @@ export function obstacleToRescue(run: WfRun): string | undefined {
   if (name === "aborted" || name === "terminated") return `The run was ${name}, so it has no failed step to retry.`;
   if (run.compensations?.length) return "The run's compensations have run, so it cannot continue where it failed.";
   if (run.status === "EXCEPTION") return "A business error is an outcome of the workflow, and is not retried.";
-  return "The workflow's own code has raised the error or has reacted to it, so there is no step to retry.";
+  return "The workflow's own code has raised the error or has reacted to it, so there is no step to retry. Deploy a fix and migrate the run, or rewind it.";
 }
 
 /** The thread that failed first. Rescuing it also rescues the threads that failed because of it. */

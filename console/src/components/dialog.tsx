@@ -33,6 +33,7 @@ export function Action(props: {
   const act = async (event: Event) => {
     event.preventDefault();
     work(true);
+    tell(undefined);
     try {
       await props.act();
       dialog.current?.close();
@@ -175,6 +176,9 @@ export function valuesOf(asked: Asked[], texts: Record<string, string>): Record<
 }
 
 export function valueOf(type: VariableType, typed: string): VariableValue {
+  if (type === "INT" && !/^\s*[+-]?\d+\s*$/.test(typed)) throw Error(`${typed} is not a whole number.`);
+  // JSON has no NaN, so it would be sent as None.
+  if (type === "DOUBLE" && !Number.isFinite(Number(typed))) throw Error(`${typed} is not a number.`);
   const value =
     type === "BOOL"
       ? typed === "true"

@@ -34,3 +34,7 @@ export function RunLinkById({ id, workflow }: { id?: WfRunId; workflow?: string 
   const { answer } = useLoaded(() => call("konik.v1.Overview/ListRuns", request), [request.idPrefix]);
   return <RunLink id={id} inputs={answer?.results?.find((run) => idText(run.id) === request.idPrefix)?.inputs} />;
 }
+
+export function runsText(count: number | string = 0): string {
+  return `${Number(count).toLocaleString()} ${Number(count) === 1 ? "run" : "runs"}`;
+}

@@ -1,6 +1,6 @@
 /** Status badges and their colours. */
 
-import type { LHStatus, TaskStatus } from "../contract";
+import type { LHStatus, RunSummary, TaskStatus, WfRun } from "../contract";
 
 const MOODS: Record<string, string> = {
   COMPLETED: "good",
@@ -26,6 +26,7 @@ const MOODS: Record<string, string> = {
   CAUGHT: "expected",
   TIMED_OUT: "expected",
   ABORTED: "neutral",
+  ABANDONED: "neutral",
   TERMINATED: "neutral",
 };
 
@@ -39,6 +40,15 @@ export function hasFailed(status?: string): boolean {
 export function outcome(status: LHStatus = "STARTING", failureName = ""): string {
   if (status !== "EXCEPTION") return status;
   return Object.hasOwn(EXCEPTIONS, failureName) ? EXCEPTIONS[failureName]! : "BUSINESS_ERROR";
+}
+
+/** A run that holds a failure keeps its status, although it needs an operator. */
+export function runStatus(run: WfRun): string {
+  return run.threadsHeld ? "HELD" : outcome(run.status, run.failure?.failureName);
+}
+
+export function summaryStatus(run: RunSummary): string {
+  return run.steps?.some((step) => step.heldUntil) ? "HELD" : outcome(run.status, run.failureName);
 }
 
 export function statusText(status: string): string {

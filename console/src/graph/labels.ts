@@ -150,6 +150,7 @@ export function what(node: Node): { kind: Kind; name: string } {
     return { kind: "workflow", name: node.runChildWf.wfSpecName ?? expression(node.runChildWf.wfSpecVar) };
   if (node.waitForChildWf) return { kind: "wait", name: "for a child workflow" };
   if (node.throwEvent) return { kind: "publish", name: node.throwEvent.eventDefId?.name ?? "" };
+  if (node.exit?.restart) return { kind: "end", name: "and restart" };
   if (node.exit) return { kind: node.exit.failureDef ? "fail" : "end", name: node.exit.failureDef?.failureName ?? "" };
   return { kind: node.entrypoint ? "start" : "code", name: "" };
 }

@@ -14,7 +14,8 @@ const EVERYWHERE = "";
 const MAY: Record<string, ACLAction[]> = {
   "see everything": ["READ"],
   "see everything, run and stop workflows, do tasks": ["READ", "RUN"],
-  "do all of that, and define workflows": ["READ", "RUN", "WRITE_METADATA"],
+  "see everything, run, stop and repair workflows, do tasks": ["READ", "RUN", "REPAIR"],
+  "see everything, run, stop and define workflows, do tasks": ["READ", "RUN", "WRITE_METADATA"],
   "do anything": ["ALL_ACTIONS"],
 };
 

@@ -5,14 +5,16 @@ import { call } from "../../api/calls";
 import { useCalled, useCurrent } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
-import { RunLink } from "../../components/run_link";
+import { RunLink, runsText } from "../../components/run_link";
 import { mood, Status } from "../../components/status";
 import { StepName } from "../../components/step";
-import { Relative, Time } from "../../components/time";
+import { Deadline, Relative, Time } from "../../components/time";
 import type { BulkJob, Incident, IncidentList } from "../../contract";
 import { link } from "../../routes";
+import { Jobs, useJobs } from "../jobs";
 import { Choice } from "../runs/filters";
-import { Actions, Jobs, runsText, useJobs } from "./actions";
+import { Actions } from "./actions";
+import { Repairs } from "./repairs";
 
 const INCIDENTS_MAX = 1000;
 const PAGE_RUNS = 25;
@@ -31,7 +33,7 @@ function useIncidents(wfSpecName: string, jobs?: BulkJob[]) {
 }
 
 export function Incidents({ workflow = "" }: { workflow?: string }) {
-  const jobs = useJobs();
+  const jobs = useJobs((job) => job.incidentResolution);
   const found = useIncidents(workflow, jobs.answer);
   const specs = useCalled("littlehorse.LittleHorse/SearchWfSpec", { limit: 1000 }).answer?.results ?? [];
   const answer = found.answer?.wfSpecName === workflow ? found.answer : undefined;
@@ -40,10 +42,14 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
   const sum = (count: (incident: Incident) => string | undefined | false) =>
     incidents.reduce((total, each) => total + Number(count(each) ?? 0), 0);
   const retrying = sum((each) => each.state === "RETRYING" && each.wfRuns);
-  const failed = sum((each) => each.state !== "STUCK" && each.wfRuns) - retrying;
+  const held = sum((each) => each.state === "HELD" && each.wfRuns);
+  const failed = sum((each) => (each.state ?? "FAILED") === "FAILED" && each.wfRuns);
   return (
     <main>
-      <Header title="Incidents" description="Failed, retrying and stuck runs, grouped by workflow, step and error.">
+      <Header
+        title="Incidents"
+        description="Failed, held, retrying and stuck runs, grouped by workflow, step and error."
+      >
         <Choice
           name="Workflow"
           of={specs.map((id) => id.name!)}
@@ -60,6 +66,11 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
           <Fact name="Failed runs" mood={failed ? "bad" : undefined}>
             {failed.toLocaleString()}
           </Fact>
+          {held > 0 && (
+            <Fact name="Held runs" mood="bad">
+              {held.toLocaleString()}
+            </Fact>
+          )}
           <Fact name="Can be rescued">{sum((each) => each.rescuable).toLocaleString()}</Fact>
           <Fact name="Retrying runs" mood={retrying ? "still" : undefined}>
             {retrying.toLocaleString()}
@@ -107,6 +118,11 @@ function Row({ of, started }: { of: Incident; started: (job: BulkJob) => void })
       <td class="number count">{Number(of.wfRuns).toLocaleString()}</td>
       <td>
         <Status of={stateOf(of)} />
+        {of.heldUntil && (
+          <span class="detail nowrap">
+            fails <Relative of={of.heldUntil} />
+          </span>
+        )}
       </td>
       <td>
         <a class="clamp" href={link("incidents", of.wfSpecName!, of.id!)} title={of.pattern}>
@@ -139,7 +155,7 @@ function stateOf(incident: Incident): string {
 
 /** One incident with its runs. */
 export function IncidentPage({ workflow, id }: { workflow: string; id: string }) {
-  const jobs = useJobs();
+  const jobs = useJobs((job) => job.incidentResolution);
   const found = useIncidents(workflow, jobs.answer);
   const incident = found.answer?.results?.find((each) => each.id === id);
   return (
@@ -155,31 +171,35 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
       <Jobs {...jobs} />
       {found.answer && !incident && <Empty icon="check" title="This incident has no runs left." />}
       {incident && (
-        <>
-          <Panel title="Error" note="Ids and numbers are shown as #.">
-            <p class={`notice ${mood(stateOf(incident))}`}>{incident.pattern}</p>
-            <Facts>
-              <Fact name="Workflow">
-                <a href={link("workflows", workflow)}>{workflow}</a>
+        <Panel title="Error" note="Ids and numbers are shown as #.">
+          <p class={`notice ${mood(stateOf(incident))}`}>{incident.pattern}</p>
+          <Facts>
+            <Fact name="Workflow">
+              <a href={link("workflows", workflow)}>{workflow}</a>
+            </Fact>
+            <Fact name="Step">
+              <StepName of={incident.step} /> <span class="faint">{incident.step?.place}</span>
+            </Fact>
+            <Fact name="Oldest run">
+              <Time of={incident.firstTime} />
+            </Fact>
+            <Fact name="Latest run">
+              <Time of={incident.latest?.time} />
+            </Fact>
+            {incident.heldUntil && (
+              <Fact name="The oldest is held until">
+                <Deadline of={incident.heldUntil} />
               </Fact>
-              <Fact name="Step">
-                <StepName of={incident.step} /> <span class="faint">{incident.step?.place}</span>
-              </Fact>
-              <Fact name="Oldest run">
-                <Time of={incident.firstTime} />
-              </Fact>
-              <Fact name="Latest run">
-                <Time of={incident.latest?.time} />
-              </Fact>
-              {incident.state !== "RETRYING" && <Fact name="Can be rescued">{runsText(incident.rescuable)}</Fact>}
-              <Fact name="Id">
-                <span class="id">{id}</span>
-              </Fact>
-            </Facts>
-          </Panel>
-          <Members of={incident} />
-        </>
+            )}
+            {incident.state !== "RETRYING" && <Fact name="Can be rescued">{runsText(incident.rescuable)}</Fact>}
+            <Fact name="Id">
+              <span class="id">{id}</span>
+            </Fact>
+          </Facts>
+        </Panel>
       )}
+      <Repairs workflow={workflow} of={incident} />
+      {incident && <Members of={incident} />}
     </main>
   );
 }

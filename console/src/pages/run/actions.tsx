@@ -3,12 +3,15 @@
 import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { abort, obstacleToRescue, pause, remove, rescue, resume, terminate } from "../../api/control";
-import { useLoaded } from "../../api/hooks";
+import { useCalled, useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { Action, type Asked, Fields, valuesOf } from "../../components/dialog";
 import { hasFailed, mood } from "../../components/status";
 import type { WfRun, WfSpec } from "../../contract";
 import { link } from "../../routes";
+import { Migrate } from "../repairs/migration";
+import { useRunTarget } from "../repairs/target";
+import { newestFirst, versionOf, VERSIONS_MAX } from "../workflows/versions";
 import { RunAgain } from "./again";
 
 /** Lets an operator send the event that the run waits for. */
@@ -75,6 +78,7 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
           act={() => rescue(id)}
         />
       )}
+      {(isOpen || run.status === "ERROR") && spec?.module && <MigrateRun run={run} spec={spec} />}
       {!isOpen && spec && <RunAgain run={run} spec={spec} />}
       {isOpen && spec && (
         <End
@@ -102,6 +106,18 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
       />
     </>
   );
+}
+
+/** A healthy run in the current version needs no migration, so it has no button. */
+function MigrateRun({ run, spec }: { run: WfRun; spec: WfSpec }) {
+  const target = useRunTarget(run, spec);
+  const name = run.wfSpecId?.name;
+  const versions = useCalled("littlehorse.LittleHorse/SearchWfSpec", { name, limit: VERSIONS_MAX }).answer?.results;
+  const current = versions?.toSorted(newestFirst)[0];
+  const isCurrent = versionOf(current) === versionOf(run.wfSpecId);
+  if (!current || (isCurrent && !run.threadsHeld && !run.endTime)) return null;
+  const obstacle = isCurrent ? "The run has the current version. Deploy the fixed code first." : target.obstacle;
+  return <Migrate target={{ ...target, obstacle }} to={current} runs={[run.id!]} failed={!!run.endTime} isSingle />;
 }
 
 /** An action that ends a run, with an optional reason. */

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
+import { variablesAt } from "../../api/repairs";
 import { Action, type Asked, Fields, valuesOf } from "../../components/dialog";
 import { askedFor, isInput } from "../../components/inputs";
 import { Trouble } from "../../components/layout";
@@ -23,6 +24,13 @@ async function inputsOf(run: WfRun, spec: WfSpec): Promise<Earlier> {
   const names = askedFor(spec)
     .filter(isInput)
     .map(({ name }) => name);
+  const first = spec.module
+    ? await variablesAt({ wfRunId: run.id, position: run.firstPosition }).catch(() => undefined)
+    : undefined;
+  if (first) {
+    const inputs = (first.variables ?? []).filter(({ name, before }) => before && names.includes(name!));
+    return { values: new Map(inputs.map((each) => [each.name!, readable(each.before, each.masked)])), areFinal: false };
+  }
   const variables = await Promise.all(
     names.map((name) => call("littlehorse.LittleHorse/GetVariable", { wfRunId: run.id, name })),
   );

@@ -4,6 +4,8 @@ import { call, NEWEST } from "../../api/calls";
 import { hasPythonFailure } from "../../api/control";
 import { useTask } from "../../api/hooks";
 import { idText } from "../../api/ids";
+import { useRepairDenial } from "../../api/permissions";
+import { Action } from "../../components/dialog";
 import { Icon } from "../../components/icons";
 import { mood, outcome, Status } from "../../components/status";
 import type { Failure, NodeRun, WfRun, WfSpec } from "../../contract";
@@ -109,7 +111,9 @@ function causesOf({ cause }: Failure): Failure[] {
 /** Failed compensations come first, because each leaves something to be undone by hand. */
 export function Compensations({ run }: { run: WfRun }) {
   const { compensations = [], compensationsSucceeded = 0, compensationsFailed = 0 } = run;
+  const denial = useRepairDenial(run.wfSpecId?.name);
   if (compensations.length === 0) return null;
+  const settled = "They have been dismissed, or could not start. Undo their steps by hand.";
   return (
     <section class={`callout ${compensationsFailed > 0 ? "bad" : "neutral"}`} aria-label="Compensations">
       <Icon name="undo" />
@@ -132,6 +136,16 @@ export function Compensations({ run }: { run: WfRun }) {
               </li>
             ))}
         </ul>
+        {compensationsFailed > 0 && (
+          <div class="actions">
+            <Action
+              name="Retry compensations"
+              question="Each failed compensation is repeated as the same call. The run keeps its status."
+              obstacle={run.compensationsUnresolved ? denial : settled}
+              act={() => call("konik.v1.Runs/RetryCompensations", { wfRunId: run.id })}
+            />
+          </div>
+        )}
       </details>
     </section>
   );

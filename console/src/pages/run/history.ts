@@ -7,6 +7,7 @@ import { hasFailed, mood, outcome } from "../../components/status";
 import type { FailureEdge, Node, NodeRun, TaskRun, ThreadRun, Variable, WfRun, WfSpec } from "../../contract";
 import { className } from "../../graph/labels";
 import type { Flow } from "../../graph/model";
+import { renamed } from "./renaming";
 
 export const STEPS_MAX = 500;
 export const THREADS_AT_ONCE = 5000;
@@ -30,6 +31,8 @@ export interface History {
   variables: Variable[];
   /** The steps and the threads that have failed, and whose failure the workflow has dealt with. */
   caught: Set<NodeRun | ThreadRun>;
+  /** The steps that a repair has given up. */
+  abandoned: Set<NodeRun>;
 }
 
 export interface Wanted {
@@ -43,25 +46,51 @@ export interface Wanted {
 export async function historyOf(run: WfRun, spec: WfSpec, flow: Flow, wanted: Wanted): Promise<History> {
   const wfRunId = run.id!;
   const [{ threads, hasMoreThreads }, latest, latestTasks] = await Promise.all([
-    threadsOf(run, wanted.threadsMax),
+    threadsOf(run, spec, wanted.threadsMax),
     call("littlehorse.LittleHorse/ListNodeRuns", { wfRunId, limit: STEPS_MAX }, NEWEST),
     call("littlehorse.LittleHorse/ListTaskRuns", { wfRunId, limit: STEPS_MAX }, NEWEST),
   ]);
-  const shown = shownThreads(flow, threads, [...wanted.threads, failedThread(run) ?? 0]);
+  const held = (latest.results ?? []).filter(isHeld).map(threadNumberOf);
+  const shown = shownThreads(flow, threads, [...wanted.threads, ...held, failedThread(run) ?? 0]);
   const numbers = [...shown.values()].map(numberOf).sort((one, other) => one - other);
-  const [steps, variables] = await Promise.all([
+  const [stored, variables] = await Promise.all([
     latest.bookmark
       ? Promise.all(numbers.map((number) => stepsOf(run, number))).then((each) => each.flat())
       : (latest.results ?? []).toReversed(),
     variablesOf(run, spec, [...shown.values()]),
   ]);
+  const steps = await renamed(stored, spec);
   const tasks = new Map((latestTasks.results ?? []).map((task) => [task.id!.taskGuid!, task]));
   const open = steps.filter(isOpen).flatMap((step) => step.task?.taskRunId ?? []);
   const missing = open.filter((id) => !tasks.has(id.taskGuid!));
   for (const task of await found(missing.map((id) => call("littlehorse.LittleHorse/GetTaskRun", id))))
     tasks.set(task.id!.taskGuid!, task);
   const caught = caughtIn(spec, threads, steps, wanted.failurePath ?? []);
-  return { threads, hasMoreThreads, shown, steps, hasAllSteps: !latest.bookmark, tasks, variables, caught };
+  return {
+    threads,
+    hasMoreThreads,
+    shown,
+    steps,
+    hasAllSteps: !latest.bookmark,
+    tasks,
+    variables,
+    caught,
+    abandoned: abandonedIn(threads, steps),
+  };
+}
+
+/** Only the first of consecutive abandoned steps is marked. The branches of an abandoned step are abandoned with it. */
+function abandonedIn(threads: History["threads"], steps: NodeRun[]): Set<NodeRun> {
+  const [abandoned, ends, places] = [new Set<NodeRun>(), new Map<number, number>(), new Set<string>()];
+  for (const step of steps) {
+    const number = threadNumberOf(step);
+    const { parentThreadId, groupPosition } = threads.get(number) ?? {};
+    ends.set(number, Math.max(ends.get(number) ?? 0, step.abandoned?.resumesAt ?? 0));
+    if (positionOf(step) >= ends.get(number)! && !places.has(`${parentThreadId}.${groupPosition}`)) continue;
+    abandoned.add(step);
+    places.add(`${number}.${positionOf(step)}`);
+  }
+  return abandoned;
 }
 
 /** The failure of a branch is caught if that of its group is. A branch comes after the thread that has started it. */
@@ -87,7 +116,7 @@ async function found<T>(calls: Promise<T>[]): Promise<T[]> {
 }
 
 /** The latest `most` threads, and those in the WfRun itself: thread 0, and some that are live or have failed. */
-async function threadsOf(run: WfRun, most: number): Promise<Pick<History, "threads" | "hasMoreThreads">> {
+async function threadsOf(run: WfRun, spec: WfSpec, most: number): Promise<Pick<History, "threads" | "hasMoreThreads">> {
   const all = [...(run.threadRuns ?? [])];
   let bookmark: string | undefined;
   if (all.length <= (run.greatestThreadrunNumber ?? 0))
@@ -97,7 +126,10 @@ async function threadsOf(run: WfRun, most: number): Promise<Pick<History, "threa
       bookmark = page.bookmark;
     } while (bookmark && all.length < most);
   all.sort((one, other) => numberOf(one) - numberOf(other));
-  return { threads: new Map(all.map((thread) => [numberOf(thread), thread])), hasMoreThreads: !!bookmark };
+  return {
+    threads: new Map((await renamed(all, spec)).map((thread) => [numberOf(thread), thread])),
+    hasMoreThreads: !!bookmark,
+  };
 }
 
 /** For each ThreadSpec, a thread that the shown thread around it has started. */
@@ -188,6 +220,15 @@ export function taskOf(step: NodeRun, history: History): TaskRun | undefined {
   return history.tasks.get(step.task?.taskRunId?.taskGuid ?? "");
 }
 
+export function isHeld({ hold }: NodeRun): boolean {
+  return !!hold && (hold.outcome ?? "UNDECIDED") === "UNDECIDED";
+}
+
+/** A rewind cancels the current step with a failure that no code can catch. */
+export function isRewound(step: NodeRun): boolean {
+  return step.failures?.at(-1)?.classes?.[0] === "%Rewound";
+}
+
 export function isOpen(step: NodeRun): boolean {
   return !step.endTime && step.status !== "COMPLETED" && !hasFailed(step.status);
 }
@@ -208,7 +249,10 @@ export function threadMood(thread: ThreadRun, history: History): string {
 
 export function stepStatus(step: NodeRun, spec: WfSpec, history: History): string {
   const failure = step.failures?.at(-1);
+  if (history.abandoned.has(step) && !nodeOf(spec, step)?.compensates) return "ABANDONED";
   if (!failure) return outcome(step.status);
+  if (isHeld(step)) return "HELD";
+  if (isRewound(step)) return "ABANDONED";
   if (failure.classes?.[0] === "Aborted") return threadNumberOf(step) > 0 ? "CANCELLED" : "ABORTED";
   if (history.caught.has(step))
     return failure.failureName === "TIMEOUT" || className(failure) === "TimeoutError" ? "TIMED_OUT" : "CAUGHT";

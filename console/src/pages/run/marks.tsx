@@ -51,7 +51,7 @@ export function marksOf(root: Flow, spec: WfSpec, history: History, progress: Pr
 function noteOf(step: NodeRun, status: string, spec: WfSpec) {
   const group = step.startMultipleThreads?.group;
   if (group) return `${(group.completed ?? 0).toLocaleString()} of ${(group.count ?? 0).toLocaleString()} done`;
-  if (["CANCELLED", "ABORTED", "TERMINATED", "TIMED_OUT"].includes(status)) return statusText(status);
+  if (["CANCELLED", "ABANDONED", "ABORTED", "TERMINATED", "TIMED_OUT"].includes(status)) return statusText(status);
   const failure = step.failures?.at(-1);
   if (failure) return failure.classes ? className(failure) : "failed";
   if (!isOpen(step)) return took(step.arrivalTime, step.endTime ?? step.arrivalTime);

@@ -5,21 +5,21 @@ import { call, Refusal } from "../../api/calls";
 import { failedThread } from "../../api/control";
 import { useFollowed, useLoaded } from "../../api/hooks";
 import { idOf, idText } from "../../api/ids";
-import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
-import { hasFailed, outcome, Status } from "../../components/status";
+import { Empty, Fact, Facts, Header, Trouble } from "../../components/layout";
+import { hasFailed, runStatus, Status } from "../../components/status";
 import { Elapsed, Time } from "../../components/time";
 import { Value } from "../../components/values";
 import type { NodeRun, WfRun, WfSpec } from "../../contract";
 import { flowOf } from "../../graph/flows";
 import { Inspector } from "../../graph/inspector";
-import { isGenerated, variableName } from "../../graph/labels";
 import { flowsIn, type Vertex } from "../../graph/model";
 import { Picture } from "../../graph/picture";
 import { Source } from "../../graph/source";
 import { link } from "../../routes";
 import { Actions } from "./actions";
 import { Compensations, failurePath, Why } from "./failure";
-import { type History, historyOf, isSame, THREADS_AT_ONCE, threadNumberOf, type Wanted } from "./history";
+import { type History, historyOf, isHeld, isSame, THREADS_AT_ONCE, threadNumberOf, type Wanted } from "./history";
+import { Held } from "./held";
 import { Items } from "./items";
 import { Log } from "./log";
 import { marksOf } from "./marks";
@@ -27,6 +27,7 @@ import { type Progress, progressOf } from "./progress";
 import { AuditTrail, Children } from "./related";
 import { Executions } from "./step";
 import { Timeline } from "./timeline";
+import { Variables } from "./variables";
 import { openSteps, Waits } from "./waits";
 
 /** A retry or a step in a branch does not always change the WfRun, so an open run is also read regularly. */
@@ -55,7 +56,7 @@ export function Run({ id }: { id: string }) {
   );
   return (
     <main class="run">
-      <Header title={id} badge={<Status of={outcome(run.status, run.failure?.failureName)} />} path={path}>
+      <Header title={id} badge={<Status of={runStatus(run)} />} path={path}>
         <Actions run={run} spec={spec.answer} />
       </Header>
       <Summary run={run} />
@@ -80,6 +81,7 @@ function Summary({ run }: { run: WfRun }) {
       <Fact name="Duration">
         <Elapsed from={run.startTime} to={run.endTime} />
       </Fact>
+      {!!run.restarts && <Fact name="Restarts">{run.restarts.toLocaleString()}</Fact>}
       {parent && (
         <Fact name="Started by">
           <a href={link("runs", idText(parent))}>{idText(parent)}</a>
@@ -127,7 +129,10 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
   const vertexAt = (step?: NodeRun) =>
     step && vertices.find(({ id }) => progress.steps.get(id)?.some((each) => isSame(each, step)));
   const latest = history.steps.filter((step) => threadNumberOf(step) === 0 && !step.exit && !step.entrypoint).at(-1);
-  const current = vertexAt(own) ?? vertexAt(run.endTime ? undefined : openSteps(history)[0]) ?? vertexAt(latest);
+  const current =
+    vertexAt(own ?? history.steps.find(isHeld)) ??
+    vertexAt(run.endTime ? undefined : openSteps(history)[0]) ??
+    vertexAt(latest);
   const chosen = typeof selected === "string" ? vertices.find(({ id }) => id === selected) : vertexAt(selected);
   const vertex = chosen ?? current ?? vertices[0]!;
   const show = (thread: number) =>
@@ -142,6 +147,7 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
     <>
       <Trouble of={trouble} />
       {hasFailed(run.status) && <Why run={run} spec={spec} history={history} failed={failed} />}
+      {!!run.threadsHeld && <Held run={run} spec={spec} history={history} />}
       <Waits run={run} spec={spec} history={history} />
       <Compensations run={run} />
       <Dropped spec={spec} history={history} />
@@ -158,7 +164,13 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
         </section>
         <Inspector key={vertex.id} vertex={vertex} source={source}>
           {steps.length === 0 && <p class="faint">{absence(vertex, progress, history)}</p>}
-          <Executions run={run} spec={spec} steps={steps} history={history} />
+          <Executions
+            run={run}
+            spec={spec}
+            steps={steps}
+            history={history}
+            chosen={typeof selected === "object" ? selected : selected ? steps.at(-1) : undefined}
+          />
           <Items
             frame={vertex}
             group={steps.at(-1)?.startMultipleThreads?.group}
@@ -173,7 +185,7 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
           <Timeline run={run} spec={spec} history={history} select={reveal} />
           <Log of={history.steps} threads={[...history.threads.values()]} />
         </div>
-        <Variables spec={spec} history={history} />
+        <Variables run={run} spec={spec} history={history} />
       </div>
       <Children of={run.id!} version={history} />
     </>
@@ -198,31 +210,11 @@ function absence(vertex: Vertex, progress: Progress, history: History): string {
 function Dropped({ spec, history }: { spec: WfSpec; history: History }) {
   const dropped = [...history.threads.values()].reduce((sum, thread) => sum + (thread.droppedSteps ?? 0), 0);
   if (dropped === 0) return null;
+  const kept = spec.retentionPolicy?.stepsKept;
   return (
     <p class="notice neutral">
-      {dropped.toLocaleString()} earlier {dropped === 1 ? "step was" : "steps were"} dropped. This workflow keeps its
-      latest {spec.retentionPolicy?.stepsKept?.toLocaleString()}.
+      {dropped.toLocaleString()} earlier {dropped === 1 ? "step was" : "steps were"} dropped.{" "}
+      {kept ? `This workflow keeps its latest ${kept.toLocaleString()}.` : "A restart keeps only the latest ones."}
     </p>
-  );
-}
-
-function Variables({ spec, history }: { spec: WfSpec; history: History }) {
-  const variables = history.variables.filter(({ id }) => !isGenerated(id?.name ?? ""));
-  if (variables.length === 0) return null;
-  return (
-    <Panel title="Variables">
-      <table class="variables">
-        <tbody>
-          {variables.map(({ id, value, masked }) => (
-            <tr>
-              <th scope="row">{variableName(id?.name ?? "", spec)}</th>
-              <td>
-                <Value of={value} masked={masked} />
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </Panel>
   );
 }

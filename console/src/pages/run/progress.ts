@@ -43,9 +43,11 @@ function trace(flow: Flow, spec: WfSpec, steps: NodeRun[], history: History, pro
   steps.forEach((step, index) => {
     if (index > 0 && positionOf(steps[index - 1]!) + 1 !== positionOf(step)) last = undefined;
     const vertex = vertexOf(flow, step);
-    if (!vertex) return;
-    progress.passed.add(vertex.id);
+    // A continuation only says where the thread goes after a repair.
+    if (!vertex || step.continuation) return;
     if (!progress.steps.get(vertex.id)?.push(step)) progress.steps.set(vertex.id, [step]);
+    if (history.abandoned.has(step)) return;
+    progress.passed.add(vertex.id);
     const isSecondHalf = step.nodeName === vertex.nodes[1];
     const handler = last?.step.failures?.length ? (failureEdgeOf(spec, last.step)?.sinkNodeName ?? "") : undefined;
     if (last && !isSecondHalf) routes.between(last.vertex, vertex, handler).forEach(take);

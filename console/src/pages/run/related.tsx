@@ -5,7 +5,7 @@ import { call, NEWEST, stream } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { Panel, Trouble } from "../../components/layout";
 import { RunLink } from "../../components/run_link";
-import { outcome, Status } from "../../components/status";
+import { Status, summaryStatus } from "../../components/status";
 import { Elapsed, Time } from "../../components/time";
 import type { AuditRecord, WfRunId } from "../../contract";
 
@@ -53,7 +53,7 @@ export function Children({ of, version }: { of: WfRunId; version: unknown }) {
               </td>
               <td>{run.wfSpecId?.name}</td>
               <td>
-                <Status of={outcome(run.status, run.failureName)} />
+                <Status of={summaryStatus(run)} />
               </td>
               <td>
                 <Time of={run.startTime} />

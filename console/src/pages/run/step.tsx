@@ -9,33 +9,39 @@ import { Fact, Facts } from "../../components/layout";
 import { mood, Status } from "../../components/status";
 import { Deadline, Elapsed, Time } from "../../components/time";
 import { Value } from "../../components/values";
-import type { NodeRun, TaskRun, WfRun, WfSpec } from "../../contract";
+import type { NodeRun, WfRun, WfSpec } from "../../contract";
 import { withoutNodeNames } from "../../graph/labels";
 import { link } from "../../routes";
+import { Rewind } from "../repairs/rewind";
+import { useRunTarget } from "../repairs/target";
 import { Raised } from "./failure";
-import { type History, positionOf, stepStatus, taskOf, threadNumberOf } from "./history";
+import { type History, isRewound, isSame, positionOf, stepStatus, taskOf, threadNumberOf } from "./history";
 import { attemptsOf, errorOf, type Numbered } from "./retries";
+import { VariablesAtStep } from "./variables";
 
 const AT_ONCE = 3;
 
-/** The latest first. */
-export function Executions(props: { run: WfRun; spec: WfSpec; steps: NodeRun[]; history: History }) {
-  const { run, spec, steps, history } = props;
+interface Shown {
+  run: WfRun;
+  spec: WfSpec;
+  history: History;
+}
+
+/** The one that the user has `chosen` comes first, and then the latest ones. */
+export function Executions({ steps, chosen, ...shown }: Shown & { steps: NodeRun[]; chosen?: NodeRun }) {
   const [count, extend] = useState(AT_ONCE);
+  const isChosen = (step: NodeRun) => !!chosen && isSame(step, chosen);
+  const ordered = [...steps.filter(isChosen), ...steps.filter((step) => !isChosen(step)).toReversed()];
   return (
     <>
-      {steps
-        .slice(-count)
-        .toReversed()
-        .map((step) => (
-          <Execution
-            key={`${threadNumberOf(step)}.${positionOf(step)}`}
-            run={run}
-            step={step}
-            status={stepStatus(step, spec, history)}
-            loaded={taskOf(step, history)}
-          />
-        ))}
+      {ordered.slice(0, count).map((step) => (
+        <Execution
+          key={`${threadNumberOf(step)}.${positionOf(step)}`}
+          {...shown}
+          step={step}
+          isChosen={isChosen(step)}
+        />
+      ))}
       {steps.length > count && (
         <button class="small" onClick={() => extend(count * AT_ONCE)}>
           Show earlier executions
@@ -45,7 +51,8 @@ export function Executions(props: { run: WfRun; spec: WfSpec; steps: NodeRun[]; 
   );
 }
 
-function Execution({ run, step, status, loaded }: { run: WfRun; step: NodeRun; status: string; loaded?: TaskRun }) {
+function Execution({ run, spec, history, step, isChosen }: Shown & { step: NodeRun; isChosen: boolean }) {
+  const [loaded, status] = [taskOf(step, history), stepStatus(step, spec, history)];
   const fetched = useTask(loaded ? undefined : step);
   const task = loaded ?? fetched;
   const failure = step.failures?.at(-1);
@@ -60,7 +67,7 @@ function Execution({ run, step, status, loaded }: { run: WfRun; step: NodeRun; s
           <Elapsed from={step.arrivalTime} to={step.endTime} />
         </span>
       </p>
-      {!task && (failure?.classes ?? step.errorMessage) && (
+      {!task && !isRewound(step) && (failure?.classes ?? step.errorMessage) && (
         <p class="trouble">{failure?.classes ? <Raised of={failure} /> : withoutNodeNames(step.errorMessage!)}</p>
       )}
       <Facts>
@@ -98,11 +105,28 @@ function Execution({ run, step, status, loaded }: { run: WfRun; step: NodeRun; s
           </Fact>
         ))}
       </Facts>
+      {spec.module && <VariablesAtStep step={step} spec={spec} isWanted={isChosen} />}
+      {spec.module && !step.entrypoint && !step.exit && status !== "ABANDONED" && (
+        <RewindToStep run={run} spec={spec} step={step} />
+      )}
       {task &&
         attemptsOf(task)
           .toReversed()
           .map((each) => <Attempt key={each.number} {...each} />)}
     </article>
+  );
+}
+
+function RewindToStep({ run, spec, step }: { run: WfRun; spec: WfSpec; step: NodeRun }) {
+  const target = useRunTarget(run, spec);
+  const isInBranch = threadNumberOf(step) > 0;
+  const obstacle = isInBranch
+    ? "This step is in a branch or a handler. Rewind to the block around it, or to an earlier step."
+    : target.obstacle;
+  return (
+    <div class="actions">
+      <Rewind name="Rewind to this step" target={{ ...target, obstacle }} to={{ position: positionOf(step) }} />
+    </div>
   );
 }
 

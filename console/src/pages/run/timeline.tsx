@@ -1,17 +1,25 @@
-/** A timeline of the run's steps, with a bar for each attempt of a task. */
+/** A timeline of the run's steps, with a bar for each attempt of a task, and a row for each repair and restart. */
 
 import { Icon } from "../../components/icons";
 import { Panel } from "../../components/layout";
 import { mood } from "../../components/status";
-import { duration, took } from "../../components/time";
-import type { NodeRun, TaskRun, WfRun, WfSpec } from "../../contract";
-import { described, titled, what } from "../../graph/labels";
+import { duration, timeText, took } from "../../components/time";
+import type { NodeRun, Repair, TaskRun, WfRun, WfSpec } from "../../contract";
+import { described, titled, variableName, what } from "../../graph/labels";
 import { KIND_ICONS } from "../../graph/picture";
+import { versionOf } from "../workflows/versions";
 import { type History, itemOf, nodeOf, positionOf, STEPS_MAX, stepStatus, taskOf, threadNumberOf } from "./history";
 import { attemptsOf } from "./retries";
 
 const TICKS = [0, 0.25, 0.5, 0.75, 1];
 const BAR_PERCENT_MIN = 0.5;
+
+/** A step, or with `text` something that has happened at it. */
+interface Row {
+  step: NodeRun;
+  time: string;
+  text?: string;
+}
 
 export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; select: (step: NodeRun) => void }) {
   const { run, spec, history } = props;
@@ -19,8 +27,18 @@ export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; se
     .filter((step) => !step.entrypoint && !step.exit && !(step.runChildWf && isAwaited(step, history)))
     .toSorted((one, other) => Date.parse(one.arrivalTime!) - Date.parse(other.arrivalTime!))
     .slice(-STEPS_MAX);
-  if (steps.length === 0) return null;
-  const from = Date.parse(history.hasAllSteps ? run.startTime! : steps[0]!.arrivalTime!);
+  const isWhole = history.hasAllSteps && !run.restarts;
+  const from = Date.parse(isWhole ? run.startTime! : (steps[0]?.arrivalTime ?? run.startTime!));
+  const events = history.steps
+    .flatMap((step) => eventsAt(step, spec, history))
+    .filter(({ time }) => Date.parse(time) >= from);
+  if (steps.length + events.length === 0) return null;
+  // A repair and the step that it starts have the same time, so equal times keep the order of the history.
+  const order = new Map(history.steps.map((step, index) => [step, index]));
+  const rows: Row[] = [...steps.map((step) => ({ step, time: step.arrivalTime! })), ...events];
+  rows.sort(
+    (one, other) => Date.parse(one.time) - Date.parse(other.time) || order.get(one.step)! - order.get(other.step)!,
+  );
   const to = Math.max(run.endTime ? Date.parse(run.endTime) : Date.now(), from + 1);
   const percent = (time: string) => ((Date.parse(time) - from) / (to - from)) * 100;
   return (
@@ -33,19 +51,36 @@ export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; se
         </div>
       </div>
       <ol class="timeline">
-        {steps.map((step) => {
+        {rows.map(({ step, time, text }, index) => {
+          if (text)
+            return (
+              <li key={index} class="repair">
+                <b title={text}>
+                  <Icon name="retry" /> {text}
+                </b>
+                <div class="track">
+                  <span style={{ left: `${Math.min(percent(time), 100)}%` }} />
+                </div>
+                <span class="number" title={timeText(time)}>
+                  {new Date(time).toLocaleTimeString([], { hourCycle: "h23" })}
+                </span>
+              </li>
+            );
+          const status = stepStatus(step, spec, history);
+          const isAbandoned = status === "ABANDONED";
           const [node, task] = [nodeOf(spec, step), taskOf(step, history)];
           const attempts = task ? (attemptsOf(task).at(-1)?.number ?? 1) : 1;
-          const note = [itemOf(step, spec, history), attempts > 1 && `${attempts} attempts`].filter(Boolean).join(", ");
+          const note = [itemOf(step, spec, history), attempts > 1 && `${attempts} attempts`, isAbandoned && "abandoned"]
+            .filter(Boolean)
+            .join(", ");
           return (
-            <li key={`${threadNumberOf(step)}.${positionOf(step)}`}>
+            <li key={`${threadNumberOf(step)}.${positionOf(step)}`} class={isAbandoned ? "abandoned" : ""}>
               <button onClick={() => props.select(step)}>
-                <Icon name={KIND_ICONS[what(node ?? {}).kind]} />{" "}
-                {node && (!node.task || node.compensates) ? described(node) : titled(step.nodeName!, node)}{" "}
+                <Icon name={KIND_ICONS[what(node ?? {}).kind]} /> <span>{nameOf(step, spec)}</span>{" "}
                 <span class="faint">{note}</span>
               </button>
               <div class="track">
-                {spansOf(step, stepStatus(step, spec, history), task).map(({ start, end, status }) => {
+                {spansOf(step, status, task).map(({ start, end, status }) => {
                   const left = Math.min(percent(start), 100 - BAR_PERCENT_MIN);
                   const width = Math.max(BAR_PERCENT_MIN, (end ? percent(end) : 100) - left);
                   return <span class={mood(status)} style={{ left: `${left}%`, width: `${width}%` }} />;
@@ -58,6 +93,29 @@ export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; se
       </ol>
     </Panel>
   );
+}
+
+function nameOf(step: NodeRun, spec: WfSpec): string {
+  const node = nodeOf(spec, step);
+  return node && (!node.task || node.compensates) ? described(node) : titled(step.nodeName!, node);
+}
+
+function eventsAt(step: NodeRun, spec: WfSpec, history: History): Row[] {
+  const textOf = ({ kind = "RESCUE", wfSpecId, variables = [], position = 0 }: Repair): string => {
+    const earlier = history.steps.find((each) => threadNumberOf(each) === 0 && positionOf(each) === position);
+    return {
+      RESCUE: "Retried",
+      SKIP: "Skipped",
+      RELEASE: "Let fail",
+      MIGRATION: `Migrated to version ${versionOf(wfSpecId)}`,
+      ASSIGNMENT: `Set ${variables.map((name) => variableName(name, spec)).join(", ")}`,
+      REWIND: `Rewound to ${earlier ? nameOf(earlier, spec) : "an earlier step"}`,
+    }[kind];
+  };
+  const rows = (step.repairs ?? []).map((repair) => ({ step, time: repair.time!, text: textOf(repair) }));
+  const restartedIn = step.exit?.restartedIn;
+  if (restartedIn) rows.push({ step, time: step.arrivalTime!, text: `Restarted in version ${versionOf(restartedIn)}` });
+  return rows;
 }
 
 /** Whether another step waits for the child workflow that this step has started. */

@@ -6,7 +6,7 @@ import { useLoaded } from "../../api/hooks";
 import { idOf, idText } from "../../api/ids";
 import { Empty, Header, Panel, Trouble } from "../../components/layout";
 import { RunLink } from "../../components/run_link";
-import { outcome, Status } from "../../components/status";
+import { Status, summaryStatus } from "../../components/status";
 import { StepName } from "../../components/step";
 import { Elapsed, Time } from "../../components/time";
 import type { CurrentStep, RunSummary } from "../../contract";
@@ -157,7 +157,7 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
                 </span>
               </td>
               <td>
-                <Status of={outcome(run.status, run.failureName)} />
+                <Status of={summaryStatus(run)} />
               </td>
               <td>
                 <Steps of={run.steps ?? []} />

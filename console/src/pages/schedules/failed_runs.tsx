@@ -5,14 +5,18 @@ import { useCurrent } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { Panel } from "../../components/layout";
 import { RunLink } from "../../components/run_link";
-import { outcome, Status } from "../../components/status";
+import { runStatus, Status } from "../../components/status";
 import { Time } from "../../components/time";
 import type { ScheduleState } from "../../contract";
 import { Raised } from "../run/failure";
 
+/** A run that holds its failure has not ended, so the schedule still counts it as running. */
+const RUNNING_CHECKED = 10;
+
 export function FailedRuns({ of: state }: { of: ScheduleState }) {
-  const firings = (state.failures ?? []).toReversed();
-  const { answer = [] } = useCurrent(
+  const running = (state.running ?? []).slice(-RUNNING_CHECKED);
+  const firings = [...(state.failures ?? []), ...running].toReversed();
+  const { answer: found = [] } = useCurrent(
     () =>
       Promise.all(
         firings.map(async (firing) => {
@@ -23,6 +27,7 @@ export function FailedRuns({ of: state }: { of: ScheduleState }) {
       ),
     [JSON.stringify(firings)],
   );
+  const answer = found.filter(({ firing, run }) => firing.status === "ERROR" || run?.threadsHeld);
   if (answer.length === 0) return null;
   return (
     <Panel title="Failed runs" note="The latest ones.">
@@ -44,16 +49,16 @@ export function FailedRuns({ of: state }: { of: ScheduleState }) {
               <td>
                 <RunLink id={firing.wfRunId} />
               </td>
-              <td>
-                {run ? (
-                  <Status of={outcome(run.status, run.failure?.failureName)} />
-                ) : (
-                  <span class="status neutral">deleted</span>
-                )}
-              </td>
+              <td>{run ? <Status of={runStatus(run)} /> : <span class="status neutral">deleted</span>}</td>
               <td>
                 <span class="clamp">
-                  {run?.failure ? <Raised of={run.failure} /> : run?.threadRuns?.[0]?.errorMessage}
+                  {run?.failure ? (
+                    <Raised of={run.failure} />
+                  ) : run?.threadsHeld ? (
+                    "It waits for an operator."
+                  ) : (
+                    run?.threadRuns?.[0]?.errorMessage
+                  )}
                 </span>
               </td>
             </tr>

@@ -41,6 +41,14 @@ export function changesBetween(before: WfSpec, after: WfSpec): Difference[] {
   return [...compared(variablesOf(before), variablesOf(after)), ...compared(nodesOf(before), nodesOf(after))];
 }
 
+/** The nodes that both versions have, each with its names before and after. */
+export function commonNodes(
+  before: WfSpec,
+  after: WfSpec,
+): [Pick<Part, "thread" | "node">, Pick<Part, "thread" | "node">][] {
+  return aligned(nodesOf(before), nodesOf(after)).flatMap(([was, is]) => (was && is ? [[was, is]] : []));
+}
+
 function variablesOf(spec: WfSpec): Part[] {
   const threads = Object.entries(spec.threadSpecs ?? {}).toSorted(([one], [other]) => one.localeCompare(other));
   return threads
@@ -91,26 +99,31 @@ function readable(of: unknown): unknown {
 
 /** What one list has and the other has not, and what is in both but not the same: in the order of the lists. */
 function compared(before: Part[], after: Part[]): Difference[] {
+  return aligned(before, after).flatMap(([was, is]): Difference[] => {
+    if (!was || !is) {
+      const part = (was ?? is)!;
+      return part.isHidden ? [] : [{ change: is ? "new" : "gone", part, details: part.source ?? [] }];
+    }
+    const all = leaves(was.holds, is.holds);
+    const hasOtherSource = all.some((detail) => detail.startsWith("source"));
+    const details = all.filter((detail) => !(hasOtherSource && /program: /.test(detail)));
+    return details.length > 0 ? [{ change: "changed", part: is, details }] : [];
+  });
+}
+
+/** All parts of both lists in order, each with its counterpart if it has one. */
+function aligned(before: Part[], after: Part[]): [Part | undefined, Part | undefined][] {
   const common = lengths(before, after);
-  const found: Difference[] = [];
+  const pairs: [Part | undefined, Part | undefined][] = [];
   let [old, now] = [0, 0];
   while (old < before.length || now < after.length) {
     const [was, is] = [before[old], after[now]];
-    if (was && is && was.name === is.name && common[old]![now] === common[old + 1]![now + 1]! + weight(is)) {
-      const all = leaves(was.holds, is.holds);
-      const hasOtherSource = all.some((detail) => detail.startsWith("source"));
-      const details = all.filter((detail) => !(hasOtherSource && /program: /.test(detail)));
-      if (details.length > 0) found.push({ change: "changed", part: is, details });
-      [old, now] = [old + 1, now + 1];
-    } else if (is && (!was || common[old]![now + 1]! >= common[old + 1]![now]!)) {
-      if (!is.isHidden) found.push({ change: "new", part: is, details: is.source ?? [] });
-      now++;
-    } else {
-      if (!was!.isHidden) found.push({ change: "gone", part: was!, details: was!.source ?? [] });
-      old++;
-    }
+    if (was && is && was.name === is.name && common[old]![now] === common[old + 1]![now + 1]! + weight(is))
+      pairs.push([before[old++], after[now++]]);
+    else if (is && (!was || common[old]![now + 1]! >= common[old + 1]![now]!)) pairs.push([undefined, after[now++]]);
+    else pairs.push([before[old++], undefined]);
   }
-  return found;
+  return pairs;
 }
 
 /** All programs have the same name, so pairing two of them must never cost the pairing of a named step. */

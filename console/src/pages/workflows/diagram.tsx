@@ -25,13 +25,14 @@ interface Counts {
 }
 
 interface Tally {
-  /** Without those that are retrying. */
+  /** Without those that are retrying or held. */
   waiting: number;
   retrying: number;
+  held: number;
   failed: number;
 }
 
-const MOODS: Record<keyof Tally, string> = { waiting: "busy", retrying: "still", failed: "bad" };
+const MOODS: Record<keyof Tally, string> = { waiting: "busy", retrying: "still", held: "bad", failed: "bad" };
 
 async function countsOf(wfSpecId?: WfSpecId): Promise<Counts> {
   const counts: Counts = { steps: [], isPartial: true };
@@ -49,18 +50,26 @@ async function countsOf(wfSpecId?: WfSpecId): Promise<Counts> {
 /** The counts by the id of their vertex. A node without a vertex is counted at the vertex that shows its line. */
 function talliesOf(vertices: Vertex[], spec: WfSpec, counts?: Counts): Map<string, Tally> {
   const tallies = new Map<string, Tally>();
-  for (const { threadSpecName = "", nodeName = "", step, waiting = 0, retrying = 0, failed = 0 } of counts?.steps ??
-    []) {
+  for (const {
+    threadSpecName = "",
+    nodeName = "",
+    step,
+    waiting = 0,
+    retrying = 0,
+    held = 0,
+    failed = 0,
+  } of counts?.steps ?? []) {
     const node = spec.threadSpecs?.[threadSpecName]?.nodes?.[nodeName];
     const vertex =
       vertices.find(
         (each) => (each.thread === threadSpecName && each.nodes.includes(nodeName)) || isUndoOf(each, node),
       ) ?? vertices.find((each) => each.lines.some(({ place }) => place === step?.place));
     if (!vertex) continue;
-    const sum = tallies.get(vertex.id) ?? { waiting: 0, retrying: 0, failed: 0 };
+    const sum = tallies.get(vertex.id) ?? { waiting: 0, retrying: 0, held: 0, failed: 0 };
     tallies.set(vertex.id, {
-      waiting: sum.waiting + waiting - retrying,
+      waiting: sum.waiting + Math.max(0, waiting - retrying - held),
       retrying: sum.retrying + retrying,
+      held: sum.held + held,
       failed: sum.failed + failed,
     });
   }

@@ -1,10 +1,14 @@
-/** The versions of a workflow that have unfinished runs. */
+/** The versions of a workflow that have unfinished runs, and their migration to the current one. */
 
 import { useRef } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
+import { useRepairDenial } from "../../api/permissions";
 import { Panel, Trouble } from "../../components/layout";
 import type { WfSpecId } from "../../contract";
+import { Jobs, useJobs } from "../jobs";
+import { Migrate } from "../repairs/migration";
+import { NOT_PYTHON, type Target } from "../repairs/target";
 import { versionOf } from "./versions";
 
 const COUNTED_MAX = 1000;
@@ -30,7 +34,16 @@ async function liveRuns(id: WfSpecId): Promise<Live> {
 }
 
 /** `ids` has the current version first. */
-export function LiveVersions({ ids, choose }: { ids: WfSpecId[]; choose: (id: WfSpecId) => void }) {
+export function LiveVersions(props: { ids: WfSpecId[]; choose: (id: WfSpecId) => void; hasModule: boolean }) {
+  const { ids, choose } = props;
+  const name = ids[0]!.name;
+  const jobs = useJobs((job) => job.bulkMigration?.migrate?.wfSpecId?.name === name);
+  const denial = useRepairDenial(name);
+  const target: Target = {
+    name: "Each run of an earlier version",
+    obstacle: props.hasModule ? denial : NOT_PYTHON,
+    apply: async ({ migrate }) => jobs.started(await call("konik.v1.Runs/MigrateWfRuns", { migrate })),
+  };
   const emptyUntil = useRef(new Map<string, number>()).current;
   const { answer, trouble } = useCurrent(async () => {
     const found: Live[] = [];
@@ -41,24 +54,27 @@ export function LiveVersions({ ids, choose }: { ids: WfSpecId[]; choose: (id: Wf
       else emptyUntil.set(versionOf(id), Date.now() + EMPTY_FOR_MS);
     }
     return found;
-  }, [ids.length]);
+  }, [ids.length, jobs.answer]);
   return (
-    <Panel title="Live runs" note="by version">
-      <Trouble of={trouble} />
-      <ul class="versions">
-        {(answer ?? []).map(({ id, count, hasMore }, index) => (
-          <li key={versionOf(id)}>
-            <button onClick={() => choose(id)}>
-              <span class="tag">{versionOf(id)}</span>{" "}
-              <b>
-                {count.toLocaleString()}
-                {hasMore && "+"} {count === 1 && !hasMore ? "run" : "runs"}
-              </b>
-              {index === 0 && <span class="faint"> current</span>}
-            </button>
-          </li>
-        ))}
-      </ul>
-    </Panel>
+    <>
+      <Panel title="Live runs" note="by version" actions={<Migrate target={target} to={ids[0]!} />}>
+        <Trouble of={trouble} />
+        <ul class="versions">
+          {(answer ?? []).map(({ id, count, hasMore }, index) => (
+            <li key={versionOf(id)}>
+              <button onClick={() => choose(id)}>
+                <span class="tag">{versionOf(id)}</span>{" "}
+                <b>
+                  {count.toLocaleString()}
+                  {hasMore && "+"} {count === 1 && !hasMore ? "run" : "runs"}
+                </b>
+                {index === 0 && <span class="faint"> current</span>}
+              </button>
+            </li>
+          ))}
+        </ul>
+      </Panel>
+      <Jobs {...jobs} />
+    </>
   );
 }

@@ -73,8 +73,12 @@ export function Workflow({ name }: { name: string }) {
         {spec.answer && <Start spec={spec.answer} />}
       </Header>
       <Trouble of={versions.trouble ?? spec.trouble} />
-      {ids.length > 1 && (
-        <LiveVersions ids={ids} choose={(id) => choose(ids.findIndex((each) => versionOf(each) === versionOf(id)))} />
+      {ids.length > 1 && spec.answer && (
+        <LiveVersions
+          ids={ids}
+          hasModule={!!spec.answer.module}
+          choose={(id) => choose(ids.findIndex((each) => versionOf(each) === versionOf(id)))}
+        />
       )}
       {spec.answer && before.answer && <Differences before={before.answer} after={spec.answer} />}
       {spec.answer && <Diagram key={JSON.stringify(spec.answer.id)} spec={spec.answer} before={before.answer} />}

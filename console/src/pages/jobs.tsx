@@ -1,0 +1,123 @@
+/** The progress of bulk jobs: actions on incidents, and migrations. */
+
+import { useEffect, useState } from "preact/hooks";
+import { call } from "../api/calls";
+import { useCurrent } from "../api/hooks";
+import { idText } from "../api/ids";
+import { Panel, Trouble } from "../components/layout";
+import { runsText } from "../components/run_link";
+import type { BulkJob, Incident, ResolveIncidentRequest } from "../contract";
+import { link } from "../routes";
+import { Report, runsIn } from "./repairs/report";
+import { versionOf } from "./workflows/versions";
+
+export type Verb = NonNullable<ResolveIncidentRequest["action"]>;
+
+const JOBS_SHOWN = 5;
+const PROGRESS_MS = 400;
+
+/** The name of each action and its past participle. The same action means something else for retrying runs. */
+const WORDS: Record<NonNullable<Incident["state"]>, Partial<Record<Verb, [string, string]>>> = {
+  FAILED: { RESCUE: ["Rescue", "rescued"], SKIP: ["Skip the step", "continued"], ABORT: ["Dismiss", "dismissed"] },
+  RETRYING: { RESCUE: ["Retry now", "retried"], ABORT: ["Abort", "aborted"] },
+  STUCK: { ABORT: ["Abort", "aborted"] },
+  HELD: {
+    RESCUE: ["Retry", "retried"],
+    SKIP: ["Skip the step", "continued"],
+    FAIL: ["Let them fail", "released"],
+    ABORT: ["Abort", "aborted"],
+  },
+};
+
+/** The jobs for which `isShown` holds: the running ones, and those that it has seen or started, latest first. */
+export function useJobs(isShown: (job: BulkJob) => unknown) {
+  const [seen, see] = useState<string[]>([]);
+  const add = (ids: string[]) =>
+    see((before) => (ids.every((id) => before.includes(id)) ? before : [...new Set([...ids, ...before])]));
+  const found = useCurrent(async () => {
+    // Searching needs the permission to read all workflows. Without it, the page shows only its own jobs.
+    const search = call("littlehorse.LittleHorse/SearchBulkJob", { status: "BULK_JOB_RUNNING", limit: JOBS_SHOWN });
+    const running = ((await search.catch(() => undefined))?.results ?? []).map((id) => id.id!);
+    add(running);
+    const ids = [...new Set([...seen.slice(0, JOBS_SHOWN), ...running])];
+    const jobs = await Promise.all(ids.map((id) => call("littlehorse.LittleHorse/GetBulkJob", { id: { id } })));
+    return jobs.filter(isShown);
+  }, [seen]);
+  const isBusy = found.answer?.some(isRunning);
+  useEffect(() => {
+    if (!isBusy) return;
+    const timer = setInterval(found.again, PROGRESS_MS);
+    return () => clearInterval(timer);
+  }, [isBusy]);
+  return { ...found, started: (job: BulkJob) => add([job.id!.id!]) };
+}
+
+function isRunning(job: BulkJob): boolean {
+  return (job.status ?? "BULK_JOB_RUNNING") === "BULK_JOB_RUNNING";
+}
+
+export function Jobs({ answer = [], trouble }: { answer?: BulkJob[]; trouble?: Error }) {
+  if (answer.length === 0) return null;
+  return (
+    <Panel title="Bulk jobs" note="They run in the cluster, and continue if you leave this page.">
+      <Trouble of={trouble} />
+      <ul class="jobs">
+        {answer.map((job) => (
+          <li key={job.id?.id}>{job.bulkMigration ? <Migration of={job} /> : <Resolution of={job} />}</li>
+        ))}
+      </ul>
+    </Panel>
+  );
+}
+
+/** The number of runs is not known in advance. */
+function Migration({ of }: { of: BulkJob }) {
+  const { migrate, report: { lines = [] } = {} } = of.bulkMigration!;
+  const title = `Migration to ${versionOf(migrate?.wfSpecId)}`;
+  const moved = runsIn(lines.filter((line) => line.verdict?.moves));
+  return (
+    <>
+      <p>
+        <b>{title}</b>
+        <span role="status">
+          {isRunning(of) ? "So far " : of.status === "BULK_JOB_FAILED" ? "Stopped: " : "Finished: "}
+          {moved.toLocaleString()} of {runsText(runsIn(lines))} moved
+        </span>
+      </p>
+      {isRunning(of) && <progress aria-label={title} />}
+      <Report lines={lines} workflow={migrate?.wfSpecId?.name} isPast />
+    </>
+  );
+}
+
+function Resolution({ of }: { of: BulkJob }) {
+  const { request, state = "FAILED", refusals = [], ...counts } = of.incidentResolution!;
+  const total = Number(counts.total ?? 0);
+  const succeeded = Number(counts.succeeded ?? 0);
+  const refused = Number(counts.refused ?? 0);
+  const left = isRunning(of) ? 0 : total - succeeded - refused;
+  const [name, done] = WORDS[state][request!.action!]!;
+  const title = `${name} in ${request!.wfSpecName}`;
+  return (
+    <>
+      <p>
+        <b>{title}</b>
+        <span role="status">
+          {isRunning(of) ? "" : "Finished: "}
+          {succeeded.toLocaleString()} of {runsText(total)} {done}
+          {refused > 0 && <span class="trouble">, {refused.toLocaleString()} refused</span>}
+          {left > 0 && `, ${left.toLocaleString()} no longer in the incident`}
+        </span>
+      </p>
+      <progress aria-label={title} max={total} value={succeeded + refused + left} />
+      {refusals.map(({ wfRunId, reason }) => (
+        <span class="detail">
+          <a class="id" href={link("runs", idText(wfRunId))}>
+            {idText(wfRunId)}
+          </a>{" "}
+          {reason}
+        </span>
+      ))}
+    </>
+  );
+}

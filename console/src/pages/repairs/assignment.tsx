@@ -1,0 +1,85 @@
+/** The dialog that sets a variable. */
+
+import { useState } from "preact/hooks";
+import { Action, Fields, valueOf } from "../../components/dialog";
+import { askedFor } from "../../components/inputs";
+import { editable } from "../../components/values";
+import type { Variable, VariableType, VariableValue, WfSpec } from "../../contract";
+import { isGenerated, variableName } from "../../graph/labels";
+import { Retracing, type Target } from "./target";
+
+const HINTS: Partial<Record<VariableType, string>> = {
+  INT: "A whole number.",
+  DOUBLE: "A number. A timedelta is in seconds.",
+  STR: "Without quotes. A Decimal, a date or an enum member keeps its type.",
+  JSON_OBJ: "As JSON.",
+  JSON_ARR: "As a JSON list.",
+};
+
+/** The compiler declares a variable whose type it does not know as a JSON object, so any JSON is accepted for one. */
+function parsed(type: VariableType, text: string): VariableValue {
+  if (!type.startsWith("JSON")) return valueOf(type, text);
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    throw Error("The value is not valid JSON. A string needs double quotes.");
+  }
+  if (value === null) return {};
+  if (typeof value === "object") return valueOf(Array.isArray(value) ? "JSON_ARR" : "JSON_OBJ", text);
+  if (typeof value === "number") return valueOf(/[.e]/i.test(text) ? "DOUBLE" : "INT", text.trim());
+  return typeof value === "string" ? { str: value } : { bool: value === true };
+}
+
+/** The field starts with the value in `current`. */
+export function SetVariable({ target, spec, current = [] }: { target: Target; spec: WfSpec; current?: Variable[] }) {
+  const variables = askedFor(spec).filter(({ name }) => !isGenerated(name));
+  const [chosen, choose] = useState<string>();
+  const [typed, type] = useState<string>();
+  const [isNone, setNone] = useState(false);
+  const variable = variables.find(({ name }) => name === chosen) ?? variables[0];
+  if (!variable) return null;
+  const { value = {}, masked } = current.find(({ id }) => id?.name === variable.name && !id.threadRunNumber) ?? {};
+  const isQuoted = variable.type.startsWith("JSON") && value.str !== undefined;
+  const text = typed ?? (masked ? "" : isQuoted ? JSON.stringify(value.str) : editable(value));
+  const reset = () => (type(undefined), setNone(false));
+  const set = () =>
+    target.apply({ assign: { variables: { [variable.name]: isNone ? {} : parsed(variable.type, text) } } });
+  return (
+    <Action
+      name="Set a variable"
+      question={`${target.name} will continue with the new value. Nothing else changes, and no step is repeated.`}
+      obstacle={target.obstacle}
+      opened={reset}
+      act={async () => set()}
+    >
+      <label>
+        Variable
+        <select value={variable.name} onChange={(event) => (choose(event.currentTarget.value), reset())}>
+          {variables.map(({ name }) => (
+            <option value={name}>{variableName(name, spec)}</option>
+          ))}
+        </select>
+      </label>
+      {!isNone && (
+        <Fields
+          of={[
+            {
+              name: "value",
+              label: "New value",
+              type: variable.type,
+              isRequired: variable.type !== "STR" || masked,
+              hint: HINTS[variable.type],
+            },
+          ]}
+          texts={{ value: text }}
+          changed={(texts) => type(texts.value)}
+        />
+      )}
+      <label class="check">
+        <input type="checkbox" checked={isNone} onChange={() => setNone(!isNone)} /> Set it to None
+      </label>
+      <Retracing of={target} />
+    </Action>
+  );
+}
