@@ -21,7 +21,7 @@ export type OutputTopicConfig_OutputTopicRecordingLevel = "ALL_ENTITY_EVENTS" | 
 export type Overlap = "OVERLAP_ALLOW" | "OVERLAP_SKIP" | "OVERLAP_QUEUE" | "OVERLAP_REPLACE";
 export type PutCheckpointResponse_FlowControlContinue = "CONTINUE_TASK" | "STOP_TASK";
 export type RebalanceRequest_Action = "SHOW" | "START" | "STOP";
-export type Repair_Kind = "RESCUE" | "SKIP" | "MIGRATION" | "RELEASE";
+export type Repair_Kind = "RESCUE" | "SKIP" | "MIGRATION" | "RELEASE" | "ASSIGNMENT" | "REWIND";
 export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
 export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
@@ -39,6 +39,13 @@ export type Verdict_Kind = "SAME" | "RECOMPUTED" | "DIFFERS" | "STAYS";
 export type WaitForThreadsRun_WaitingThreadStatus = "THREAD_IN_PROGRESS" | "THREAD_HANDLING_FAILURE" | "THREAD_COMPLETED_OR_FAILURE_HANDLED" | "THREAD_UNSUCCESSFUL" | "THREAD_STOPPED";
 export type WaitForThreadsStrategy = "WAIT_FOR_ALL" | "WAIT_FOR_FIRST" | "WAIT_FOR_ANY";
 export type WfRunVariableAccessLevel = "PUBLIC_VAR" | "PRIVATE_VAR" | "INHERITED_VAR";
+
+export interface Abandonment {
+  resumesAt?: number;
+  sequence?: string;
+  time?: string;
+  assignments?: Record<string, number>;
+}
 
 export interface AbortWfRunRequest {
   wfRunId?: WfRunId;
@@ -173,6 +180,7 @@ export interface BulkJob_Subprocess {
 export interface BulkMigration {
   migrate?: RepairAction_Migrate;
   report?: MigrationReport;
+  latest?: WfSpecId;
 }
 
 export interface CancelUserTaskRunRequest {
@@ -213,6 +221,13 @@ export interface CompleteUserTaskRunRequest {
   userTaskRunId?: UserTaskRunId;
   results?: Record<string, VariableValue>;
   userId?: string;
+}
+
+export interface Continuation {
+  replacesFrom?: number;
+  nodeName?: string;
+  failure?: Failure;
+  computedAt?: string;
 }
 
 export interface CorrelatedEvent {
@@ -899,9 +914,18 @@ export interface MetricsList {
   windows?: MetricWindow[];
 }
 
+export interface MigrateWfRunsRequest {
+  migrate?: RepairAction_Migrate;
+}
+
 export interface MigrateWfSpecRequest {
   oldWfSpec?: WfSpecId;
   migration?: WfSpecVersionMigration;
+}
+
+export interface MigrationPreview {
+  report?: MigrationReport;
+  bookmark?: string;
 }
 
 export interface MigrationReport {
@@ -994,6 +1018,9 @@ export interface NodeRun {
   repairs?: Repair[];
   childrenAborted?: boolean;
   keepsResult?: boolean;
+  abandoned?: Abandonment;
+  continuation?: Continuation;
+  recomputedFrom?: string[];
   hold?: FailureHold;
 }
 
@@ -1083,10 +1110,22 @@ export interface PendingInterruptHaltReason {
   externalEventId?: ExternalEventId;
 }
 
+export interface PendingRewind {
+  abortReason?: string;
+  isAbortByParent?: boolean;
+}
+
 export interface Percentiles {
   p50Ms?: string;
   p95Ms?: string;
   p99Ms?: string;
+}
+
+export interface PreviewMigrationRequest {
+  bookmark?: string;
+  migrate?: RepairAction_Migrate;
+  candidate?: PutWfSpecRequest;
+  wfRunId?: WfRunId;
 }
 
 export interface Principal {
@@ -1297,12 +1336,41 @@ export interface Repair {
   kind?: Repair_Kind;
   time?: string;
   wfSpecId?: WfSpecId;
+  variables?: string[];
+  position?: number;
+}
+
+export interface RepairAction {
+  migrate?: RepairAction_Migrate;
+  assign?: RepairAction_Assign;
+  rewind?: RepairAction_Rewind;
+}
+
+export interface RepairAction_Assign {
+  variables?: Record<string, VariableValue>;
 }
 
 export interface RepairAction_Migrate {
   wfSpecId?: WfSpecId;
   accept?: string[];
   failed?: boolean;
+}
+
+export interface RepairAction_Rewind {
+  position?: number;
+  step?: string;
+  compensate?: boolean;
+}
+
+export interface RepairResult {
+  isDone?: boolean;
+  steps?: string;
+  verdict?: Verdict;
+}
+
+export interface RepairWfRunRequest {
+  wfRunId?: WfRunId;
+  action?: RepairAction;
 }
 
 export interface ReplicaMove {
@@ -1739,6 +1807,20 @@ export interface StepCountList {
   results?: StepCount[];
   bookmark?: string;
   wfRuns?: number;
+}
+
+export interface StepVariables {
+  isDone?: boolean;
+  wfSpecId?: WfSpecId;
+  variables?: StepVariables_Entry[];
+}
+
+export interface StepVariables_Entry {
+  name?: string;
+  before?: VariableValue;
+  isChanged?: boolean;
+  after?: VariableValue;
+  masked?: boolean;
 }
 
 export interface StopWfRunRequest {
@@ -2466,6 +2548,8 @@ export interface WfRun {
   abortedHandlers?: number[];
   compensationsUnresolved?: number;
   isOverdueForDeletion?: boolean;
+  repairsMade?: number;
+  rewind?: PendingRewind;
   threadsHeld?: number;
   restarts?: number;
   firstPosition?: number;
@@ -2739,6 +2823,10 @@ export interface Methods {
   "konik.v1.Runs/FailWfRun": [FailWfRunRequest, Record<string, never>];
   "konik.v1.Runs/RetryCompensations": [RetryCompensationsRequest, Record<string, never>];
   "konik.v1.Runs/ResolveIncident": [ResolveIncidentRequest, BulkJob];
+  "konik.v1.Runs/RepairWfRun": [RepairWfRunRequest, RepairResult];
+  "konik.v1.Runs/GetVariablesAtStep": [NodeRunId, StepVariables];
+  "konik.v1.Runs/MigrateWfRuns": [MigrateWfRunsRequest, BulkJob];
+  "konik.v1.Runs/PreviewMigration": [PreviewMigrationRequest, MigrationPreview];
   "konik.v1.Runs/ListThreadRuns": [ListThreadRunsRequest, ThreadRunList];
   "konik.v1.Runs/AwaitWfRun": [WfRunId, WfRun];
   "konik.v1.Runs/PutRequest": [PutRequestRequest, ExternalEvent];
