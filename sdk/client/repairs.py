@@ -17,12 +17,11 @@ from konik.sdk.names import step_label
 from konik.sdk.values.conversion import to_value
 
 if TYPE_CHECKING:
-    from konik.sdk.language.primitives import Event
+    from konik.sdk.language.primitives import Callee, Event
     from konik.sdk.language.tasks import Task
-    from konik.sdk.language.workflows import WorkflowFunction
     from konik.sdk.transport.interfaces import ApiClient
 
-Step: TypeAlias = "Task[Any] | Event[Any] | WorkflowFunction[..., Any] | str | int"
+Step: TypeAlias = "Task[Any] | Event[Any] | Callee | str | int"
 
 _POSITION_MAX: Final = 2**31 - 1
 _PAGE: Final = 1_000

@@ -67,7 +67,7 @@ def _status(step: Step, page: Page) -> str:
 def _item(step: Step, page: Page, *, has_threads: bool) -> Iterator[str]:
     node_run, run, status = step.node_run, page.run, _status(step, page)
     time = took(node_run.arrival_time, node_run.end_time)
-    thread = has_threads and f"thread {node_run.id.thread_run_number}"
+    thread = f"thread {node_run.id.thread_run_number}" if has_threads else ""
     facts = ", ".join(filter(None, (moment(node_run.arrival_time), time and f"took {time}", _position(step), thread)))
     padding = " " * (len("COMPLETED") - len(status))
     name = f"[bold]{escape(_name(step))}[/]{_abandonment(step, page)}"

@@ -9,8 +9,7 @@ from functools import partial
 
 from konik.api.pb.node_run_pb2 import Continuation
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine.engines.python import node_runs, transitions
-from konik.statemachine.engines.python.retracing import kept
+from konik.statemachine.engines.python import kept, node_runs, transitions
 from konik.statemachine.engines.python.steps import task
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs.node_type import At

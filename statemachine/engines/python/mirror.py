@@ -13,8 +13,8 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadVarDef
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
+from konik.statemachine.engines.python import kept
 from konik.statemachine.engines.python.host import ReadOnlyHost
-from konik.statemachine.engines.python.retracing import kept
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.session import Rebinding, Session
 from konik.statemachine.runs import variable_waiters

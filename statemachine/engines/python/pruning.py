@@ -14,9 +14,8 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python import threads, totals, wakeups
+from konik.statemachine.engines.python import kept, threads, totals, wakeups
 from konik.statemachine.engines.python.host import RunHost
-from konik.statemachine.engines.python.retracing import kept
 from konik.statemachine.programs.failures import RAISED
 from konik.statemachine.programs.session import Session
 from konik.statemachine.runs import wf_runs

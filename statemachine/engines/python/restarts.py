@@ -13,7 +13,6 @@ from typing import NamedTuple
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python import current_version, masks, pruning, wakeups
-from konik.statemachine.engines.python.retracing import workspace
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.storage import cells
 from konik.statemachine.runs import indexed_inputs, variables
@@ -69,9 +68,8 @@ def _remove_variables(run: Run) -> None:
         context.remove(VARIABLES, key)
     for key, _ in list(context.scan(kept, keys.after(kept))):
         context.remove(KEPT_VALUES, key)
-    if run.wf_run.repairs_made:
-        workspace.write_part(run, keys.PART_KEPT_REPAIR, {})
-    workspace.discard(run)
+    for part in (run.prefix + keys.PART_KEPT_REPAIR, run.prefix + keys.PART_WORKSPACE):
+        context.txn.write(dict.fromkeys(key for key, _ in context.txn.scan(part, keys.after(part))))
     context.remove(RUN_INPUTS, run.prefix + keys.PART_INPUTS)
     context.flush()  # Otherwise the new objects would count as updates of these.
 

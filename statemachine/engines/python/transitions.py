@@ -6,10 +6,9 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python import backlog, migration, node_runs, pruning, threads, timeouts
+from konik.statemachine.engines.python import backlog, kept, migration, node_runs, pruning, threads, timeouts
 from konik.statemachine.engines.python.control import abort, discarding, failure_holds, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator, evaluator
-from konik.statemachine.engines.python.retracing import kept
 from konik.statemachine.engines.python.steps import STEPS
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble

@@ -7,8 +7,8 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
+from konik.statemachine.engines.python import kept
 from konik.statemachine.engines.python.evaluation import evaluator
-from konik.statemachine.engines.python.retracing import kept
 from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.runs import repairs

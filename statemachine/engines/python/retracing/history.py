@@ -11,7 +11,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.retracing_pb2 import KeptRepair, RetracingProgress
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python.retracing import kept
+from konik.statemachine.engines.python import kept
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import TERMINAL, Run

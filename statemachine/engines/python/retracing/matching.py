@@ -5,7 +5,8 @@ from functools import partial
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
-from konik.statemachine.engines.python.retracing import alignment, findings, kept, outcomes, requests
+from konik.statemachine.engines.python import kept
+from konik.statemachine.engines.python.retracing import alignment, findings, outcomes, requests
 from konik.statemachine.engines.python.retracing.alignment import Difference
 from konik.statemachine.engines.python.retracing.history import Record, Untraceable
 from konik.statemachine.engines.python.retracing.requests import Request

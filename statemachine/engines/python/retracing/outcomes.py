@@ -4,7 +4,8 @@ from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Failure, Repair
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
-from konik.statemachine.engines.python.retracing import history, kept
+from konik.statemachine.engines.python import kept
+from konik.statemachine.engines.python.retracing import history
 from konik.statemachine.engines.python.retracing.history import Incomplete, Record, Untraceable
 from konik.statemachine.engines.python.steps import STEPS, child_wf, task
 from konik.statemachine.plan.compiled import Plan

@@ -11,11 +11,11 @@ from konik.api.pb.repairs_pb2 import RepairAction, RepairResult
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python import threads, timeouts, transitions, wakeups
+from konik.statemachine.engines.python import kept, threads, timeouts, transitions, wakeups
 from konik.statemachine.engines.python.control import abort, deadline, failure_holds, handler_failures, interrupts
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.engines.python.host import RunHost
-from konik.statemachine.engines.python.retracing import alignment, history, kept, matching, passes, switch, workspace
+from konik.statemachine.engines.python.retracing import alignment, history, matching, passes, switch, workspace
 from konik.statemachine.engines.python.retracing.history import Record, Untraceable
 from konik.statemachine.engines.python.retracing.passes import Pass
 from konik.statemachine.engines.python.retracing.tracer import BEFORE_STEP, Tracer

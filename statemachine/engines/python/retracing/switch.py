@@ -6,9 +6,9 @@ from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.node_run_pb2 import Continuation
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine.engines.python import continuations, migration, mirror, node_runs, threads, timeouts
+from konik.statemachine.engines.python import continuations, kept, migration, mirror, node_runs, threads, timeouts
 from konik.statemachine.engines.python.control import failure_holds, handler_failures
-from konik.statemachine.engines.python.retracing import history, kept, outcomes, workspace
+from konik.statemachine.engines.python.retracing import history, outcomes, workspace
 from konik.statemachine.engines.python.retracing.history import Record
 from konik.statemachine.engines.python.retracing.requests import Alarm
 from konik.statemachine.engines.python.retracing.tracer import AT_STEP, FAILED, Tracer

@@ -12,9 +12,10 @@ from konik.api.pb.retracing_pb2 import KeptRepair, Trace, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine import limits
+from konik.statemachine.engines.python import kept
 from konik.statemachine.engines.python.control import failure_holds, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator
-from konik.statemachine.engines.python.retracing import findings, history, kept, outcomes, requests
+from konik.statemachine.engines.python.retracing import findings, history, outcomes, requests
 from konik.statemachine.engines.python.retracing.history import Record, Untraceable
 from konik.statemachine.engines.python.retracing.requests import Request
 from konik.statemachine.engines.python.retracing.scratch_host import ScratchHost
