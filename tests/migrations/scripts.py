@@ -67,7 +67,7 @@ def _options(cluster, run, content, handled, has_timer):
         (("wait",), 4 * has_timer),
         (("resume",), 8) if run.status == HALTED else (("pause",), 0.9),
         (("rescue",), 8 * run.threads_held),
-        (("abort",), 0.25),
+        (("abort",), 0.5),
     ]
 
 

@@ -1,4 +1,4 @@
-"""Cases in which a run has once moved wrongly, reduced to a source, an edit and a script."""
+"""Cases in which a run has once moved wrongly or stayed for no reason, reduced to a source, an edit and a script."""
 
 from textwrap import indent
 
@@ -8,6 +8,20 @@ from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Version, replayed
 from tests.migrations.programs import HEADER
+
+FAILING_HANDLER = """\
+@interrupt(nudged, pauses=False)
+def on_nudged(content: str) -> None:
+    raise ValueError(content)
+try:
+    try:
+        pass
+    finally:
+        slow(1)
+    note("never")
+except ValueError as error:
+    paid.wait(key)
+    note(str(error))"""
 
 CASES = {
     "a failed run that the new code would have compensated": (
@@ -25,7 +39,13 @@ CASES = {
         "undo(note, key)\nwith parallel():\n    flaky(2)\n    paid.wait(key)",
         [(120, MOVE)],
     ),
+    "the caught failure of a handler": (
+        FAILING_HANDLER,
+        f"{FAILING_HANDLER}\nnote(key)",
+        [(60, "interrupt", "nudged", "wrong"), (60, "report"), (120, MOVE)],
+    ),
 }
+STAYING = [name for name in CASES if name.startswith("a failed")]
 
 
 def version(body):
@@ -37,4 +57,4 @@ def test_a_run_moves_rightly_or_stays(name):
     *bodies, script = CASES[name]
     comparison = replayed(Case(tuple(map(version, bodies)), tuple(script)), [KEY], scripts.close)
     assert [violation for _, violation in comparison.failures] == []
-    assert comparison.counts["cases"] == len(bodies) - 1
+    assert (comparison.counts["cases"], comparison.counts["moved"]) == (1, name not in STAYING)

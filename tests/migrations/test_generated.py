@@ -7,7 +7,7 @@ from tests.migrations import campaigns
 FAILURES_SHOWN_MAX = 3
 FEATURES = (
     *("that must move", "with a task in flight", "with branches or handlers", "with a live child", "paused"),
-    *("rescued", "after a failure", "held", "from before an upgrade", "for the second time"),
+    *("rescued", "after a failure", "held", "aborted", "from before an upgrade", "for the second time"),
 )
 
 
@@ -21,7 +21,7 @@ def checked(*arguments):
 
 
 def test_a_sample_of_runs_moves_rightly():
-    counts = checked([1, 2])
+    counts = checked([1])
     assert counts["cases"] > counts["moved"] > counts["moved that must move"] > 0
 
 

@@ -8,6 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.releases import finishing, stored
 from tests.releases.api import SECONDS_MAX
 from tests.releases.test_data import corrected
@@ -44,6 +46,7 @@ def migrate(api, name):
     return verdicts
 
 
+@pytest.mark.thorough
 def test_recorded_runs_move_or_stay_with_their_reason_and_finish_as_before(tmp_path):
     config = stored.single_node(tmp_path, cluster_id="tests")
     stored.unpack_directory(RELEASE, config.data_dir)
