@@ -44,6 +44,8 @@ def at_node(context: Context, id: NodeRunId) -> At | None:
     if run is None or thread is None or thread.current_node_position != id.position:
         return None
     node_run = run.node_run(thread)
+    if run.wf_run.old_wf_spec_versions and not run.is_mixed and node_run.wf_spec_id != run.wf_run.wf_spec_id:
+        return None  # The thread had ended when its run migrated.
     return At(run, thread, node_run, run.node_plan(node_run))
 
 

@@ -106,6 +106,13 @@ def dropped() -> Incomplete:
     return Incomplete("it has dropped old steps because of keep_steps")
 
 
+def is_failure_of(handler: ThreadRun, raised: Failure) -> bool:
+    """Returns whether a step's failure is the handler's. Only the step's copy records that code has caught it."""
+    expected = Failure(was_properly_handled=raised.was_properly_handled)
+    expected.MergeFrom(handler.failure)
+    return raised == expected
+
+
 def is_present(run: Run, thread: ThreadRun) -> bool:
     """Returns whether the thread can still move, even if only after a rescue."""
     if thread.number == 0 or thread.status not in TERMINAL:
@@ -151,6 +158,8 @@ class Walk:
             if self._repair is not None and self._repair[0] < sequence:
                 self._progress.last_repair, repair = self._repair
                 self._repair = kept.next_repair(self._run, self._progress.last_repair)
+                if not repair.name:  # The steps that a rewind has abandoned have raised all earlier failures.
+                    del self._progress.unraised[:]
                 return repair
             if found is None:
                 return None
@@ -231,10 +240,8 @@ class Walk:
 
     def _track_handler_failures(self, found: Record, standing: int) -> None:
         unraised = self._progress.unraised
-        if standing == _ABANDONED:
-            del unraised[:]
-            return
-        if self._thread(unraised[0]).failure in self._run.node_run(found.thread, standing).failures:
+        raised = () if standing == _ABANDONED else self._run.node_run(found.thread, standing).failures
+        if any(is_failure_of(self._thread(unraised[0]), each) for each in raised):
             found.raiser = unraised.pop(0)
         found.pending = unraised[0] if unraised else None
 

@@ -6,7 +6,7 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.engines.python import kept
-from konik.statemachine.engines.python.retracing import alignment, findings, outcomes, requests
+from konik.statemachine.engines.python.retracing import alignment, findings, history, outcomes, requests
 from konik.statemachine.engines.python.retracing.alignment import Difference
 from konik.statemachine.engines.python.retracing.history import Record, Untraceable
 from konik.statemachine.engines.python.retracing.requests import Request
@@ -115,7 +115,7 @@ def _was_refused(record: Record) -> bool:
     failure = record.failure
     if failure is None or outcomes.has_started(record):
         return False
-    is_of_handler = record.pending is not None and failure == record.run.thread(record.pending).failure
+    is_of_handler = record.pending is not None and history.is_failure_of(record.run.thread(record.pending), failure)
     return is_of_handler or outcomes.is_cancellation(failure)
 
 

@@ -194,8 +194,6 @@ def _check_place(compared: Comparison, last: Record) -> None:
     if cursor.HasField("cut"):
         if not comparison.awaits_repair(last) and not (comparison.is_waiting(last) and not migration.is_answered(last)):
             raise Untraceable("it has just finished a step that the new code does not have; try again")
-    elif last.plan.kind == "exit" and last.thread.number == 0 and last.failure is None:
-        raise Untraceable("it has reached its end")
     elif last.plan.kind == "nop":
         if last.thread.status not in TERMINAL or cursor.state != FAILED:
             raise Untraceable(_BUSY if cursor.state == FAILED else "it has failed where the new code would not have")
