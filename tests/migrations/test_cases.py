@@ -39,6 +39,11 @@ CASES = {
         "undo(note, key)\nwith parallel():\n    flaky(2)\n    paid.wait(key)",
         [(120, MOVE)],
     ),
+    "a failed run that was rescued after its hold, which the new code would have cleaned up": (
+        "flaky(2)\npaid.wait(key)",
+        "try:\n    flaky(2)\nfinally:\n    pass\npaid.wait(key)",
+        [(7_200, "rescue"), (7_260, MOVE)],
+    ),
     "the caught failure of a handler": (
         FAILING_HANDLER,
         f"{FAILING_HANDLER}\nnote(key)",
@@ -48,13 +53,14 @@ CASES = {
 STAYING = [name for name in CASES if name.startswith("a failed")]
 
 
-def version(body):
-    return Version(f"{HEADER}@workflow\ndef flow(key: str) -> None:\n{indent(body, '    ')}\n")
+def version(body, options):
+    return Version(f"{HEADER}@workflow({options})\ndef flow(key: str) -> None:\n{indent(body, '    ')}\n")
 
 
 @pytest.mark.parametrize("name", CASES)
 def test_a_run_moves_rightly_or_stays(name):
     *bodies, script = CASES[name]
-    comparison = replayed(Case(tuple(map(version, bodies)), tuple(script)), [KEY], scripts.close)
+    options = "hold_failures=timedelta(hours=1)" if "hold" in name else ""
+    comparison = replayed(Case(tuple(version(each, options) for each in bodies), tuple(script)), [KEY], scripts.close)
     assert [violation for _, violation in comparison.failures] == []
     assert (comparison.counts["cases"], comparison.counts["moved"]) == (1, name not in STAYING)

@@ -6,7 +6,7 @@ from functools import partial
 
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.expressions_pb2 import VariableAssignment
-from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import KeptRepair, Trace, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
@@ -27,6 +27,7 @@ from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage.encoding import milliseconds
 
 AT_STEP, BEFORE_STEP, FAILED = TraceCursor.AT_STEP, TraceCursor.BEFORE_STEP, TraceCursor.FAILED
 
@@ -203,7 +204,7 @@ class Tracer:
         if step.failure.was_properly_handled:
             self._fail(cursor, failure)
             return None
-        if self._reacts(record.thread, cursor, failure):
+        if self._reacts(step, cursor, failure, record.ms):
             turn.findings.append(findings.rescued(node))
         if outcomes.was_skipped(step):
             if node.kind == "run_child_wf" and not node.node.run_child_wf.detached:
@@ -237,11 +238,18 @@ class Tracer:
         cursor.state = FAILED
         cursor.failure.CopyFrom(failure)
 
-    def _reacts(self, thread: ThreadRun, cursor: TraceCursor, failure: Failure) -> bool:
-        """Returns whether this version would have run code, instead of waiting for a rescue."""
-        if self.plan.hold_ms and failures.status_of(failure) == ERROR:
+    def _reacts(self, step: Record, cursor: TraceCursor, failure: Failure, rescued_ms: int) -> bool:
+        """Returns whether this version would have run code, instead of waiting for the rescue."""
+        if failures.status_of(failure) == ERROR and self._would_hold(step, rescued_ms):
             return self.catches(cursor, failure)
-        return self._sink(thread.number, cursor, failure) is not None
+        return self._sink(step.thread.number, cursor, failure) is not None
+
+    def _would_hold(self, step: Record, rescued_ms: int) -> bool:
+        """Returns whether this version would have held the step's error until its rescue. A pause can delay that."""
+        outcome = step.node_run.hold.outcome
+        if outcome in (FailureHold.RETRIED, FailureHold.SKIPPED) and step.version.hold_ms <= self.plan.hold_ms:
+            return True
+        return outcome != FailureHold.RELEASED and rescued_ms < milliseconds(step.node_run.end_time) + self.plan.hold_ms
 
     def would_clean_up(self, step: Record) -> bool:
         """Returns whether this version has code for the failure of the step at which the thread stands."""
