@@ -92,7 +92,6 @@ _ADDED_IN_3: Final = {
     "RetryCompensationsRequest": "wf_run_id",
     "ExitNode": "restart",
     "Restart": "inputs",
-    "Restart.InputsEntry": "key value",
     "RunChildWfNode": "prefers_current",
     "MigrateWfRunsRequest": "migrate",
 }

@@ -38,9 +38,7 @@ from konik.statemachine.runs.wf_runs import TERMINAL, Run
 _BUSY = "it has not finished handling a failure; try again"
 
 
-def migrate(
-    run: Run, plan: Plan, request: RepairAction.Migrate, fuel: int = limits.FUEL_PER_RETRACED_SLICE
-) -> RepairResult:
+def migrate(run: Run, plan: Plan, request: RepairAction.Migrate, fuel: int = 0) -> RepairResult:
     """Does one slice of the move."""
     if (refusal := _refusal(run, plan, request)) is not None:
         return RepairResult(is_done=True, verdict=refusal)
@@ -66,7 +64,7 @@ def preview(run: Run, plan: Plan, request: RepairAction.Migrate, space: Workspac
         return RepairResult(is_done=True, verdict=refusal)
     if _is_outdated(run, space):
         space.clear()
-    return _judge(run, plan, request, space, limits.FUEL_PER_RETRACED_SLICE)[0]
+    return _judge(run, plan, request, space, 0)[0]
 
 
 def retry(run: Run) -> None:
