@@ -94,6 +94,11 @@ _ADDED_IN_3: Final = {
     "Restart": "inputs",
     "RunChildWfNode": "prefers_current",
     "MigrateWfRunsRequest": "migrate",
+    "RepairWfRunRequest": "wf_run_id action",
+    "RepairAction": "migrate assign rewind",
+    "RepairAction.Migrate": "wf_spec_id accept failed",
+    "RepairAction.Assign": "variables",
+    "RepairAction.Rewind": "position step compensate",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

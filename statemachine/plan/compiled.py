@@ -95,6 +95,8 @@ class Semantics:
     """What a task makes from masked inputs is masked too."""
     ends_reminders: bool
     """A reminder starts no attempt after its form is closed."""
+    can_be_retraced: bool
+    """Its runs can be migrated and repaired by running code over their histories."""
 
 
 LITTLEHORSE: Final = Semantics(
@@ -106,6 +108,7 @@ LITTLEHORSE: Final = Semantics(
     has_incarnations=False,
     follows_masks=False,
     ends_reminders=False,
+    can_be_retraced=False,
 )
 PYTHON: Final = Semantics(
     has_separate_threads=True,
@@ -116,6 +119,7 @@ PYTHON: Final = Semantics(
     has_incarnations=True,
     follows_masks=True,
     ends_reminders=True,
+    can_be_retraced=True,
 )
 
 

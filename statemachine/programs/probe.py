@@ -43,7 +43,7 @@ class _WatchedSlot(Slot):
             self._on_assigned(self)
 
 
-class Probe(Session):
+class ProbingSession(Session):
     """Watches the assignments to some names of thread 0."""
 
     def __init__(self, module: Module, host: Host, watched: Iterable[str] = ()) -> None:

@@ -31,7 +31,7 @@ def target(reader: Reader, id: WfSpecId) -> Plan:
     plan = None if key is None else reader.plan(key)
     if plan is None:
         raise not_found(f"Couldn't find WfSpec {name}")
-    if not plan.spec.module:
+    if not plan.semantics.can_be_retraced:
         raise failed_precondition(f"{name} is not a @workflow function, so its runs move only with a migration plan")
     return plan
 

@@ -1,8 +1,8 @@
 """The contract is LittleHorse's: every declaration of the published client exists here in the same shape, and no other.
 
 Shapes are taken from descriptors, so a difference that the wire or a typed client could notice is one here as well.
-Only the package and the distribution over files are our own, and the extensions: fields numbered from 1000, and
-messages that only those fields use.
+Only the package and the distribution over files are our own, and the extensions: fields and enum values numbered from
+1000, and messages that only those fields use.
 """
 
 import importlib
@@ -27,12 +27,15 @@ import konik.api.pb
 PACKAGES = (".konik.v1.", ".littlehorse.")
 # Ours beyond the contract.
 ADDITIONS = {
+    "bulk_migration_pb2",
     "cluster_pb2",
     "courier_pb2",
     "forks_pb2",
     "incidents_pb2",
     "internal_pb2",
     "overview_pb2",
+    "repairs_pb2",
+    "retracing_pb2",
     "routing_pb2",
     "runs_pb2",
     "schedule_control_pb2",
@@ -42,14 +45,18 @@ ADDITIONS = {
     "worker_pb2",
 }
 EXTENSION_MESSAGES = {
+    "Abandonment",
     "ClassOrigins",
     "Compensation",
+    "Continuation",
     "FailureEdge",
+    "FailureHold",
     "GroupRun",
     "IndexedInput",
     "InputIndex",
     "InputMatch",
     "LogLine",
+    "PendingRewind",
     "Repair",
     "Restart",
     "SourceText",
@@ -153,7 +160,8 @@ def enum_declarations(enum: EnumDescriptorProto, outer: str) -> Iterator[tuple[s
     name = outer + enum.name
     yield name, ("enum", enum.options.SerializeToString())
     for value in enum.value:
-        yield f"{name}.{value.name}", (value.number,)
+        if value.number < FIRST_EXTENSION_NUMBER:
+            yield f"{name}.{value.name}", (value.number,)
 
 
 def own_name(type_name: str) -> str:

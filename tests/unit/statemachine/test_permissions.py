@@ -15,7 +15,7 @@ READERS = {
     "SearchWfRun SearchNodeRun SearchVariable SearchWfSpec SearchTaskDef RegisterTaskWorker "
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "
     "CountNodeRun GetBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
-    "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration",
+    "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep",
     "ACL_TASK": "GetTaskDef ListTaskRuns SearchTaskRun GetCheckpoint PollTask CountTaskRun GetTaskTimes",
     "ACL_TASK_WORKER_GROUP": "GetTaskWorkerGroup ListTaskQueues",
     "ACL_EXTERNAL_EVENT": "GetExternalEventDef GetExternalEvent GetCorrelatedEvent ListExternalEvents "
@@ -48,7 +48,7 @@ WRITERS = {
     "ACL_PRINCIPAL": "PutPrincipal DeletePrincipal",
     "ACL_STRUCT": "PutStructDef DeleteStructDef",
 }
-REPAIRERS = {"ACL_WORKFLOW": "FailWfRun RetryCompensations"}
+REPAIRERS = {"ACL_WORKFLOW": "FailWfRun RetryCompensations RepairWfRun MigrateWfRuns"}
 PAIRS = {
     name: (resource, action)
     for action, table in (("READ", READERS), ("RUN", RUNNERS), ("WRITE_METADATA", WRITERS), ("REPAIR", REPAIRERS))

@@ -21,13 +21,13 @@ from konik.statemachine.engines.python.retracing import (
     switch,
     workspace,
 )
-from konik.statemachine.engines.python.retracing.comparison import Comparison
-from konik.statemachine.engines.python.retracing.history import Incomplete, Record, Untraceable
+from konik.statemachine.engines.python.retracing.comparison import VersionComparison
+from konik.statemachine.engines.python.retracing.history import Incomplete, Untraceable, Visit
 from konik.statemachine.engines.python.retracing.scratch_host import ScratchHost
 from konik.statemachine.engines.python.retracing.tracer import AT_STEP, BEFORE_STEP, FAILED
 from konik.statemachine.engines.python.retracing.workspace import ScratchHeap, Workspace
-from konik.statemachine.plan.compiled import PYTHON, Plan
-from konik.statemachine.programs.probe import Probe
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import Session
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import failures, repairs
@@ -84,7 +84,7 @@ def _refusal(run: Run, plan: Plan, request: RepairAction.Migrate) -> Verdict | N
     status = run.wf_run.status
     if plan.spec.id.name != run.wf_run.wf_spec_id.name:
         raise invalid("a run can only move to another version of its own workflow")
-    if not plan.semantics is run.plan.semantics is PYTHON:
+    if not (plan.semantics.can_be_retraced and run.plan.semantics.can_be_retraced):
         return findings.staying("only one of the two versions is a @workflow function")
     if status in TERMINAL and not (status == ERROR and request.failed):
         return findings.staying("it has failed" if status == ERROR else "it has ended")
@@ -104,13 +104,13 @@ def _is_outdated(run: Run, space: Workspace) -> bool:
 
 def _judge(
     run: Run, plan: Plan, request: RepairAction.Migrate, space: Workspace, fuel: int
-) -> tuple[RepairResult, Comparison | None]:
+) -> tuple[RepairResult, VersionComparison | None]:
     """The comparison is None if the run cannot be retraced."""
     compared = None
     try:
         if not space.progress.traces:
             _check_inputs(run, plan)
-        compared = Comparison(run, space, plan)
+        compared = VersionComparison(run, space, plan)
         if not compared.advance(fuel):
             return compared.unfinished(), compared
         _conclude(compared)
@@ -139,7 +139,7 @@ def _unchecked(run: Run, plan: Plan, reason: Incomplete) -> Verdict:
 
 def _check_inputs(run: Run, plan: Plan) -> None:
     """An input must mean the same to the new code, even if that has not read it yet."""
-    if Probe(run.plan.programs.module, RunHost(run)).heap_bytes > limits.HEAP_BYTES_RETRACED_MAX:
+    if ProbingSession(run.plan.programs.module, RunHost(run)).heap_bytes > limits.HEAP_BYTES_RETRACED_MAX:
         raise Incomplete(f"it has held more than {limits.HEAP_BYTES_RETRACED_MAX:,} bytes of values")
     module, old = plan.programs.module, run.plan.programs.module
     host = ScratchHost(run, plan, ScratchHeap(1), {})
@@ -163,7 +163,7 @@ def _check_inputs(run: Run, plan: Plan) -> None:
 # The end of the history
 
 
-def _conclude(compared: Comparison) -> None:
+def _conclude(compared: VersionComparison) -> None:
     """Checks the run's own trace, takes the new one to the present, and adds the findings about that."""
     run, present = compared.run, compared.present()
     passes.check(compared.own, present)
@@ -186,7 +186,7 @@ def _conclude(compared: Comparison) -> None:
     _compare_values(compared, present)
 
 
-def _check_place(compared: Comparison, last: Record) -> None:
+def _check_place(compared: VersionComparison, last: Visit) -> None:
     cursor = compared.new.cursor(last.thread)
     assert cursor is not None, "a present thread is not in the trace"
     if cursor.HasField("cut"):
@@ -199,7 +199,7 @@ def _check_place(compared: Comparison, last: Record) -> None:
         raise Untraceable(findings.extra(last.plan).text, findings.place_of(last.plan))
 
 
-def _catch(compared: Comparison, lasts: list[Record]) -> None:
+def _catch(compared: VersionComparison, lasts: list[Visit]) -> None:
     """Finds the innermost thread whose error the new code catches. Its `except` clause is to run now."""
     for last in reversed(lasts):
         cursor = compared.new.cursors[last.thread.number]
@@ -208,7 +208,7 @@ def _catch(compared: Comparison, lasts: list[Record]) -> None:
             return
 
 
-def _continue(compared: Comparison, last: Record) -> None:
+def _continue(compared: VersionComparison, last: Visit) -> None:
     """Runs what replaces the thread's failed code, at the present time. Requires that it gets to a step."""
     run, new = compared.run, compared.new
     cursor = new.cursors[last.thread.number]
@@ -229,7 +229,7 @@ def _continue(compared: Comparison, last: Record) -> None:
         compared.add(findings.change("the new code gets past the failure", last.failure.place))
 
 
-def _check_revival(compared: Comparison, lasts: list[Record]) -> None:
+def _check_revival(compared: VersionComparison, lasts: list[Visit]) -> None:
     """A failed run continues like a rescued one, so nothing may have reacted to its failure."""
     run, cursors, waiting = compared.run, compared.new.cursors, set[int]()
     for last in reversed(lasts):
@@ -242,14 +242,14 @@ def _check_revival(compared: Comparison, lasts: list[Record]) -> None:
         raise Untraceable(obstacle)
 
 
-def _check_ending(compared: Comparison, lasts: list[Record]) -> None:
+def _check_ending(compared: VersionComparison, lasts: list[Visit]) -> None:
     """A run that stays failed takes no further step, so the new code must not owe one."""
     for last in lasts:
         if compared.new.would_clean_up(last) and not compared.own.would_clean_up(last):
             raise Untraceable("it has failed where the new code would have cleaned up", findings.place_of(last.plan))
 
 
-def _is_inside_caught(compared: Comparison, thread: ThreadRun) -> bool:
+def _is_inside_caught(compared: VersionComparison, thread: ThreadRun) -> bool:
     """The members of a group stay failed if their parent continues after that group."""
     parent = compared.run.parent(thread)
     return parent is not None and (
@@ -257,7 +257,7 @@ def _is_inside_caught(compared: Comparison, thread: ThreadRun) -> bool:
     )
 
 
-def _compare_interrupts(compared: Comparison) -> None:
+def _compare_interrupts(compared: VersionComparison) -> None:
     run, plan = compared.run, compared.new.plan
     for pending in run.wf_run.pending_interrupts:
         event = pending.external_event_id.external_event_def_id.name
@@ -268,7 +268,7 @@ def _compare_interrupts(compared: Comparison) -> None:
             compared.add(findings.unhandled(event))
 
 
-def _compare_values(compared: Comparison, present: list[ThreadRun]) -> None:
+def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> None:
     own, new = compared.own.reader(), compared.new.reader()
     for thread in present:
         number = thread.number
@@ -286,7 +286,7 @@ def _compare_values(compared: Comparison, present: list[ThreadRun]) -> None:
 # The switch
 
 
-def _move(compared: Comparison) -> None:
+def _move(compared: VersionComparison) -> None:
     run, new, present = compared.run, compared.new, compared.present()
     cursors: dict[int, TraceCursor] = {each.number: new.cursors[each.number] for each in present}
     lasts = [history.last_record(run, thread) for thread in present]

@@ -6,11 +6,11 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.host import RunHost
 from konik.statemachine.engines.python.retracing import history, outcomes
-from konik.statemachine.engines.python.retracing.history import Ended, Incomplete, Record, Untraceable, Walk
+from konik.statemachine.engines.python.retracing.history import Ended, Incomplete, Untraceable, Visit, Walk
 from konik.statemachine.engines.python.retracing.tracer import AT_STEP, BEFORE_STEP, FAILED, Tracer
 from konik.statemachine.engines.python.retracing.workspace import Workspace
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.programs.probe import Probe
+from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 _NOT_REPRODUCED = "its own code does not give its present state from its history"
@@ -43,7 +43,7 @@ class Pass:
         )
         while not self.is_over and context.fuel < fuel_max:
             match self._walk.next():
-                case Record() as record:
+                case Visit() as record:
                     context.fuel += limits.FUEL_PER_NODE
                     self.on_record(record)
                 case KeptRepair() as repair:
@@ -59,7 +59,7 @@ class Pass:
                 tracer.commit()
         return self.is_over
 
-    def on_record(self, record: Record) -> None:
+    def on_record(self, record: Visit) -> None:
         raise NotImplementedError
 
     def on_repair(self, repair: KeptRepair) -> None:
@@ -89,7 +89,7 @@ def check(own: Tracer, present: list[ThreadRun]) -> None:
     for thread in present:
         if not _stands_right(own, thread):
             raise Incomplete(_NOT_REPRODUCED)
-    traced, live = own.reader(), Probe(run.plan.programs.module, RunHost(run))
+    traced, live = own.reader(), ProbingSession(run.plan.programs.module, RunHost(run))
     try:
         if traced.draws != live.draws:
             raise Incomplete(_NOT_REPRODUCED)
@@ -104,7 +104,7 @@ def check(own: Tracer, present: list[ThreadRun]) -> None:
         run.context.fuel += traced.meter.used + live.meter.used
 
 
-def require_fuel(reader: Probe) -> None:
+def require_fuel(reader: ProbingSession) -> None:
     if reader.meter.used > limits.FUEL_PER_RETRACED_STEP_MAX:
         raise Incomplete("it has too many values to compare")
 

@@ -16,13 +16,13 @@ from konik.statemachine.engines.python.control import abort, deadline, failure_h
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.engines.python.host import RunHost
 from konik.statemachine.engines.python.retracing import alignment, history, matching, passes, switch, workspace
-from konik.statemachine.engines.python.retracing.history import Record, Untraceable
+from konik.statemachine.engines.python.retracing.history import Untraceable, Visit
 from konik.statemachine.engines.python.retracing.passes import Pass
 from konik.statemachine.engines.python.retracing.tracer import BEFORE_STEP, Tracer
 from konik.statemachine.engines.python.retracing.workspace import Workspace
 from konik.statemachine.engines.python.steps import task
 from konik.statemachine.plan.labels import label
-from konik.statemachine.programs.probe import Probe
+from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import failures, repairs, wf_runs
 from konik.statemachine.runs.incidents import steps
@@ -39,7 +39,7 @@ class _Rewinding(Pass):
         super().__init__(run, space, run.plan, run.plan)
         self.own, self.earlier = self.tracers
 
-    def on_record(self, record: Record) -> None:
+    def on_record(self, record: Visit) -> None:
         try:
             before = matching.follow(self.own, record)
         except Untraceable as error:
@@ -122,11 +122,11 @@ def _target(run: Run, request: RepairAction.Rewind) -> int:
     return found.position - (found.plan.kind == "wait_for_child_wf")
 
 
-def _is_step(record: Record) -> bool:
+def _is_step(record: Visit) -> bool:
     return record.plan.kind not in ("nop", "entrypoint", "exit") and not record.plan.node.compensates
 
 
-def _latest(run: Run, name: str) -> Record:
+def _latest(run: Run, name: str) -> Visit:
     main, seen = run.threads[0], set[str]()
     position = main.current_node_position
     for _ in range(limits.STEPS_SEARCHED_MAX):
@@ -182,7 +182,7 @@ def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
         workspace.discard(run)
         return
     rewinding.workspace.store(run)
-    live = Probe(run.plan.programs.module, RunHost(run))
+    live = ProbingSession(run.plan.programs.module, RunHost(run))
     for edge in run.plan.programs.clauses[main.thread_spec_name].unwinding:
         live.drop_items(0, edge.only_if, kept_count)
     live.commit()
@@ -194,7 +194,7 @@ def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
         timeouts.cancel(last, main.pending_failure)
 
 
-def _stops_at_once(last: Record) -> bool:
+def _stops_at_once(last: Visit) -> bool:
     """A task that has started may succeed. The code after it must then run, because it can register a compensation."""
     if last.failure is not None:
         return not last.plan.node.compensates or last.thread.status in TERMINAL
@@ -237,7 +237,7 @@ def _switch(earlier: Tracer) -> None:
     _end_rewind(run, main)
 
 
-def _hide_cancellation(last: Record) -> None:
+def _hide_cancellation(last: Visit) -> None:
     """The step has not failed: it was given up."""
     last.node_run.status = HALTED
     last.node_run.ClearField("failures")
