@@ -50,8 +50,8 @@ def confirm(dialog):
     expect(dialog).to_have_count(0)
 
 
-def job(page, panel="Bulk jobs"):
-    return region(page, panel).get_by_role("status").first
+def job(page):
+    return region(page, "Bulk jobs").get_by_role("status").first
 
 
 def test_a_held_run_says_until_when_and_is_retried(page, images):
@@ -189,7 +189,7 @@ def test_an_incident_of_the_workflows_own_code_is_migrated(page, cluster):
     dialog = ask(page, "Migrate")
     expect(dialog.get_by_role("status")).to_have_text("2 of 2 runs can move.")
     confirm(dialog)
-    expect(job(page, "Repairs")).to_have_text("Finished: 2 of 2 runs moved")
+    expect(job(page)).to_have_text("Finished: 2 of 2 runs moved")
     eventually(lambda: {"charge Niklaus 120", "charge Tony 120"} <= set(calls), "the fixed code")
 
 
@@ -202,13 +202,13 @@ def test_all_runs_of_an_incident_get_a_value_are_rewound_and_are_let_fail(page):
     dialog.get_by_label("Variable").select_option("months")
     dialog.get_by_label("New value").fill("6")
     confirm(dialog)
-    expect(job(page, "Repairs")).to_have_text("Finished: 2 of 2 runs changed")
+    expect(job(page)).to_have_text("Finished: 2 of 2 runs changed")
     look(page, "held-incident")
     dialog = ask(page, "Rewind")
     dialog.get_by_label(re.compile("^Step")).select_option("open-account")
     dialog.get_by_label("First run the compensations").check()
     confirm(dialog)
-    expect(job(page, "Repairs")).to_have_text("Finished: 2 of 2 runs rewound")
+    expect(job(page)).to_have_text("Finished: 2 of 2 runs rewound")
     eventually(lambda: calls.count("open Frances") == calls.count("open Radia") == 2, "the new calls")
     page.reload()
     expect(page.locator("tbody tr")).to_have_count(2)

@@ -6,7 +6,7 @@ import { useCurrent } from "../api/hooks";
 import { idText } from "../api/ids";
 import { Panel, Trouble } from "../components/layout";
 import { runsText } from "../components/run_link";
-import type { BulkJob, Incident, ResolveIncidentRequest } from "../contract";
+import type { BulkJob, Incident, RepairAction, ResolveIncidentRequest } from "../contract";
 import { link } from "../routes";
 import { Report, runsIn } from "./repairs/report";
 import { versionOf } from "./workflows/versions";
@@ -28,6 +28,11 @@ const WORDS: Record<NonNullable<Incident["state"]>, Partial<Record<Verb, [string
     ABORT: ["Abort", "aborted"],
   },
 };
+
+function wordsOf({ migrate, assign }: RepairAction): [string, string] {
+  if (migrate) return [`Migrate to ${versionOf(migrate.wfSpecId)}`, "moved"];
+  return assign ? [`Set ${Object.keys(assign.variables ?? {}).join(", ")}`, "changed"] : ["Rewind", "rewound"];
+}
 
 /** The jobs for which `isShown` holds: the running ones, and those that it has seen or started, latest first. */
 export function useJobs(isShown: (job: BulkJob) => unknown) {
@@ -96,7 +101,7 @@ function Resolution({ of }: { of: BulkJob }) {
   const succeeded = Number(counts.succeeded ?? 0);
   const refused = Number(counts.refused ?? 0);
   const left = isRunning(of) ? 0 : total - succeeded - refused;
-  const [name, done] = WORDS[state][request!.action!]!;
+  const [name, done] = request!.repair ? wordsOf(request!.repair) : WORDS[state][request!.action!]!;
   const title = `${name} in ${request!.wfSpecName}`;
   return (
     <>

@@ -198,7 +198,7 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
           </Facts>
         </Panel>
       )}
-      <Repairs workflow={workflow} of={incident} />
+      {incident && <Repairs workflow={workflow} of={incident} started={jobs.started} />}
       {incident && <Members of={incident} />}
     </main>
   );

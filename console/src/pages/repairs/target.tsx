@@ -19,7 +19,7 @@ export interface Target {
 export const NOT_PYTHON = "Only runs of a @workflow function can be repaired, and this workflow is from a builder.";
 
 /** A run that stays in its version is an error too. */
-export async function repairOrThrow(id: WfRunId, action: RepairAction, progress = (_steps: number) => {}) {
+async function repairOrThrow(id: WfRunId, action: RepairAction, progress: (steps: number) => void) {
   const { verdict } = await repair(id, action, progress);
   if (action.migrate && !verdict?.moves) throw Error(`The run stays: ${findingsText(verdict)}.`);
 }
