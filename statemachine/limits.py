@@ -55,6 +55,9 @@ BULK_DELETED_PER_BATCH = 10
 BULK_RESOLVED_PER_BATCH = 10
 """WfRuns of an incident that a bulk job rescues or aborts in one entry."""
 
+BULK_REPAIR_BYTES_MAX = 64_000
+"""The repair of a whole incident, with its values. Every batch carries it, and every WfRun stores the values."""
+
 BULK_REFUSALS_LISTED_MAX = 10
 """Refused WfRuns that a bulk job lists with their reasons. It only counts the others."""
 

@@ -99,6 +99,7 @@ _ADDED_IN_3: Final = {
     "RepairAction.Migrate": "wf_spec_id accept failed",
     "RepairAction.Assign": "variables",
     "RepairAction.Rewind": "position step compensate",
+    "ResolveIncidentRequest": "repair",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

@@ -138,6 +138,8 @@ REPAIR_PERMISSION: Final = Change(3)
 """An ACL can grant the action REPAIR."""
 BULK_MIGRATIONS: Final = Change(3)
 """A bulk job migrates the WfRuns of a WfSpec by retracing."""
+INCIDENT_REPAIRS: Final = Change(3)
+"""A bulk job migrates or rewinds the WfRuns of an incident, or sets their variables."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

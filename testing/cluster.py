@@ -35,6 +35,7 @@ from konik.sdk.client.deployment.specs import nodes_of, task_calls
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.long_polls import put_request, reply_of
 from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
 from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule
 from konik.sdk.client.searches import RunFilters
@@ -387,6 +388,30 @@ class Cluster:
     def fail_incident(self, incident: Incident, *, on_progress: OnProgress | None = None) -> Resolution:
         """Lets every held run of the incident fail, as a bulk job like `rescue_incident`. It needs REPAIR."""
         return finish(self._client.fail_incident(incident, on_progress=on_progress))
+
+    def repair_incident(
+        self,
+        incident: Incident,
+        *,
+        set: Mapping[str, object] | None = None,
+        rewind: "Step | None" = None,
+        compensate: bool = False,
+        migrate: bool = False,
+        accept: Iterable[str] = (),
+        on_progress: OnProgress | None = None,
+    ) -> Resolution:
+        """Sets variables of every run of the incident, or rewinds or migrates it, like `Client.repair_incident`."""
+        return self._do(
+            self._client.repair_incident(
+                incident,
+                set=set,
+                rewind=rewind,
+                compensate=compensate,
+                migrate=migrate,
+                accept=accept,
+                on_progress=on_progress,
+            )
+        )
 
     def step_counts(self, workflow: WorkflowFunction[..., Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""

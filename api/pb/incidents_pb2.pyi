@@ -2,6 +2,7 @@ import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
+from konik.api.pb import repairs_pb2 as _repairs_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
@@ -194,7 +195,7 @@ class IncidentRunList(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[IncidentRun, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
 
 class ResolveIncidentRequest(_message.Message):
-    __slots__ = ("wf_spec_name", "id", "action", "reason", "totals")
+    __slots__ = ("wf_spec_name", "id", "action", "reason", "totals", "repair")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         UNSPECIFIED: _ClassVar[ResolveIncidentRequest.Action]
@@ -202,22 +203,26 @@ class ResolveIncidentRequest(_message.Message):
         SKIP: _ClassVar[ResolveIncidentRequest.Action]
         ABORT: _ClassVar[ResolveIncidentRequest.Action]
         FAIL: _ClassVar[ResolveIncidentRequest.Action]
+        REPAIR: _ClassVar[ResolveIncidentRequest.Action]
     UNSPECIFIED: ResolveIncidentRequest.Action
     RESCUE: ResolveIncidentRequest.Action
     SKIP: ResolveIncidentRequest.Action
     ABORT: ResolveIncidentRequest.Action
     FAIL: ResolveIncidentRequest.Action
+    REPAIR: ResolveIncidentRequest.Action
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     TOTALS_FIELD_NUMBER: _ClassVar[int]
+    REPAIR_FIELD_NUMBER: _ClassVar[int]
     wf_spec_name: str
     id: str
     action: ResolveIncidentRequest.Action
     reason: str
     totals: IncidentTotals
-    def __init__(self, wf_spec_name: _Optional[str] = ..., id: _Optional[str] = ..., action: _Optional[_Union[ResolveIncidentRequest.Action, str]] = ..., reason: _Optional[str] = ..., totals: _Optional[_Union[IncidentTotals, _Mapping]] = ...) -> None: ...
+    repair: _repairs_pb2.RepairAction
+    def __init__(self, wf_spec_name: _Optional[str] = ..., id: _Optional[str] = ..., action: _Optional[_Union[ResolveIncidentRequest.Action, str]] = ..., reason: _Optional[str] = ..., totals: _Optional[_Union[IncidentTotals, _Mapping]] = ..., repair: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ...) -> None: ...
 
 class IncidentTotals(_message.Message):
     __slots__ = ("state", "wf_runs", "rescuable", "is_failed_compensation")

@@ -8,6 +8,7 @@ from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
+from konik.api.pb import repairs_pb2 as _repairs_pb2
 from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import schedules_pb2 as _schedules_pb2
 from konik.api.pb import values_pb2 as _values_pb2
@@ -393,28 +394,52 @@ class BulkWork(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., begin: _Optional[bytes] = ..., partition: _Optional[int] = ..., until_ms: _Optional[int] = ..., slices: _Optional[int] = ...) -> None: ...
 
 class BulkBatch(_message.Message):
-    __slots__ = ("job", "work")
+    __slots__ = ("job", "work", "repair")
     JOB_FIELD_NUMBER: _ClassVar[int]
     WORK_FIELD_NUMBER: _ClassVar[int]
+    REPAIR_FIELD_NUMBER: _ClassVar[int]
     job: _bulk_job_pb2.BulkJob
     work: BulkWork
-    def __init__(self, job: _Optional[_Union[_bulk_job_pb2.BulkJob, _Mapping]] = ..., work: _Optional[_Union[BulkWork, _Mapping]] = ...) -> None: ...
+    repair: BulkRepair
+    def __init__(self, job: _Optional[_Union[_bulk_job_pb2.BulkJob, _Mapping]] = ..., work: _Optional[_Union[BulkWork, _Mapping]] = ..., repair: _Optional[_Union[BulkRepair, _Mapping]] = ...) -> None: ...
 
 class BulkBatchResult(_message.Message):
-    __slots__ = ("work", "reached", "next", "last_start", "judged", "fuel")
+    __slots__ = ("work", "reached", "next", "last_start", "judged", "fuel", "outcome")
     WORK_FIELD_NUMBER: _ClassVar[int]
     REACHED_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     LAST_START_FIELD_NUMBER: _ClassVar[int]
     JUDGED_FIELD_NUMBER: _ClassVar[int]
     FUEL_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
     work: BulkWork
     reached: int
     next: bytes
     last_start: _timestamp_pb2.Timestamp
     judged: _bulk_migration_pb2.MigrationReport
     fuel: int
-    def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., judged: _Optional[_Union[_bulk_migration_pb2.MigrationReport, _Mapping]] = ..., fuel: _Optional[int] = ...) -> None: ...
+    outcome: IncidentOutcome
+    def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., judged: _Optional[_Union[_bulk_migration_pb2.MigrationReport, _Mapping]] = ..., fuel: _Optional[int] = ..., outcome: _Optional[_Union[IncidentOutcome, _Mapping]] = ...) -> None: ...
+
+class BulkRepair(_message.Message):
+    __slots__ = ("action", "latest")
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FIELD_NUMBER: _ClassVar[int]
+    action: _repairs_pb2.RepairAction
+    latest: _ids_pb2.WfSpecId
+    def __init__(self, action: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
+
+class RepairSlice(_message.Message):
+    __slots__ = ("wf_run_id", "incident", "repair", "result")
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    INCIDENT_FIELD_NUMBER: _ClassVar[int]
+    REPAIR_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    incident: str
+    repair: BulkRepair
+    result: BulkBatchResult
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., incident: _Optional[str] = ..., repair: _Optional[_Union[BulkRepair, _Mapping]] = ..., result: _Optional[_Union[BulkBatchResult, _Mapping]] = ...) -> None: ...
 
 class MigrationSlice(_message.Message):
     __slots__ = ("wf_run_id", "migration", "result")

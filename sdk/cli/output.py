@@ -32,6 +32,9 @@ COLOURS = {
     "HELD": "red",
 }
 
+LINE_EVERY_S = 2.0
+"""How often progress is printed when standard error is not a terminal."""
+
 
 def printable(text: str) -> str:
     """Writes each control character as Python escapes it, such as `\\x1b`."""

@@ -30,6 +30,7 @@ from konik.sdk.client.deployment import plans
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, status_of
 from konik.sdk.client.searches import RunFilters, matching_ids, search_request
@@ -365,6 +366,25 @@ class Client(Connection):
     async def fail_incident(self, incident: Incident, *, on_progress: OnProgress | None = None) -> Resolution:
         """Lets every held run of the incident fail, as a bulk job like `rescue_incident`. It needs REPAIR."""
         return await incidents.fail(self, incident, on_progress)
+
+    async def repair_incident(
+        self,
+        incident: Incident,
+        *,
+        set: Mapping[str, object] | None = None,
+        rewind: "Step | None" = None,
+        compensate: bool = False,
+        migrate: bool = False,
+        accept: Iterable[str] = (),
+        on_progress: OnProgress | None = None,
+    ) -> Resolution:
+        """Repairs every run of the incident, as a bulk job like `rescue_incident`. It needs REPAIR.
+
+        Pass one of `set`, `rewind` and `migrate`, which act like `Run.set`, `Run.rewind` and `Run.migrate`. A run that
+        cannot be repaired, or that stays in its version, is counted as refused.
+        """
+        action = await incidents.repair_action(self, incident, set, rewind, compensate, migrate, accept)
+        return await incidents.repair(self, incident, action, on_progress)
 
     async def step_counts(self, workflow: "WorkflowFunction[..., Any] | str") -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""

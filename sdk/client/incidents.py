@@ -1,7 +1,7 @@
 """Incidents, the bulk jobs that resolve them, and the number of runs at each step of a workflow."""
 
 import logging
-from collections.abc import AsyncIterator, Callable, Generator, Mapping
+from collections.abc import AsyncIterator, Callable, Generator, Iterable, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any, Literal
 from konik.api.pb import incidents_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
 from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.repairs_pb2 import RepairAction
+from konik.sdk.client import migrations, repairs
 from konik.sdk.client.deployment.specs import latest_version, version_text, versions
 from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.searches import every_page, pages
@@ -40,6 +42,7 @@ class Incident:
     message of the latest run. `pattern` is what all of the messages share: it has `#` in place of ids and numbers.
     `runs` counts the runs, and `rescuable` those of them that have failed at a step that can be retried.
     `held_until` is when the oldest of them fails if nobody acts. It is None unless the state is "held".
+    `is_business_error` means that the runs have "failed" as their workflow intends, so that nothing is broken.
     """
 
     id: str
@@ -55,6 +58,7 @@ class Incident:
     latest_time: datetime
     latest_run: str
     held_until: datetime | None = None
+    is_business_error: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,6 +130,7 @@ def _incident(found: pb.Incident) -> Incident:
         latest_time=found.latest.time.ToDatetime(UTC),
         latest_run=wf_run_id_text(found.latest.wf_run_id),
         held_until=found.held_until.ToDatetime(UTC) if found.HasField("held_until") else None,
+        is_business_error=found.is_business_error,
     )
 
 
@@ -166,6 +171,46 @@ async def fail(client: ApiClient, incident: Incident, on_progress: OnProgress | 
     await require_version(client, "letting held runs fail", needed=REPAIRS)
     action = pb.ResolveIncidentRequest.FAIL
     request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action)
+    return await _resolve(client, request, on_progress)
+
+
+async def repair_action(
+    client: ApiClient,
+    incident: Incident,
+    values: Mapping[str, object] | None,
+    rewind: "repairs.Step | None",
+    compensate: bool,
+    migrate: bool,
+    accept: Iterable[str],
+) -> RepairAction:
+    """Returns the one repair that the arguments of `repair_incident` describe. Raises WorkflowError."""
+    consents = migrations.consents(accept)
+    if (values is not None) + (rewind is not None) + bool(migrate) != 1:
+        raise WorkflowError("pass exactly one of set={...}, rewind=step and migrate=True")
+    if compensate and rewind is None:
+        raise WorkflowError("compensate applies only with rewind=step")
+    if consents and not migrate:
+        raise WorkflowError("accept applies only with migrate=True")
+    if values is not None:
+        return repairs.assignment(values, {})
+    if rewind is not None:
+        return repairs.rewinding(rewind, compensate)
+    return await migration(client, incident, consents)
+
+
+async def migration(client: ApiClient, incident: Incident, consents: Iterable[str]) -> RepairAction:
+    """Returns the migration to the current version of the incident's workflow."""
+    current = await migrations.current(client, incident.workflow)
+    return RepairAction(migrate=RepairAction.Migrate(wf_spec_id=current.id, accept=consents))
+
+
+async def repair(
+    client: ApiClient, incident: Incident, action: RepairAction, on_progress: OnProgress | None
+) -> Resolution:
+    await require_version(client, "repairing an incident", needed=REPAIRS)
+    request = pb.ResolveIncidentRequest(
+        wf_spec_name=incident.workflow, id=incident.id, action=pb.ResolveIncidentRequest.REPAIR, repair=action
+    )
     return await _resolve(client, request, on_progress)
 
 

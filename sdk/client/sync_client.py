@@ -2,7 +2,7 @@
 
 import asyncio
 import threading
-from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator
+from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator, Mapping
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
 from datetime import datetime, timedelta
@@ -280,6 +280,30 @@ class SyncClient:
     def fail_incident(self, incident: Incident, *, on_progress: OnProgress | None = None) -> Resolution:
         """Lets every held run of the incident fail, as a bulk job like `rescue_incident`. It needs REPAIR."""
         return self.wait_for(self._client.fail_incident(incident, on_progress=on_progress))
+
+    def repair_incident(
+        self,
+        incident: Incident,
+        *,
+        set: Mapping[str, object] | None = None,
+        rewind: "Step | None" = None,
+        compensate: bool = False,
+        migrate: bool = False,
+        accept: Iterable[str] = (),
+        on_progress: OnProgress | None = None,
+    ) -> Resolution:
+        """Sets variables of every run of the incident, or rewinds or migrates it, like `Client.repair_incident`."""
+        return self.wait_for(
+            self._client.repair_incident(
+                incident,
+                set=set,
+                rewind=rewind,
+                compensate=compensate,
+                migrate=migrate,
+                accept=accept,
+                on_progress=on_progress,
+            )
+        )
 
     def step_counts(self, workflow: WorkflowFunction[..., Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""

@@ -1,4 +1,4 @@
-"""Bulk jobs, which delete, rescue, abort or migrate WfRuns in background batches, between other requests.
+"""Bulk jobs, which delete, rescue, abort, repair or migrate WfRuns in background batches, between other requests.
 
 A tenant's jobs run one at a time, oldest first. Tenants take turns.
 
@@ -32,11 +32,18 @@ from konik.statemachine.queries.shared.pagination import created
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import bulk_migration, deletion, migration_reports
-from konik.statemachine.runs.incidents import resolution
+from konik.statemachine.runs.incidents import bulk_repair, resolution
 from konik.statemachine.security.subject import wf_spec_of_job
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
-from konik.statemachine.storage.tables import BULK_JOBS, WF_RUNS, bulk_job_key, wf_run_key
+from konik.statemachine.storage.tables import (
+    BULK_JOBS,
+    BULK_REPAIRS,
+    WF_RUNS,
+    bulk_job_key,
+    bulk_repair_key,
+    wf_run_key,
+)
 from konik.statemachine.timing import timers
 from konik.statemachine.topology import routing
 
@@ -108,13 +115,16 @@ def _schedule_batch(context: Context, work: BulkWork, pause_ms: int = limits.BAC
 def _on_batch_due(context: Context, work: BulkWork, created_ms: int) -> None:
     """Runs the next batch of the tenant's oldest job, or asks the batch's partition to run it."""
     job = _running_job(context, work.id)
+    repair = context.load(BULK_REPAIRS, bulk_repair_key(context.tenant, job.id)) if bulk_repair.is_repair(job) else None
     if work.partition != routing.own_number(context.txn):
-        batch = BulkBatch(job=job, work=work)
+        batch = BulkBatch(job=job, work=work, repair=repair)
         if job.HasField("bulk_migration"):
             batch.job.bulk_migration.ClearField("report")
         outbox.send_to(context, work.partition, _on_batch_requested, batch)
     elif job.HasField("bulk_migration"):
         bulk_migration.run_batch(context, job, work)
+    elif repair is not None:
+        bulk_repair.run_batch(context, job, work, repair)
     else:
         _on_batch_done(context, _run_batch(context, job, work))
 
@@ -123,6 +133,8 @@ def _on_batch_due(context: Context, work: BulkWork, created_ms: int) -> None:
 def _on_batch_requested(context: Context, batch: BulkBatch) -> None:
     if batch.job.HasField("bulk_migration"):
         bulk_migration.run_batch(context, batch.job, batch.work)
+    elif batch.HasField("repair"):
+        bulk_repair.run_batch(context, batch.job, batch.work, batch.repair)
     else:
         context.send(bulk_migration.BATCH_DONE, _run_batch(context, batch.job, batch.work))
 
@@ -146,12 +158,14 @@ def _on_batch_done(context: Context, result: BulkBatchResult) -> None:
         share.last_seen_key.CopyFrom(result.last_start)
     if job.HasField("incident_resolution"):
         job.incident_resolution.reached += result.reached
+    if result.HasField("outcome"):
+        resolution.count(job.incident_resolution, result.outcome)
     for line in result.judged.lines:
         migration_reports.count(job.bulk_migration.report, line.samples[0], line.verdict)
     if result.HasField("next"):
         work.begin = result.next
-        pause_ms = bulk_migration.pause_ms(result) if job.HasField("bulk_migration") else limits.BACKGROUND_PAUSE_MS
-        _schedule_batch(context, work, pause_ms)
+        is_metered = job.HasField("bulk_migration") or bulk_repair.is_repair(job)
+        _schedule_batch(context, work, bulk_migration.pause_ms(result) if is_metered else limits.BACKGROUND_PAUSE_MS)
     elif resolution.awaits_outcomes(job):
         _schedule_batch(context, work)
     elif work.partition + 1 < job.total_subprocesses:
@@ -159,6 +173,8 @@ def _on_batch_done(context: Context, result: BulkBatchResult) -> None:
         _schedule_batch(context, BulkWork(id=job.id, partition=work.partition + 1))
     else:
         job.status = share.status = BULK_JOB_COMPLETED
+        if bulk_repair.is_repair(job):
+            context.remove(BULK_REPAIRS, bulk_repair_key(context.tenant, job.id))
         if (following := _oldest_running(context)) is not None:
             _schedule_batch(context, BulkWork(id=following))
 

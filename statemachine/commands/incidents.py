@@ -1,17 +1,19 @@
-"""ResolveIncident: a bulk job that rescues or aborts the WfRuns of an incident."""
+"""ResolveIncident: a bulk job that rescues, aborts or repairs the WfRuns of an incident."""
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import BulkJobId
 from konik.api.pb.incidents_pb2 import Incident, IncidentTotals, ResolveIncidentRequest
+from konik.api.pb.internal_pb2 import BulkRepair
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR, RUN
 from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
+from konik.statemachine.runs import migration_reports
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records
-from konik.statemachine.storage.tables import INCIDENTS
+from konik.statemachine.storage.tables import BULK_REPAIRS, INCIDENTS, bulk_repair_key
 from konik.statemachine.topology import routing, slots
 
 _ACTIONS = (ResolveIncidentRequest.RESCUE, ResolveIncidentRequest.SKIP, ResolveIncidentRequest.ABORT)
@@ -33,11 +35,14 @@ def _own_totals(reader: Reader, request: ResolveIncidentRequest) -> IncidentTota
 
 @command("ResolveIncident", ResolveIncidentRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", since=version.INCIDENTS)
 def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJob:
-    """Starts the job. Raises INVALID_ARGUMENT, NOT_FOUND, or FAILED_PRECONDITION if there is nothing to rescue."""
+    """Starts the job. Raises INVALID_ARGUMENT, NOT_FOUND, or FAILED_PRECONDITION if the action fits no WfRun."""
     routing.require_slot(context.txn, slots.of_bulk_jobs(context.tenant))
     is_release = request.action == ResolveIncidentRequest.FAIL and version.FAILURE_HOLDS.is_active(context.txn)
-    if request.action not in _ACTIONS and not is_release:
+    is_repair = request.action == ResolveIncidentRequest.REPAIR and version.INCIDENT_REPAIRS.is_active(context.txn)
+    if request.action not in _ACTIONS and not is_release and not is_repair:
         raise invalid("action must be RESCUE, SKIP or ABORT")
+    if is_repair != bool(request.repair.WhichOneof("action")):
+        raise invalid("the action REPAIR, and no other, needs a repair: migrate, assign or rewind")
     if not request.wf_spec_name or not request.id:
         raise invalid("an incident is identified by wf_spec_name and id; pass both")
     is_surveyed = request.HasField("totals") and context.is_partitioned
@@ -46,11 +51,54 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
         raise not_found(
             f"workflow {request.wf_spec_name} has no incident {request.id}; its runs may have recovered since"
         )
-    if is_release or incident.is_failed_compensation:
+    if is_release or is_repair or incident.is_failed_compensation:
         context.require((ACL_WORKFLOW, REPAIR), request.wf_spec_name)
+    job = BulkJob(id=BulkJobId(id=context.new_id()))
+    stored = job.incident_resolution.request
+    stored.wf_spec_name, stored.id, stored.action = request.wf_spec_name, request.id, request.action
+    stored.reason = cut(request.reason, limits.INCIDENT_ERROR_BYTES_MAX)
+    job.incident_resolution.total, job.incident_resolution.state = incident.wf_runs, incident.state
+    if is_repair:
+        repair = _repair(context, request, incident)
+        context.create(BULK_REPAIRS, bulk_repair_key(context.tenant, job.id), repair)
+        stored.repair.CopyFrom(repair.action)
+        for value in stored.repair.assign.variables.values():
+            value.Clear()
+    else:
+        _check_action(request, incident)
+    return bulk_jobs.start(context, job)
+
+
+def _repair(context: Context, request: ResolveIncidentRequest, incident: IncidentTotals) -> BulkRepair:
+    """Checks what does not depend on a WfRun. Their versions, and so their variables and steps, may differ."""
+    if incident.is_failed_compensation:
+        raise failed_precondition(
+            f"incident {request.id} is one of failed compensations, which no repair changes; rescue or dismiss it"
+        )
+    repair = BulkRepair(action=request.repair)
+    if (size := repair.action.ByteSize()) > limits.BULK_REPAIR_BYTES_MAX:
+        raise invalid(
+            f"the repair has {size:,} bytes, and that of a whole incident may have {limits.BULK_REPAIR_BYTES_MAX:,}; "
+            "repair the runs one at a time"
+        )
+    action = repair.action
+    if action.HasField("assign") and not action.assign.variables:
+        raise invalid("no variable is given")
+    if action.HasField("rewind") and not action.rewind.WhichOneof("to"):
+        raise invalid("no step is given")
+    if action.HasField("migrate"):
+        if action.migrate.wf_spec_id.name != request.wf_spec_name:
+            raise invalid("a run can only move to another version of its own workflow")
+        migration_reports.target(context, action.migrate.wf_spec_id)
+        action.migrate.failed |= incident.state == Incident.FAILED
+        return BulkRepair(action=action, latest=migration_reports.latest_id(context, request.wf_spec_name))
+    return repair
+
+
+def _check_action(request: ResolveIncidentRequest, incident: IncidentTotals) -> None:
     if incident.state == Incident.STUCK and request.action != ResolveIncidentRequest.ABORT:
         raise failed_precondition(f"incident {request.id} has no failed step: its runs are stuck. Abort them instead")
-    if is_release:
+    if request.action == ResolveIncidentRequest.FAIL:
         if incident.state != Incident.HELD:
             raise failed_precondition(f"the runs of incident {request.id} hold no failure that could be released")
     elif incident.state == Incident.HELD:
@@ -63,9 +111,3 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
             f"no run of incident {request.id} can be rescued: the failure is a business error, or the workflow's own "
             "code raised, handled or compensated it. Start the runs again instead"
         )
-    job = BulkJob(id=BulkJobId(id=context.new_id()))
-    stored = job.incident_resolution.request
-    stored.wf_spec_name, stored.id, stored.action = request.wf_spec_name, request.id, request.action
-    stored.reason = cut(request.reason, limits.INCIDENT_ERROR_BYTES_MAX)
-    job.incident_resolution.total, job.incident_resolution.state = incident.wf_runs, incident.state
-    return bulk_jobs.start(context, job)

@@ -54,6 +54,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.IncidentAction: _run("wf_run_id"),
     internal.LostAttempt: _run("attempt.task_run_id.wf_run_id"),
     internal.MigrationSlice: _run("wf_run_id"),
+    internal.RepairSlice: _run("wf_run_id"),
     internal.Turn: _run("node_run_id.wf_run_id"),
     internal.VariableChange: _run("variable.wf_run_id"),
     internal.WakeThreads: _run("wf_run_id"),

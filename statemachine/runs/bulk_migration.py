@@ -51,13 +51,13 @@ def _is_due(context: Context, job: BulkJobId, migration: BulkMigration, wf_run: 
     """A WfRun of a version that was deployed after the job's start must not be moved back."""
     return (
         migration_reports.is_subject(wf_run, migration.migrate)
-        and _number(wf_run.wf_spec_id) <= _number(migration.latest)
+        and not is_later(wf_run.wf_spec_id, migration.latest)
         and context.txn.get(keys.wf_run(context.tenant, wf_run.id) + keys.PART_JUDGED_BY) != job.id.encode()
     )
 
 
-def _number(id: WfSpecId) -> tuple[int, int]:
-    return id.major_version, id.revision
+def is_later(id: WfSpecId, other: WfSpecId) -> bool:
+    return (id.major_version, id.revision) > (other.major_version, other.revision)
 
 
 def _on_refused(context: Context, request: MigrationSlice, reason: str) -> None:
@@ -74,16 +74,12 @@ def _on_slice(context: Context, request: MigrationSlice) -> None:
     elif (done := engine_of(run.plan).repair(run, RepairAction(migrate=request.migration.migrate))).is_done:
         _conclude(context, request, done.verdict)
     else:
-        result = _result(context, request)
-        result.work.slices += 1
-        context.send(BATCH_DONE, result)
+        continue_later(context, request.result)
 
 
 def _conclude(context: Context, request: MigrationSlice, verdict: Verdict | None) -> None:
     """Lets the job continue after the WfRun. Without a verdict, the WfRun is not counted."""
-    result = _result(context, request)
-    result.next += b"\0"
-    result.work.slices = 0
+    result = after_wf_run(context, request.result)
     if verdict is not None:
         migration_reports.count(result.judged, request.wf_run_id, verdict)
         # A split can give the WfRun to a partition that the job has yet to visit. It must not be counted again there.
@@ -92,9 +88,24 @@ def _conclude(context: Context, request: MigrationSlice, verdict: Verdict | None
     context.send(BATCH_DONE, result)
 
 
-def _result(context: Context, request: MigrationSlice) -> BulkBatchResult:
+def continue_later(context: Context, so_far: BulkBatchResult) -> None:
+    """Ends a batch whose WfRun needs another slice."""
+    result = _result(context, so_far)
+    result.work.slices += 1
+    context.send(BATCH_DONE, result)
+
+
+def after_wf_run(context: Context, so_far: BulkBatchResult) -> BulkBatchResult:
+    """Returns the result of a batch that has finished its WfRun."""
+    result = _result(context, so_far)
+    result.next += b"\0"
+    result.work.slices = 0
+    return result
+
+
+def _result(context: Context, so_far: BulkBatchResult) -> BulkBatchResult:
     result = BulkBatchResult()
-    result.CopyFrom(request.result)
+    result.CopyFrom(so_far)
     result.fuel += context.fuel
     return result
 

@@ -29,6 +29,7 @@ from konik.api.pb.ids_pb2 import (
 from konik.api.pb.incidents_pb2 import Incident
 from konik.api.pb.internal_pb2 import (
     AttemptRef,
+    BulkRepair,
     DeferredMessage,
     EventLoan,
     EventQueue,
@@ -92,6 +93,7 @@ MIGRATION_PLANS = Table(WorkflowMigrationPlan)
 SCHEDULED_WF_RUNS = Table(ScheduledWfRun)
 SCHEDULE_STATES = Table(ScheduleState)
 BULK_JOBS = Table(BulkJob)
+BULK_REPAIRS = Table(BulkRepair)
 WF_RUNS = Table(WfRun, keys.PART_WF_RUN)
 NODE_RUNS = Table(NodeRun, keys.PART_NODE_RUN)
 TASK_RUNS = Table(TaskRun, keys.PART_TASK_RUN)
@@ -228,6 +230,10 @@ def scheduled_wf_run_key(tenant: str, id: ScheduledWfRunId) -> bytes:
 
 def schedule_state_key(tenant: str, id: ScheduledWfRunId) -> bytes:
     return keys.SCHEDULE_STATE + keys.text(tenant) + keys.text(id.id)
+
+
+def bulk_repair_key(tenant: str, id: BulkJobId) -> bytes:
+    return keys.BULK_REPAIR + keys.text(tenant) + keys.text(id.id)
 
 
 def bulk_job_key(tenant: str, id: BulkJobId) -> bytes:

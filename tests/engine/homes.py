@@ -24,5 +24,7 @@ def home_of(key: bytes) -> tuple[bytes, ...] | None:
         texts[-1] = texts[-1].split(b"_")[0]
     if table == keys.SCHEDULE_STATE:
         table = keys.SCHEDULED_WF_RUN
+    if table == keys.BULK_REPAIR:
+        table = keys.BULK_JOB
     kind = b"event" if table in (keys.CORRELATED_EVENT, keys.CORRELATION_WAITER, keys.EVENT_QUEUE) else table
     return kind, *texts

@@ -201,6 +201,14 @@ def world():
         ("FailWfRun", {"wf_run_id": {"id": "holding"}}),
         ("RetryCompensations", {"wf_run_id": {"id": "undoing"}}),
         ("ResolveIncident", {"wf_spec_name": "python", "id": incident.id, "action": "ABORT"}),
+        *(
+            ("ResolveIncident", {"wf_spec_name": "python", "id": incident.id, "action": "REPAIR", "repair": repair})
+            for repair in (
+                {"migrate": {"wf_spec_id": {"name": "python"}}},
+                {"assign": {"variables": {"n": {"int": 1}}}},
+                {"rewind": {"step": "work"}},
+            )
+        ),
         ("ReportTask", {"task_run_id": tasks[1], "status": "TASK_SUCCESS"}),
         ("ReportTask", {"task_run_id": tasks[0], "status": "TASK_FAILED", "error": {"message": "m", "text": "t"}}),
         ("ReportTask", {"task_run_id": tasks[0], "status": "TASK_EXCEPTION", "exception": {"name": "lost"}}),

@@ -46,6 +46,7 @@ def compensations(desk):
 ACTIONS = {
     "fail": (saga, lambda desk: desk.kit.fail()),
     "fail the incident": (saga, lambda desk: desk.fail_incident(*desk.incidents(saga))),
+    "repair the incident": (saga, lambda desk: desk.repair_incident(*desk.incidents(saga), migrate=True)),
     "retry compensations": (owing, lambda desk: desk.kit.retry_compensations()),
     "retry their incident": (owing, lambda desk: desk.rescue_incident(compensations(desk))),
     "skip their incident": (owing, lambda desk: desk.rescue_incident(compensations(desk), skip=True)),
@@ -102,8 +103,9 @@ def test_version_2_knows_neither_the_option_nor_its_actions():
     assert engine.call("PutWfSpec", spec, WfSpec).retention_policy == stored.retention_policy
     for request in (FailWfRunRequest(), RetryCompensationsRequest()):
         assert engine.answer(request.DESCRIPTOR.name.removesuffix("Request"), request).code is Code.UNIMPLEMENTED
-    refusal = engine.answer("ResolveIncident", ResolveIncidentRequest(wf_spec_name="held", id="1", action="FAIL"))
-    assert refusal.message == "action must be RESCUE, SKIP or ABORT"
+    for action in ({"action": "FAIL"}, {"action": "REPAIR", "repair": {"rewind": {"position": 1}}}):
+        refusal = engine.answer("ResolveIncident", ResolveIncidentRequest(wf_spec_name="held", id="1", **action))
+        assert refusal.message == "action must be RESCUE, SKIP or ABORT"
 
 
 def test_the_sdk_refuses_the_option_for_a_cluster_that_would_drop_it():

@@ -15,18 +15,21 @@ from rich.text import Text
 from typer.core import TyperGroup
 
 from konik.api.pb.incidents_pb2 import IncidentRun
+from konik.api.pb.repairs_pb2 import RepairAction
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.arguments import Yes, confirmed
+from konik.sdk.cli.commands.migrate import Accept, checked
+from konik.sdk.cli.commands.repair import Compensate, To, Values, assignment, step_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.output import Format, Output, Watch, as_dict, print_all, printable, watch
+from konik.sdk.cli.inputs import inputs_of
+from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, Watch, as_dict, print_all, printable, watch
 from konik.sdk.cli.values import moment
-from konik.sdk.client import incidents
+from konik.sdk.client import incidents, migrations, repairs
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment.specs import version_text
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.ids import wf_run_id_text
-
-LINE_EVERY_S = 2.0
-"""How often progress is printed when standard error is not a terminal."""
 
 
 class _ListsByDefault(TyperGroup):
@@ -56,10 +59,11 @@ def list_incidents(
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """List the incidents, those with the most runs first."""
+    """List the incidents, those with the most runs first. Business errors follow the others."""
 
     def read() -> list[Incident]:
-        return ask_cluster(server, certificates, lambda client: incidents.list_incidents(client, workflow))
+        found = ask_cluster(server, certificates, lambda client: incidents.list_incidents(client, workflow))
+        return sorted(found, key=lambda each: each.is_business_error)
 
     if watched:
         watch(time.sleep, lambda: _incident_table(read()))
@@ -149,6 +153,74 @@ def fail(
         _follow("released", lambda client, show: incidents.fail(client, incident, show), server, certificates)
 
 
+@app.command(name="set")
+def set_variables(
+    id: Id,
+    values: Values,
+    workflow: OfWorkflow = None,
+    yes: Yes = False,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Set variables in every run of an incident, and change nothing else.
+
+    The values are read as the workflow's current version declares them. The cluster does the work, and continues after
+    Ctrl-C.
+    """
+    given = inputs_of(values)
+    incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
+
+    async def parse(client: Client) -> RepairAction:
+        current = await migrations.current(client, incident.workflow)
+        return await assignment(client, await client.call("GetWfSpec", current.id, WfSpec), given)
+
+    action = ask_cluster(server, certificates, parse)
+    if yes or confirmed(f"set {', '.join(given)} in {_runs_of(incident)}?"):
+        _follow("changed", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
+
+
+@app.command()
+def rewind(
+    id: Id,
+    to: To,
+    compensate: Compensate = False,
+    workflow: OfWorkflow = None,
+    yes: Yes = False,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Continue every run of an incident from an earlier step, with the variables that it had then.
+
+    That step and the later ones run again, with new idempotency keys. The cluster does the work, and continues after
+    Ctrl-C.
+    """
+    action = repairs.rewinding(step_of(to), compensate)
+    incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
+    if yes or confirmed(f"rewind {_runs_of(incident)} to {to}?"):
+        _follow("rewound", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
+
+
+@app.command()
+def migrate(
+    id: Id,
+    accept: Accept = None,
+    workflow: OfWorkflow = None,
+    yes: Yes = False,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Move every run of an incident to the current version, if that would have taken the same steps.
+
+    A failed or held run continues if the new code gets past its failure. A run that stays is counted as refused. The
+    cluster does the work, and continues after Ctrl-C.
+    """
+    consents = checked(accept)
+    incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
+    action = ask_cluster(server, certificates, lambda client: incidents.migration(client, incident, consents))
+    if yes or confirmed(f"move {_runs_of(incident)} to version {version_text(action.migrate.wf_spec_id)}?"):
+        _follow("moved", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)
+
+
 def steps(
     workflow: Annotated[str, typer.Argument(help="The workflow's name.")],
     watched: Watch = False,
@@ -212,6 +284,8 @@ def _count(runs: int, *words: str) -> str:
 
 
 def _runs_of(incident: Incident) -> str:
+    if incident.is_business_error:
+        return f"{_count(incident.runs)} of {incident.workflow} with a business error"
     return f"{_count(incident.runs, incident.state)} of {incident.workflow}"
 
 
@@ -231,6 +305,8 @@ def _incident_table(found: list[Incident]) -> RenderableType:
     )
     for each in found:
         state = Text(each.state, "yellow" if each.state == "retrying" else "red")
+        if each.is_business_error:
+            state = Text("business\nerror")
         if each.held_until is not None:
             state.append(f" until\n{_moment(each.held_until)}")
         texts = map(Text, (each.workflow, f"{each.step} ({each.place})" if each.place else each.step, each.error))

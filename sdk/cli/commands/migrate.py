@@ -13,10 +13,9 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk.cli.commands.incidents import LINE_EVERY_S
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import RUNS_STAY, UsageError
-from konik.sdk.cli.output import Format, Output, print_one, printable
+from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, print_one, printable
 from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.specs import latest_version, versions

@@ -15,12 +15,20 @@ from konik.sdk.cli.inputs import inputs_of, typed
 from konik.sdk.client import repairs
 from konik.sdk.client.async_client import Client
 
+Values = Annotated[
+    list[str], typer.Argument(metavar="NAME=VALUE…", help="The new values. Lists, objects and structs are JSON.")
+]
+To = Annotated[
+    str, typer.Option(metavar="STEP", help="The step's position in `konik show`, or a name for the latest such step.")
+]
+Compensate = Annotated[
+    bool, typer.Option("--compensate", help="First run the compensations that were registered since that step.")
+]
+
 
 def set_variables(
     run: Id,
-    values: Annotated[
-        list[str], typer.Argument(metavar="NAME=VALUE…", help="The new values. Lists, objects and structs are JSON.")
-    ],
+    values: Values,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -54,13 +62,8 @@ async def assignment(client: Client, spec: WfSpec, given: dict[str, str]) -> Rep
 
 def rewind(
     run: Id,
-    to: Annotated[
-        str,
-        typer.Option(metavar="STEP", help="The step's position in `konik show`, or a name for the latest such step."),
-    ],
-    compensate: Annotated[
-        bool, typer.Option("--compensate", help="First run the compensations that were registered since that step.")
-    ] = False,
+    to: To,
+    compensate: Compensate = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:

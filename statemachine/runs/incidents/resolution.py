@@ -3,11 +3,12 @@
 The job sends one message to each WfRun and gets one outcome back, so a WfRun that refuses does not affect the others.
 """
 
+from collections.abc import Iterator
 from itertools import islice
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import TaskRunId
-from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest
+from konik.api.pb.incidents_pb2 import Incident, IncidentResolution, IncidentRun, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentMembership, IncidentOutcome
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
@@ -22,15 +23,20 @@ from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import BULK_JOBS, INCIDENT_MEMBERSHIPS, INCIDENTS, bulk_job_key
 
 
-def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
-    """Acts on this partition's next WfRuns.
+def entries(context: Context, job: BulkJob, begin: bytes) -> Iterator[tuple[bytes, bytes]]:
+    """Returns this partition's entries of the incident's list, from `begin` on.
 
     WfRuns that joined after the job's creation are left alone. A rescued WfRun that fails again is one of them.
     """
     request = job.incident_resolution.request
     prefix = records.wf_runs_prefix(context.tenant, request.wf_spec_name, request.id)
-    entries = context.scan(max(prefix, begin), prefix + keys.long(milliseconds(job.created_at) + 1))
-    batch = list(islice(entries, limits.BULK_RESOLVED_PER_BATCH))
+    return context.scan(max(prefix, begin), prefix + keys.long(milliseconds(job.created_at) + 1))
+
+
+def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
+    """Acts on this partition's next WfRuns."""
+    request = job.incident_resolution.request
+    batch = list(islice(entries(context, job, begin), limits.BULK_RESOLVED_PER_BATCH))
     for entry, raw in batch:
         id = IncidentRun.FromString(raw).wf_run_id
         context.send(_on_action, IncidentAction(job=job.id, wf_run_id=id, request=request, entry=entry))
@@ -115,7 +121,11 @@ def _on_outcome(context: Context, outcome: IncidentOutcome) -> None:
     key = bulk_job_key(context.tenant, outcome.job)
     job = context.load(BULK_JOBS, key)
     assert job is not None, "a job was deleted before its outcomes had arrived"
-    progress = job.incident_resolution
+    count(job.incident_resolution, outcome)
+    context.save(BULK_JOBS, key, job)
+
+
+def count(progress: IncidentResolution, outcome: IncidentOutcome) -> None:
     if outcome.skipped:
         progress.skipped += 1
     elif outcome.HasField("refusal"):
@@ -124,4 +134,3 @@ def _on_outcome(context: Context, outcome: IncidentOutcome) -> None:
             progress.refusals.add(wf_run_id=outcome.wf_run_id, reason=outcome.refusal)
     else:
         progress.succeeded += 1
-    context.save(BULK_JOBS, key, job)

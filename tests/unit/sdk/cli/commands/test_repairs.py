@@ -9,6 +9,7 @@ from typer.testing import CliRunner
 
 from konik.sdk import Finding, MigrationGroup, MigrationReport
 from konik.sdk.cli.main import app
+from tests.workflows import test_incident_repairs as incidents
 from tests.workflows import test_migrating_deploys as shop
 
 NEW = f"{shop.__name__}:buy"
@@ -107,3 +108,39 @@ def test_a_step_shows_the_variables_that_it_has_changed(cluster):
     assert "  fee = 1\n" in shown and "  total = 10  -> 11\n" in shown
     found = json.loads(konik("show", "fee-0", "--at", "approved", "-o", "json").stdout)
     assert found["step"]["position"] == int(position)
+
+
+def desk_with(monkeypatch, flow, *seats):
+    desk = incidents.with_runs(flow, *seats)
+    monkeypatch.setattr("konik.sdk.cli.connection.Client", lambda **options: desk.client())
+    return desk, desk.incidents()[0].id[:6]
+
+
+def test_the_runs_of_an_incident_get_a_value_and_are_rewound(monkeypatch):
+    desk, id = desk_with(monkeypatch, incidents.share, 0, 0)
+    assert "did you mean 'seats'" in konik("incidents", "set", id, "seat=4", code=2).stderr
+    assert "set seats in 2 held runs of share?" in konik("incidents", "set", id, "seats=9", answer="n\n").stdout
+    assert konik("incidents", "set", id, "seats=4", "--yes").stdout == "2 of 2 runs changed\n"
+    refused = konik("incidents", "rewind", id, "--to", "look_up", "--yes", code=1)
+    assert refused.stdout == "0 of 2 runs rewound, 2 refused\n" and "it owes" in refused.stderr
+    assert (
+        konik("incidents", "rewind", id, "--to", "look_up", "--compensate", "--yes").stdout == "2 of 2 runs rewound\n"
+    )
+    assert desk.run(incidents.share, "run-1").result == 30
+
+
+def test_the_runs_of_an_incident_are_migrated(monkeypatch):
+    desk, id = desk_with(monkeypatch, incidents.share, 0)
+    desk.deploy(incidents.checked_share)
+    assert "is not a consent" in konik("incidents", "migrate", id, "--accept", "check", code=2).stderr
+    assert "accept skip:check" in konik("incidents", "migrate", id, "--yes", code=1).stderr
+    shown = konik("incidents", "migrate", id, "--accept", "skip:check", answer="y\n").stdout
+    assert "move 1 held run of share to version 0.1?" in shown and "1 of 1 run moved" in shown
+
+
+def test_business_errors_are_listed_last_and_not_as_failed(monkeypatch):
+    desk, id = desk_with(monkeypatch, incidents.share, -1, -1, 0)
+    shown = konik("incidents").stdout
+    assert shown.index("held") < shown.index("business") and "failed" not in shown
+    assert [each.is_business_error for each in desk.incidents()] == [True, False]
+    assert "dismiss 2 runs of share with a business error?" in konik("incidents", "abort", id, answer="n\n").stdout
