@@ -58,6 +58,9 @@ BULK_RESOLVED_PER_BATCH = 10
 BULK_REPAIR_BYTES_MAX = 64_000
 """The repair of a whole incident, with its values. Every batch carries it, and every WfRun stores the values."""
 
+BULK_REFUSAL_BYTES_MAX = 2_000
+"""The reason for which a WfRun refuses such a repair. It can list several findings."""
+
 BULK_REFUSALS_LISTED_MAX = 10
 """Refused WfRuns that a bulk job lists with their reasons. It only counts the others."""
 

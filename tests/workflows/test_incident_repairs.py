@@ -9,7 +9,7 @@ from konik.api.pb.bulk_job_pb2 import BulkJob, GetBulkJobRequest
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.sdk import FailedPrecondition, Failure, WorkflowError, task, undo, wait_until, workflow
 from konik.statemachine import limits
-from konik.statemachine.entry import Accepted, Command
+from konik.statemachine.entry import Accepted, Command, CommandId
 from konik.statemachine.security import audit
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
@@ -159,7 +159,7 @@ def test_neither_the_job_nor_the_audit_record_has_the_values():
     cluster = with_runs(share, 0)
     request = request_for(cluster, {"assign": {"variables": {"note": {"str": "hunter2"}}}})
     job = cluster.engine.call("ResolveIncident", request, BulkJob)
-    command = Command("", "default", "ada", None, "ResolveIncident", request.SerializeToString())
+    command = Command("ResolveIncident", "default", "ada", CommandId("n", b"", 1), None, request.SerializeToString())
     record = audit.record(Accepted(1, 1, 1, command, job.SerializeToString()))
     (stored,) = (raw for key, raw in cluster.engine.view.pairs.items() if key.startswith(keys.BULK_JOB))
     for raw in (job.SerializeToString(), stored, record.request):

@@ -38,7 +38,7 @@ def run_batch(context: Context, job: BulkJob, work: BulkWork, repair: BulkRepair
 
 
 def _on_refused(context: Context, request: RepairSlice, reason: str) -> None:
-    _conclude(context, request, IncidentOutcome(refusal=cut(reason, limits.INCIDENT_ERROR_BYTES_MAX)))
+    _conclude(context, request, IncidentOutcome(refusal=cut(reason, limits.BULK_REFUSAL_BYTES_MAX)))
 
 
 @messages.on("RepairWfRunOfIncident", RepairSlice, otherwise=_on_refused)
