@@ -23,7 +23,7 @@ export type PutCheckpointResponse_FlowControlContinue = "CONTINUE_TASK" | "STOP_
 export type RebalanceRequest_Action = "SHOW" | "START" | "STOP";
 export type Repair_Kind = "RESCUE" | "SKIP" | "MIGRATION" | "RELEASE" | "ASSIGNMENT" | "REWIND";
 export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
-export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL";
+export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL" | "REPAIR";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
 export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FAIL_IF_CLAIMED_BY_OTHER" | "IGNORE_CLAIM";
 export type Split_Phase = "PREPARING" | "STARTING" | "CLEANING" | "DONE" | "ROLLED_BACK";
@@ -1404,6 +1404,7 @@ export interface ResolveIncidentRequest {
   action?: ResolveIncidentRequest_Action;
   reason?: string;
   totals?: IncidentTotals;
+  repair?: RepairAction;
 }
 
 export interface Restart {
