@@ -67,13 +67,13 @@ class Run(Generic[R]):
         places: Mapping[str, str] = EMPTY,
         workflow: TypedWorkflow | None = None,
         *,
-        work: Callable[[], object] = lambda: None,
+        work: Callable[[], object] | None = None,
     ) -> None:
         """`returns` is the annotation of the workflow's result, and `places` maps its steps to their source lines.
 
         `work` runs the tasks that a command has made ready.
         """
-        self._client, self._places, self._work = EngineClient(engine), places, work
+        self._client, self._places, self._work = EngineClient(engine), places, work or (lambda: None)
         self._run = sdk.Run[R](self._client, id, returns, workflow)
         self.id = id
         """The run's id as a message. `wf_run_id_text(run.id)` is the string that a client's handle has as its id."""
