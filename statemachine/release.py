@@ -97,7 +97,7 @@ _ADDED_IN_3: Final = {
     "RepairWfRunRequest": "wf_run_id action",
     "RepairAction": "migrate assign rewind",
     "RepairAction.Migrate": "wf_spec_id accept failed",
-    "RepairAction.Assign": "variables",
+    "RepairAction.Assign": "variables typed",
     "RepairAction.Rewind": "position step compensate",
     "ResolveIncidentRequest": "repair",
 }

@@ -161,16 +161,18 @@ class Abandonment(_message.Message):
     def __init__(self, resumes_at: _Optional[int] = ..., sequence: _Optional[int] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., assignments: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class Continuation(_message.Message):
-    __slots__ = ("replaces_from", "node_name", "failure", "computed_at")
+    __slots__ = ("replaces_from", "node_name", "failure", "computed_at", "changed")
     REPLACES_FROM_FIELD_NUMBER: _ClassVar[int]
     NODE_NAME_FIELD_NUMBER: _ClassVar[int]
     FAILURE_FIELD_NUMBER: _ClassVar[int]
     COMPUTED_AT_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_FIELD_NUMBER: _ClassVar[int]
     replaces_from: int
     node_name: str
     failure: Failure
     computed_at: int
-    def __init__(self, replaces_from: _Optional[int] = ..., node_name: _Optional[str] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., computed_at: _Optional[int] = ...) -> None: ...
+    changed: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, replaces_from: _Optional[int] = ..., node_name: _Optional[str] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., computed_at: _Optional[int] = ..., changed: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class LogLine(_message.Message):
     __slots__ = ("level", "text", "place")

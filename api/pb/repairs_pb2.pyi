@@ -21,7 +21,7 @@ class RepairAction(_message.Message):
         failed: bool
         def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ..., failed: bool = ...) -> None: ...
     class Assign(_message.Message):
-        __slots__ = ("variables",)
+        __slots__ = ("variables", "typed")
         class VariablesEntry(_message.Message):
             __slots__ = ("key", "value")
             KEY_FIELD_NUMBER: _ClassVar[int]
@@ -30,8 +30,10 @@ class RepairAction(_message.Message):
             value: _values_pb2.VariableValue
             def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
         VARIABLES_FIELD_NUMBER: _ClassVar[int]
+        TYPED_FIELD_NUMBER: _ClassVar[int]
         variables: _containers.MessageMap[str, _values_pb2.VariableValue]
-        def __init__(self, variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ...) -> None: ...
+        typed: _containers.RepeatedScalarFieldContainer[str]
+        def __init__(self, variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., typed: _Optional[_Iterable[str]] = ...) -> None: ...
     class Rewind(_message.Message):
         __slots__ = ("position", "step", "compensate")
         POSITION_FIELD_NUMBER: _ClassVar[int]

@@ -119,7 +119,7 @@ class TraceCursor(_message.Message):
         call: bytes
         def __init__(self, kind: _Optional[_Union[TraceCursor.Alarm.Kind, str]] = ..., due_ms: _Optional[int] = ..., action: _Optional[int] = ..., call: _Optional[bytes] = ...) -> None: ...
     class Cut(_message.Message):
-        __slots__ = ("position", "through", "assignments")
+        __slots__ = ("position", "through", "assignments", "digests", "changed")
         class AssignmentsEntry(_message.Message):
             __slots__ = ("key", "value")
             KEY_FIELD_NUMBER: _ClassVar[int]
@@ -127,13 +127,24 @@ class TraceCursor(_message.Message):
             key: str
             value: int
             def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+        class DigestsEntry(_message.Message):
+            __slots__ = ("key", "value")
+            KEY_FIELD_NUMBER: _ClassVar[int]
+            VALUE_FIELD_NUMBER: _ClassVar[int]
+            key: str
+            value: bytes
+            def __init__(self, key: _Optional[str] = ..., value: _Optional[bytes] = ...) -> None: ...
         POSITION_FIELD_NUMBER: _ClassVar[int]
         THROUGH_FIELD_NUMBER: _ClassVar[int]
         ASSIGNMENTS_FIELD_NUMBER: _ClassVar[int]
+        DIGESTS_FIELD_NUMBER: _ClassVar[int]
+        CHANGED_FIELD_NUMBER: _ClassVar[int]
         position: int
         through: int
         assignments: _containers.ScalarMap[str, int]
-        def __init__(self, position: _Optional[int] = ..., through: _Optional[int] = ..., assignments: _Optional[_Mapping[str, int]] = ...) -> None: ...
+        digests: _containers.ScalarMap[str, bytes]
+        changed: _containers.RepeatedScalarFieldContainer[str]
+        def __init__(self, position: _Optional[int] = ..., through: _Optional[int] = ..., assignments: _Optional[_Mapping[str, int]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed: _Optional[_Iterable[str]] = ...) -> None: ...
     THREAD_SPEC_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]

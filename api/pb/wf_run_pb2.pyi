@@ -132,12 +132,14 @@ class WfRun(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., generation: _Optional[int] = ..., incarnation: _Optional[str] = ..., machine_version: _Optional[int] = ..., threads_kept: _Optional[int] = ..., published_bytes_kept: _Optional[int] = ..., handlers_failed: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., concurrent_handlers: _Optional[_Iterable[int]] = ..., has_stored_interrupts: bool = ..., may_have_successor: bool = ..., aborted_handlers: _Optional[_Iterable[int]] = ..., compensations_unresolved: _Optional[int] = ..., is_overdue_for_deletion: bool = ..., repairs_made: _Optional[int] = ..., rewind: _Optional[_Union[PendingRewind, _Mapping]] = ..., threads_held: _Optional[int] = ..., restarts: _Optional[int] = ..., first_position: _Optional[int] = ..., earlier_threads: _Optional[int] = ..., has_earlier_heap: bool = ...) -> None: ...
 
 class PendingRewind(_message.Message):
-    __slots__ = ("abort_reason", "is_abort_by_parent")
+    __slots__ = ("abort_reason", "is_abort_by_parent", "has_failed_compensation")
     ABORT_REASON_FIELD_NUMBER: _ClassVar[int]
     IS_ABORT_BY_PARENT_FIELD_NUMBER: _ClassVar[int]
+    HAS_FAILED_COMPENSATION_FIELD_NUMBER: _ClassVar[int]
     abort_reason: str
     is_abort_by_parent: bool
-    def __init__(self, abort_reason: _Optional[str] = ..., is_abort_by_parent: bool = ...) -> None: ...
+    has_failed_compensation: bool
+    def __init__(self, abort_reason: _Optional[str] = ..., is_abort_by_parent: bool = ..., has_failed_compensation: bool = ...) -> None: ...
 
 class Compensation(_message.Message):
     __slots__ = ("task_name", "succeeded", "failure", "thread_run_number", "node_run_position")

@@ -228,6 +228,7 @@ export interface Continuation {
   nodeName?: string;
   failure?: Failure;
   computedAt?: string;
+  changed?: string[];
 }
 
 export interface CorrelatedEvent {
@@ -1113,6 +1114,7 @@ export interface PendingInterruptHaltReason {
 export interface PendingRewind {
   abortReason?: string;
   isAbortByParent?: boolean;
+  hasFailedCompensation?: boolean;
 }
 
 export interface Percentiles {
@@ -1348,6 +1350,7 @@ export interface RepairAction {
 
 export interface RepairAction_Assign {
   variables?: Record<string, VariableValue>;
+  typed?: string[];
 }
 
 export interface RepairAction_Migrate {

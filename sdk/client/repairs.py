@@ -1,6 +1,8 @@
 """Sets the variables of a live run, rewinds it, and reads its variables at an earlier step."""
 
 from collections.abc import Mapping
+from datetime import datetime
+from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
@@ -46,6 +48,8 @@ def assignment(values: Mapping[str, object], types: Mapping[str, Any]) -> Repair
             action.assign.variables[name].CopyFrom(to_value(value, types.get(name, object)))
         except ValueConversionError as error:
             raise ValueConversionError(f"variable {name!r}: {error}") from error
+        if not isinstance(value, bool | int | float | str | list | dict | tuple | datetime | NoneType):
+            action.assign.typed.append(name)
     return action
 
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from typing import Final, TypeVar
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine.programs import variable_types
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import LimitExceeded
@@ -90,6 +91,12 @@ class ProbingSession(Session):
     def heap_bytes(self) -> int:
         """The size of the heap at the last commit."""
         return self._runtime.heap.cells.header.size
+
+    def has_type(self, thread: int, name: str) -> bool:
+        """Returns whether the code or the name's present value says how a value from outside is read."""
+        runtime = self._runtime
+        runtime.frame, runtime.stack = Frame(runtime, thread, ()), 0
+        return type(variable_types.type_of(runtime, thread, name)) is not type(runtime.definitions.any_type)
 
     def show(self, thread: int, name: str) -> VariableValue | None:
         """Like `render`, but within this session, and also for an input that is still unread."""

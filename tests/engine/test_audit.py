@@ -141,7 +141,7 @@ KEPT = {
     *("id", "name", "guid", "wf_spec_name", "cron_expression", "user_id", "user_group"),
     *("WfRunId", "WfSpecId", "TaskDefId", "StructDefId", "UserTaskDefId", "ExternalEventDefId", "WorkflowEventDefId"),
     *("UserTaskRunId", "ScheduledWfRunId", "WorkflowMigrationPlanId", "OutputTopicConfig"),
-    *("BulkJobId", "BulkDeleteWfRun", "Timestamp"),
+    *("BulkJobId", "BulkDeleteWfRun", "RepairAction", "Timestamp"),
     *("QuotaId", "TenantId", "PrincipalId", "ServerACLs", "PerTenantAclsEntry"),
 }
 """What texts of requests may be told. Whoever adds one has thought of whose text that is."""

@@ -246,9 +246,9 @@ def buggy(wait: timedelta) -> int:
 def test_an_error_of_the_workflows_code_is_held_where_it_is_first_raised():
     desk = Desk(buggy, timedelta())
     desk.skip(HOUR)
-    assert (desk.held, desk.notes, desk.incidents()[0].rescuable) == ([("workflow code", 1)], [], 0)
-    for skip in (False, True):
-        with pytest.raises(FailedPrecondition, match="own code raised the failure.*It stays held"):
+    assert (desk.held, desk.notes, desk.incidents()[0].rescuable) == ([("workflow code", 1)], [], 1)
+    for skip, reason in ((False, "fails again with ZeroDivisionError"), (True, "no step to skip.*It stays held")):
+        with pytest.raises(FailedPrecondition, match=reason):
             desk.kit.rescue(skip=skip)
     desk.kit.fail()
     desk.fails_with("ZeroDivisionError")

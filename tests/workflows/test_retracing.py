@@ -19,6 +19,7 @@ from konik.sdk import (
     sleep,
     task,
     task_context,
+    timeout,
     undo,
     wait_until,
     workflow,
@@ -397,6 +398,21 @@ def test_an_assignment_keeps_the_type_and_the_timer_and_ends_a_condition():
     assert run.result == "4.75"
 
 
+def test_a_value_that_needs_a_type_is_refused_for_a_variable_without_one():
+    def flow() -> None:
+        coupon = None
+        voucher: Decimal | None = None
+        sleep(DAY)
+        note(f"{coupon} {voucher!r}")
+
+    cluster, run = started(flow)
+    with pytest.raises(KonikError, match="annotate coupon"):
+        run.set(coupon=Decimal(2))
+    run.set(coupon="two", voucher=Decimal(2))
+    cluster.skip(DAY)
+    assert made(cluster) == ["note two Decimal('2')"]
+
+
 def test_the_audit_record_has_the_names_and_not_the_values():
     request = RepairWfRunRequest(wf_run_id={"id": "a"}, action={"assign": {"variables": {"card": {"str": "4242"}}}})
     command = Command("RepairWfRun", "default", "ada", None, None, request.SerializeToString())
@@ -471,6 +487,56 @@ def test_a_compensated_run_is_rewound_only_to_before_its_compensations():
     run.rewind(to=1)
     cluster.send(paid, "key", 1)
     assert run.result == "home"
+
+
+def test_the_repeated_step_gets_what_a_handler_has_changed():
+    def flow() -> None:
+        credit = 0
+
+        @interrupt(paid)
+        def add(cents: int) -> None:
+            nonlocal credit
+            credit += cents
+
+        check("a")
+        charge(10 - credit)
+        sleep(DAY)
+
+    cluster, run = started(flow)
+    cluster.interrupt(run, paid, 3)
+    run.rewind(to=charge)
+    assert made(cluster) == ["check a", "charge 10", "charge 7"]
+    deploy(cluster, flow, hold_failures=DAY)
+    assert findings(run.migrate()) == []
+
+
+def test_a_rewind_pauses_after_a_failed_compensation():
+    def flow() -> None:
+        check("a")
+        undo(charge, -1)
+        sleep(DAY)
+
+    cluster, run = started(flow)
+    run.rewind(to=check, compensate=True)
+    assert (run.status, made(cluster)) == ("HALTED", ["check a", "charge -1"])
+    cluster.resume(run)
+    assert made(cluster) == ["check a"]
+
+
+def test_a_rewind_is_refused_into_an_expired_time_limit_and_after_an_abort():
+    def flow() -> None:
+        note("a")
+        with timeout(HOUR):
+            check("a")
+        sleep(DAY)
+
+    cluster, run = started(flow)
+    cluster.skip(2 * HOUR)
+    with pytest.raises(KonikError, match="time limit around that step has passed"):
+        run.rewind(to=check)
+    cluster.abort(run)
+    with pytest.raises(KonikError, match="was aborted"):
+        run.rewind(to=note)
 
 
 def test_random_values_after_a_rewind_are_new():

@@ -29,7 +29,8 @@ def follow(at: At) -> None:
     if continuation.HasField("failure"):
         node_runs.fail(transitions.enter(run, thread, node), continuation.failure)
     else:
-        _arrive(run, thread, node, kept.assigned_since(run, continuation.computed_at), None)
+        names = {*kept.assigned_since(run, continuation.computed_at), *continuation.changed}
+        _arrive(run, thread, node, sorted(names), None)
 
 
 def repeat(at: At) -> None:
@@ -42,7 +43,7 @@ def repeat(at: At) -> None:
 
 
 def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], start: Callable[[At], None] | None) -> None:
-    """The arguments are computed again from the variables `names`, which an operator has set."""
+    """The arguments are computed again from the variables `names`, which have changed since."""
     preamble = kept.preamble(run.plan, thread, node, names)
     transitions.arrive(run, thread, node, start, preamble)
     if preamble is not None:

@@ -92,7 +92,7 @@ class PythonEngine(Engine):
             case "rewind":
                 result = rewinds.rewind(run, action.rewind)
             case "assign":
-                assignments.assign(run, action.assign.variables)
+                assignments.assign(run, action.assign)
                 result = RepairResult(is_done=True)
             case _:
                 raise invalid("the action is missing: migrate, assign or rewind")

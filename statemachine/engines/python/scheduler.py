@@ -169,7 +169,7 @@ def _holds_failure(at: At) -> bool:
     if not failure_holds.is_held(at):
         if not failure_holds.is_wanted(at.run, at.thread, at.plan, at.node_run.failures[-1]):
             return False
-        failure_holds.begin(at, rescuable=rescue.is_possible(at))
+        failure_holds.begin(at, rescuable=failure_holds.is_of_code(at) or rescue.is_possible(at))
     if (pending := abort.due_at(at)) is not None:
         failure_holds.cancel(at)
         transitions.fail(at, pending)

@@ -8,7 +8,7 @@ from enum import Enum, auto
 from typing import Final
 
 from konik.statemachine.engines.python.retracing import history, outcomes
-from konik.statemachine.engines.python.retracing.history import Visit
+from konik.statemachine.engines.python.retracing.history import PastStep
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.wf_runs import TERMINAL
@@ -28,7 +28,7 @@ class Difference(Enum):
     """The code would not have taken the run's step."""
 
 
-def explain(plan: Plan, asked: NodePlan, taken: Visit) -> Difference | None:
+def explain(plan: Plan, asked: NodePlan, taken: PastStep) -> Difference | None:
     """Returns None if the code and the run have gone different ways."""
     is_new = (label(asked.node), asked.node.source) not in taken.version.programs.statements_of_steps
     is_gone = (label(taken.plan.node), taken.plan.node.source) not in plan.programs.statements_of_steps
@@ -48,7 +48,7 @@ def _can_skip(node: NodePlan, *, is_new: bool) -> bool:
     return not node.node.compensates and (node.kind in _CALLS or is_spawn or (is_new and node.kind in WAITS))
 
 
-def _can_drop(step: Visit, *, is_gone: bool) -> bool:
+def _can_drop(step: PastStep, *, is_gone: bool) -> bool:
     if outcomes.is_cancellation(step.failure) or step.plan.node.compensates:
         return False
     if step.plan.kind in WAITS:
@@ -56,7 +56,7 @@ def _can_drop(step: Visit, *, is_gone: bool) -> bool:
     return step.plan.kind in _CALLS and step.node_run.status in TERMINAL
 
 
-def _follows(asked: NodePlan, taken: Visit) -> bool:
+def _follows(asked: NodePlan, taken: PastStep) -> bool:
     """Returns whether the run has taken such a step after a few more calls."""
     last = min(taken.position + _LOOK_AHEAD, taken.thread.current_node_position)
     for position in range(taken.position + 1, last + 1):

@@ -1,14 +1,15 @@
 """An operator sets variables of a run. Nothing else changes, but a condition that they make true ends its wait."""
 
-from collections.abc import Mapping
-
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.retracing_pb2 import KeptRepair
-from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits
 from konik.statemachine.engines.python import kept
 from konik.statemachine.engines.python.evaluation import evaluator
+from konik.statemachine.engines.python.host import RunHost
+from konik.statemachine.engines.python.retracing import rewinds
+from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.runs import repairs
@@ -17,11 +18,12 @@ from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.values.errors import shortened
 
 
-def assign(run: Run, values: Mapping[str, VariableValue]) -> None:
+def assign(run: Run, request: RepairAction.Assign) -> None:
     """Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
+    values = request.variables
     declared, names = run.plan.entrypoint.variables, sorted(values)
-    if run.wf_run.status == COMPLETED:
-        raise failed_precondition("the run has completed, so nothing would read the variable")
+    if run.wf_run.status == COMPLETED or rewinds.was_stopped(run):
+        raise failed_precondition("the run has ended for good, so nothing would read the variable")
     if run.wf_run.HasField("rewind"):
         raise failed_precondition("the run is being rewound; set the variable when it has reached its step")
     if not names:
@@ -33,6 +35,10 @@ def assign(run: Run, values: Mapping[str, VariableValue]) -> None:
             )
         if values[name].ByteSize() > limits.VALUE_BYTES_MAX:
             raise invalid(f"the value for {name} exceeds the size limit of {limits.VALUE_BYTES_MAX:,} bytes")
+        if name in request.typed and not ProbingSession(run.plan.programs.module, RunHost(run)).has_type(0, name):
+            raise invalid(
+                f"the type of {name} is unknown, so the value would arrive as text or a dict; annotate {name}"
+            )
     repairs.record(run, run.node_run(run.threads[0]), Repair(kind=Repair.ASSIGNMENT, variables=names))
     with evaluator(run, 0) as programs:
         for name in names:

@@ -9,7 +9,7 @@ from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.control import failure_holds
 from konik.statemachine.engines.python.retracing import alignment, findings, history, matching, outcomes, passes
-from konik.statemachine.engines.python.retracing.history import Untraceable, Visit
+from konik.statemachine.engines.python.retracing.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retracing.passes import Pass
 from konik.statemachine.engines.python.retracing.tracer import AT_STEP, Tracer, Turn
 from konik.statemachine.engines.python.retracing.workspace import Workspace
@@ -37,7 +37,7 @@ class VersionComparison(Pass):
             elif finding.consent:
                 raise Untraceable("the new code differs from its past in too many ways")
 
-    def on_record(self, record: Visit) -> None:
+    def on_record(self, record: PastStep) -> None:
         thread = record.thread
         own, new = self.own.cursor(thread), self.new.cursor(thread)
         if own is None or new is None:
@@ -60,7 +60,7 @@ class VersionComparison(Pass):
             new.cut.assignments.update(self.own.session.assignments)
         self._compare_conditions(self.new.cursors, record.ms)
 
-    def _follow(self, record: Visit, before: Turn, own: TraceCursor, new: TraceCursor) -> None:
+    def _follow(self, record: PastStep, before: Turn, own: TraceCursor, new: TraceCursor) -> None:
         if own.has_crashed and before.request is not None:
             self.new.run_to_step(record, new)
             if not new.has_crashed:
@@ -127,14 +127,14 @@ class VersionComparison(Pass):
         if kind_of_handler(self.own.plan, event) != kind_of_handler(self.new.plan, event):
             raise Untraceable(f"it has handled {event}, for which the new code has another kind of handler")
 
-    def _compare_shields(self, record: Visit, own: NodePlan, new: NodePlan) -> None:
+    def _compare_shields(self, record: PastStep, own: NodePlan, new: NodePlan) -> None:
         """A cancellation is raised at the first step outside clean-up, so that must be the same one."""
         is_cancelled = record.thread.aborted or record.pending is not None or outcomes.is_cancellation(record.failure)
         if is_cancelled and self._is_shielded(self.own, record, own) != self._is_shielded(self.new, record, new):
             raise Untraceable("the new code would have been cancelled at another step", findings.place_of(new))
 
     @staticmethod
-    def _is_shielded(tracer: Tracer, record: Visit, step: NodePlan) -> bool:
+    def _is_shielded(tracer: Tracer, record: PastStep, step: NodePlan) -> bool:
         return step.node.shielded or tracer.holds(record.thread.number, step.node.shielded_if) is True
 
 
@@ -143,7 +143,7 @@ def kind_of_handler(plan: Plan, event: str) -> tuple[bool, bool] | None:
     return next(((each.replies, each.concurrent) for each in found), None)
 
 
-def awaits_repair(last: Visit) -> bool:
+def awaits_repair(last: PastStep) -> bool:
     """Returns whether the thread stands at an error, and has neither reacted to it nor is about to."""
     if (
         last.failure is None
@@ -156,14 +156,14 @@ def awaits_repair(last: Visit) -> bool:
     )
 
 
-def is_waiting(last: Visit) -> bool:
+def is_waiting(last: PastStep) -> bool:
     """Returns whether the thread stands at a wait that is not over."""
     node_run = last.node_run
     is_over = node_run.status in TERMINAL or node_run.HasField("cancellation") or node_run.turn
     return last.plan.kind in alignment.WAITS and not is_over
 
 
-def _can_give_up(record: Visit) -> bool:
+def _can_give_up(record: PastStep) -> bool:
     if not record.is_last:
         return False
     if record.failure is None:
@@ -172,7 +172,7 @@ def _can_give_up(record: Visit) -> bool:
     return not has_children and record.pending is None and awaits_repair(record)
 
 
-def _ends_in_error_of_code(record: Visit) -> bool:
+def _ends_in_error_of_code(record: PastStep) -> bool:
     """Returns whether no step follows this NodeRun of code, and the thread's error can be repaired."""
     run, thread = record.run, record.thread
     positions = range(record.position + 1, thread.current_node_position + 1)

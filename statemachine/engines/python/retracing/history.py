@@ -38,7 +38,7 @@ class Incomplete(Untraceable):
 
 
 @dataclass(slots=True)
-class Visit(At):
+class PastStep(At):
     """A record of the history: one NodeRun. `plan` is the node of the version that has made it."""
 
     ms: int = 0
@@ -85,15 +85,15 @@ def version_of(run: Run, id: WfSpecId) -> Plan:
     return found
 
 
-def record(run: Run, thread: ThreadRun, position: int) -> Visit:
+def record(run: Run, thread: ThreadRun, position: int) -> PastStep:
     node_run = run.find_node_run(thread.number, position)
     if node_run is None:
         raise dropped()
     node = version_of(run, node_run.wf_spec_id).threads[node_run.thread_spec_name].nodes[node_run.node_name]
-    return Visit(run, thread, node_run, node, ms=milliseconds(node_run.arrival_time))
+    return PastStep(run, thread, node_run, node, ms=milliseconds(node_run.arrival_time))
 
 
-def last_record(run: Run, thread: ThreadRun) -> Visit:
+def last_record(run: Run, thread: ThreadRun) -> PastStep:
     return record(run, thread, thread.current_node_position)
 
 
@@ -137,7 +137,7 @@ class Walk:
         self._run = run
         self._progress = progress
         self._as_of = as_of
-        self._agenda: list[tuple[int, int, tuple[int, ...], int, Visit]] = []
+        self._agenda: list[tuple[int, int, tuple[int, ...], int, PastStep]] = []
         self._over = defaultdict[int, list[ThreadRun]](list)
         """By their parents: the threads that have ended, and have no further NodeRun."""
         self._finished: ThreadRun | None = None
@@ -148,7 +148,7 @@ class Walk:
         for number in sorted(progress.threads):
             self._schedule(self._thread(number))
 
-    def next(self) -> Visit | KeptRepair | Ended | None:
+    def next(self) -> PastStep | KeptRepair | Ended | None:
         """Returns None at the end of the history. `progress.threads` then has the threads that are present."""
         while True:
             self._add_started_threads()
@@ -225,7 +225,7 @@ class Walk:
         places, parent = self._progress.threads, thread.parent_thread_id
         return parent not in places or places[parent].standing != thread.group_position
 
-    def _pass(self, found: Visit) -> Visit:
+    def _pass(self, found: PastStep) -> PastStep:
         thread, place = found.thread, self._progress.threads[found.thread.number]
         place.next = max(found.position + 1, found.node_run.abandoned.resumes_at if found.is_abandoned else 0)
         if not found.is_a_note:
@@ -238,7 +238,7 @@ class Walk:
         self._progress.steps += 1
         return found
 
-    def _track_handler_failures(self, found: Visit, standing: int) -> None:
+    def _track_handler_failures(self, found: PastStep, standing: int) -> None:
         unraised = self._progress.unraised
         raised = () if standing == _ABANDONED else self._run.node_run(found.thread, standing).failures
         if any(is_failure_of(self._thread(unraised[0]), each) for each in raised):

@@ -8,7 +8,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.retracing import history, matching, passes
-from konik.statemachine.engines.python.retracing.history import Incomplete, Untraceable, Visit
+from konik.statemachine.engines.python.retracing.history import Incomplete, PastStep, Untraceable
 from konik.statemachine.engines.python.retracing.passes import Pass
 from konik.statemachine.engines.python.retracing.workspace import Workspace
 from konik.statemachine.rejection import failed_precondition, not_found
@@ -20,7 +20,7 @@ from konik.statemachine.values.value import MASK
 class _Inspection(Pass):
     """Follows the history as it was at that step, so a step that was abandoned later shows what it has seen."""
 
-    def __init__(self, run: Run, space: Workspace, step: Visit) -> None:
+    def __init__(self, run: Run, space: Workspace, step: PastStep) -> None:
         super().__init__(run, space, step.version, as_of=step.node_run.sequence)
         self._step, self._tracer, self.found = step, self.tracers[0], self.progress.variables
         if step.thread.number == 0 and step.position == run.wf_run.first_position and not self.has_begun:
@@ -30,7 +30,7 @@ class _Inspection(Pass):
     def has_begun(self) -> bool:
         return self.found.HasField("wf_spec_id")
 
-    def on_record(self, record: Visit) -> None:
+    def on_record(self, record: PastStep) -> None:
         is_own = record.thread.number == self._step.thread.number
         if is_own and not self.has_begun and self._step.position == 0:
             self._note_before()
@@ -45,7 +45,7 @@ class _Inspection(Pass):
         if is_own and not self.has_begun and record.position >= self._step.position and not record.is_a_note:
             self._note_before()
 
-    def _is_replaced(self, following: Visit) -> bool:
+    def _is_replaced(self, following: PastStep) -> bool:
         is_rewound = any(each.kind == Repair.REWIND for each in self._step.node_run.repairs)
         return is_rewound or following.node_run.HasField("continuation")
 

@@ -8,7 +8,7 @@ from konik.statemachine import limits
 from konik.statemachine.engines.python import kept
 from konik.statemachine.engines.python.retracing import alignment, findings, history, outcomes, requests
 from konik.statemachine.engines.python.retracing.alignment import Difference
-from konik.statemachine.engines.python.retracing.history import Untraceable, Visit
+from konik.statemachine.engines.python.retracing.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retracing.requests import Request
 from konik.statemachine.engines.python.retracing.tracer import AT_STEP, FAILED, Tracer, Turn
 from konik.statemachine.engines.python.steps import task
@@ -17,7 +17,7 @@ from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.failures import NodeFailed
 
 
-def follow(tracer: Tracer, record: Visit, reference: Request | None = None, *, may_cut: bool = False) -> Turn:
+def follow(tracer: Tracer, record: PastStep, reference: Request | None = None, *, may_cut: bool = False) -> Turn:
     """Runs the code that leads to the record, and matches the step that it reaches.
 
     `reference` is what the run's own code asks of that step. With `may_cut`, the thread stands at the record, and
@@ -36,7 +36,7 @@ def follow(tracer: Tracer, record: Visit, reference: Request | None = None, *, m
 
 
 def _match(
-    tracer: Tracer, record: Visit, cursor: TraceCursor, reference: Request | None, turn: Turn, *, may_cut: bool
+    tracer: Tracer, record: PastStep, cursor: TraceCursor, reference: Request | None, turn: Turn, *, may_cut: bool
 ) -> bool:
     """Compares the step that the code has reached with the record. Returns False if it has skipped that step."""
     node = tracer.node(cursor)
@@ -79,7 +79,7 @@ def _match(
     return True
 
 
-def _request(tracer: Tracer, record: Visit, node: NodePlan) -> Request:
+def _request(tracer: Tracer, record: PastStep, node: NodePlan) -> Request:
     programs = tracer.evaluator(record.thread.number)
     if names := record.node_run.recomputed_from:
         try:
@@ -96,7 +96,7 @@ def _request(tracer: Tracer, record: Visit, node: NodePlan) -> Request:
     return request
 
 
-def _is_same(tracer: Tracer, record: Visit, node: NodePlan, request: Request, reference: Request | None) -> bool:
+def _is_same(tracer: Tracer, record: PastStep, node: NodePlan, request: Request, reference: Request | None) -> bool:
     if record.node_run.wf_spec_id == tracer.plan.spec.id:
         return node.name == record.plan.name and (request.failure is None) == (_arguments_worked(record))
     if _was_refused(record) and "exit" not in (node.kind, record.plan.kind):
@@ -110,7 +110,7 @@ def _is_same(tracer: Tracer, record: Visit, node: NodePlan, request: Request, re
     return reference is None
 
 
-def _was_refused(record: Visit) -> bool:
+def _was_refused(record: PastStep) -> bool:
     """Returns whether a pending failure or a deadline has kept the step from starting."""
     failure = record.failure
     if failure is None or outcomes.has_started(record):
@@ -119,14 +119,14 @@ def _was_refused(record: Visit) -> bool:
     return is_of_handler or outcomes.is_cancellation(failure)
 
 
-def _arguments_worked(record: Visit) -> bool:
+def _arguments_worked(record: PastStep) -> bool:
     failure = record.failure
     return (
         failure is None or outcomes.has_started(record) or _was_refused(record) or failure.failure_name != "VAR_ERROR"
     )
 
 
-def _may_differ(record: Visit, difference: Difference, request: Request, reference: Request | None) -> bool:
+def _may_differ(record: PastStep, difference: Difference, request: Request, reference: Request | None) -> bool:
     """A consent cannot give a group other branches, or a cancelled branch compensations that it has not run."""
     if difference is not Difference.ARGUMENTS or reference is None:
         return True

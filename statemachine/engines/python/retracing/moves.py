@@ -22,7 +22,7 @@ from konik.statemachine.engines.python.retracing import (
     workspace,
 )
 from konik.statemachine.engines.python.retracing.comparison import VersionComparison
-from konik.statemachine.engines.python.retracing.history import Incomplete, Untraceable, Visit
+from konik.statemachine.engines.python.retracing.history import Incomplete, PastStep, Untraceable
 from konik.statemachine.engines.python.retracing.scratch_host import ScratchHost
 from konik.statemachine.engines.python.retracing.tracer import AT_STEP, BEFORE_STEP, FAILED
 from konik.statemachine.engines.python.retracing.workspace import ScratchHeap, Workspace
@@ -186,7 +186,7 @@ def _conclude(compared: VersionComparison) -> None:
     _compare_values(compared, present)
 
 
-def _check_place(compared: VersionComparison, last: Visit) -> None:
+def _check_place(compared: VersionComparison, last: PastStep) -> None:
     cursor = compared.new.cursor(last.thread)
     assert cursor is not None, "a present thread is not in the trace"
     if cursor.HasField("cut"):
@@ -199,7 +199,7 @@ def _check_place(compared: VersionComparison, last: Visit) -> None:
         raise Untraceable(findings.extra(last.plan).text, findings.place_of(last.plan))
 
 
-def _catch(compared: VersionComparison, lasts: list[Visit]) -> None:
+def _catch(compared: VersionComparison, lasts: list[PastStep]) -> None:
     """Finds the innermost thread whose error the new code catches. Its `except` clause is to run now."""
     for last in reversed(lasts):
         cursor = compared.new.cursors[last.thread.number]
@@ -208,7 +208,7 @@ def _catch(compared: VersionComparison, lasts: list[Visit]) -> None:
             return
 
 
-def _continue(compared: VersionComparison, last: Visit) -> None:
+def _continue(compared: VersionComparison, last: PastStep) -> None:
     """Runs what replaces the thread's failed code, at the present time. Requires that it gets to a step."""
     run, new = compared.run, compared.new
     cursor = new.cursors[last.thread.number]
@@ -229,7 +229,7 @@ def _continue(compared: VersionComparison, last: Visit) -> None:
         compared.add(findings.change("the new code gets past the failure", last.failure.place))
 
 
-def _check_revival(compared: VersionComparison, lasts: list[Visit]) -> None:
+def _check_revival(compared: VersionComparison, lasts: list[PastStep]) -> None:
     """A failed run continues like a rescued one, so nothing may have reacted to its failure."""
     run, cursors, waiting = compared.run, compared.new.cursors, set[int]()
     for last in reversed(lasts):
@@ -242,7 +242,7 @@ def _check_revival(compared: VersionComparison, lasts: list[Visit]) -> None:
         raise Untraceable(obstacle)
 
 
-def _check_ending(compared: VersionComparison, lasts: list[Visit]) -> None:
+def _check_ending(compared: VersionComparison, lasts: list[PastStep]) -> None:
     """A run that stays failed takes no further step, so the new code must not owe one."""
     for last in lasts:
         if compared.new.would_clean_up(last) and not compared.own.would_clean_up(last):

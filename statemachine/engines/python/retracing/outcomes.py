@@ -6,7 +6,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.engines.python import kept
 from konik.statemachine.engines.python.retracing import history
-from konik.statemachine.engines.python.retracing.history import Incomplete, Untraceable, Visit
+from konik.statemachine.engines.python.retracing.history import Incomplete, PastStep, Untraceable
 from konik.statemachine.engines.python.steps import STEPS, child_wf, task
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.storage.cells import name_key
@@ -55,7 +55,7 @@ def _first_version(run: Run) -> Plan:
     return history.record(run, run.threads[0], run.wf_run.first_position).version
 
 
-def output(step: Visit) -> VariableValue:
+def output(step: PastStep) -> VariableValue:
     """Returns the output of a step that has succeeded."""
     found: VariableValue | None = None
     match step.plan.kind:
@@ -79,7 +79,7 @@ def output(step: Visit) -> VariableValue:
     return found or VariableValue()
 
 
-def _child_result(step: Visit) -> VariableValue:
+def _child_result(step: PastStep) -> VariableValue:
     stored = step.run.context.load(KEPT_VALUES, step.run.prefix + child_result_part(step.thread.number, step.position))
     if stored is not None:
         return stored.value
@@ -89,7 +89,7 @@ def _child_result(step: Visit) -> VariableValue:
     return child.threads[0].output
 
 
-def failure(step: Visit, plan: Plan) -> Failure:
+def failure(step: PastStep, plan: Plan) -> Failure:
     """Returns the failure of a step, with the names that `plan` has for its classes."""
     recorded = step.node_run.failures[-1]
     if step.node_run.wf_spec_id == plan.spec.id:
@@ -101,7 +101,7 @@ def failure(step: Visit, plan: Plan) -> Failure:
     return named
 
 
-def was_skipped(step: Visit) -> bool:
+def was_skipped(step: PastStep) -> bool:
     """Tells how a thread has got past a failure that nothing has caught. An earlier release has not recorded that."""
     kinds = [each.kind for each in step.node_run.repairs if each.kind in (Repair.RESCUE, Repair.SKIP)]
     if kinds:
@@ -113,7 +113,7 @@ def is_cancellation(failure: Failure | None) -> bool:
     return failure is not None and not {"Aborted", "DeadlineReached", failures.REWOUND}.isdisjoint(failure.classes)
 
 
-def has_started(step: Visit) -> bool:
+def has_started(step: PastStep) -> bool:
     """Returns whether the step has had any effect. A cancellation or its own arguments can keep it from starting."""
     if not step.node_run.failures:
         return True

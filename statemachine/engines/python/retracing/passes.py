@@ -6,7 +6,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.host import RunHost
 from konik.statemachine.engines.python.retracing import history, outcomes
-from konik.statemachine.engines.python.retracing.history import Ended, Incomplete, Untraceable, Visit, Walk
+from konik.statemachine.engines.python.retracing.history import Ended, Incomplete, PastStep, Untraceable, Walk
 from konik.statemachine.engines.python.retracing.tracer import AT_STEP, BEFORE_STEP, FAILED, Tracer
 from konik.statemachine.engines.python.retracing.workspace import Workspace
 from konik.statemachine.plan.compiled import Plan
@@ -43,7 +43,7 @@ class Pass:
         )
         while not self.is_over and context.fuel < fuel_max:
             match self._walk.next():
-                case Visit() as record:
+                case PastStep() as record:
                     context.fuel += limits.FUEL_PER_NODE
                     self.on_record(record)
                 case KeptRepair() as repair:
@@ -59,7 +59,7 @@ class Pass:
                 tracer.commit()
         return self.is_over
 
-    def on_record(self, record: Visit) -> None:
+    def on_record(self, record: PastStep) -> None:
         raise NotImplementedError
 
     def on_repair(self, repair: KeptRepair) -> None:

@@ -5,18 +5,37 @@ cannot stop at once, or compensations are owed, the finished trace waits in the 
 and the thread unwinds the compensations that it has registered since. The switch after that cannot fail.
 """
 
+from hashlib import blake2b
+
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, TASK_RUNNING
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult
 from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import kept, threads, timeouts, transitions, wakeups
-from konik.statemachine.engines.python.control import abort, deadline, failure_holds, handler_failures, interrupts
+from konik.statemachine.engines.python.control import (
+    abort,
+    deadline,
+    failure_holds,
+    handler_failures,
+    interrupts,
+    pause,
+)
 from konik.statemachine.engines.python.evaluation import evaluator
 from konik.statemachine.engines.python.host import RunHost
-from konik.statemachine.engines.python.retracing import alignment, history, matching, passes, switch, workspace
-from konik.statemachine.engines.python.retracing.history import Untraceable, Visit
+from konik.statemachine.engines.python.retracing import (
+    alignment,
+    findings,
+    history,
+    matching,
+    passes,
+    requests,
+    switch,
+    workspace,
+)
+from konik.statemachine.engines.python.retracing.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retracing.passes import Pass
 from konik.statemachine.engines.python.retracing.tracer import BEFORE_STEP, Tracer
 from konik.statemachine.engines.python.retracing.workspace import Workspace
@@ -39,7 +58,7 @@ class _Rewinding(Pass):
         super().__init__(run, space, run.plan, run.plan)
         self.own, self.earlier = self.tracers
 
-    def on_record(self, record: Visit) -> None:
+    def on_record(self, record: PastStep) -> None:
         try:
             before = matching.follow(self.own, record)
         except Untraceable as error:
@@ -54,6 +73,32 @@ class _Rewinding(Pass):
             matching.follow(self.earlier, record, before.request)
         except Untraceable as error:
             raise Untraceable("a handler that has run since would have taken other steps", error.place) from None
+        if record.thread.number == 0 and main.HasField("cut"):
+            main.cut.digests.update(self._digests())
+
+    def _digests(self) -> dict[str, bytes]:
+        if not self.run.plan.entrypoint.interrupts:
+            return {}
+        reader, found = self.earlier.reader(), {}
+        for name in self.run.plan.entrypoint.variables:
+            shown = reader.show(0, name) or VariableValue()
+            found[name] = blake2b(shown.SerializeToString(deterministic=True), digest_size=16).digest()
+            passes.require_fuel(reader)
+        self.run.context.fuel += reader.meter.used
+        return found
+
+    def conclude(self) -> None:
+        """Checks that the step can start again, and notes the variables from which its arguments must be recomputed."""
+        passes.check(self.own, self.present())
+        main = self.earlier.cursors.get(0)
+        if main is None or not main.HasField("cut") or main.state != BEFORE_STEP:
+            raise Untraceable("that step was abandoned by an earlier repair, or is not in its present version")
+        step, now_ms = self.earlier.node(main), self.run.now_ms
+        alarms = requests.of(step, self.earlier.evaluator(0), now_ms, is_refused=True).alarms
+        if any(each.due_ms <= now_ms for each in alarms):
+            raise Untraceable("the time limit around that step has passed", findings.place_of(step))
+        main.cut.changed.extend(name for name, digest in self._digests().items() if digest != main.cut.digests[name])
+        self.earlier.session.skip_draws()
 
 
 def rewind(run: Run, request: RepairAction.Rewind) -> RepairResult:
@@ -66,8 +111,7 @@ def rewind(run: Run, request: RepairAction.Rewind) -> RepairResult:
         if not rewinding.advance():
             space.store(run)
             return rewinding.unfinished()
-        passes.check(rewinding.own, rewinding.present())
-        rewinding.earlier.session.skip_draws()
+        rewinding.conclude()
         kept_count, owed = _compensations(rewinding)
     except Untraceable as reason:
         raise _refusal(f"{reason.text} {reason.place}".rstrip()) from None
@@ -86,7 +130,7 @@ def _check_run(run: Run) -> None:
     has_ended = wf_run.status in TERMINAL
     obstacles = {
         "it has completed": wf_run.status == COMPLETED,
-        "it was terminated": "Terminated" in wf_run.failure.classes,
+        "it was aborted or terminated": was_stopped(run),
         "it has ended, and its parent has got its failure; rewind the parent": has_ended
         and wf_runs.awaiting_parent(run),
         "it is already being rewound": wf_run.HasField("rewind"),
@@ -97,6 +141,11 @@ def _check_run(run: Run) -> None:
     }
     if reason := next((reason for reason, applies in obstacles.items() if applies), None):
         raise _refusal(reason)
+
+
+def was_stopped(run: Run) -> bool:
+    """Returns whether the run has ended on request. No repair overrules that."""
+    return not {"Aborted", "Terminated"}.isdisjoint(run.wf_run.failure.classes)
 
 
 def _is_cleaning_up(run: Run) -> bool:
@@ -122,11 +171,11 @@ def _target(run: Run, request: RepairAction.Rewind) -> int:
     return found.position - (found.plan.kind == "wait_for_child_wf")
 
 
-def _is_step(record: Visit) -> bool:
+def _is_step(record: PastStep) -> bool:
     return record.plan.kind not in ("nop", "entrypoint", "exit") and not record.plan.node.compensates
 
 
-def _latest(run: Run, name: str) -> Visit:
+def _latest(run: Run, name: str) -> PastStep:
     main, seen = run.threads[0], set[str]()
     position = main.current_node_position
     for _ in range(limits.STEPS_SEARCHED_MAX):
@@ -149,9 +198,6 @@ def _latest(run: Run, name: str) -> Visit:
 def _compensations(rewinding: _Rewinding) -> tuple[int, str]:
     """Returns how many entries of thread 0's stack stay, and describes what must be undone."""
     run, own, earlier = rewinding.run, rewinding.own, rewinding.earlier
-    main = earlier.cursors.get(0)
-    if main is None or not main.HasField("cut") or main.state != BEFORE_STEP:
-        raise Untraceable("that step was abandoned by an earlier repair, or is not in its present version")
     reader, earlier_reader = own.reader(), earlier.reader()
     now, then = own.compensations(reader, 0), earlier.compensations(earlier_reader, 0)
     if now[: len(then)] != then:
@@ -194,7 +240,7 @@ def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
         timeouts.cancel(last, main.pending_failure)
 
 
-def _stops_at_once(last: Visit) -> bool:
+def _stops_at_once(last: PastStep) -> bool:
     """A task that has started may succeed. The code after it must then run, because it can register a compensation."""
     if last.failure is not None:
         return not last.plan.node.compensates or last.thread.status in TERMINAL
@@ -208,6 +254,8 @@ def takes_over(at: At) -> bool:
     """Call it at each failure of thread 0 during a rewind. Returns False if the failure takes its usual way."""
     run = at.run
     if at.plan.node.compensates:
+        run.wf_run.rewind.has_failed_compensation = True
+        run.save()
         return False
     if failure_holds.is_held(at):
         failure_holds.lift(at)
@@ -237,7 +285,7 @@ def _switch(earlier: Tracer) -> None:
     _end_rewind(run, main)
 
 
-def _hide_cancellation(last: Visit) -> None:
+def _hide_cancellation(last: PastStep) -> None:
     """The step has not failed: it was given up."""
     last.node_run.status = HALTED
     last.node_run.ClearField("failures")
@@ -246,8 +294,13 @@ def _hide_cancellation(last: Visit) -> None:
 
 
 def _end_rewind(run: Run, main: ThreadRun) -> None:
-    """Raises an abort that has arrived meanwhile, and lets the queued handlers start."""
+    """Raises an abort that has arrived meanwhile, and lets the queued handlers start.
+
+    After a failed compensation the run pauses, because it would repeat an effect that has not been undone.
+    """
     pending = run.wf_run.rewind
+    if pending.has_failed_compensation:
+        pause.pause(run, main)
     reason, by_parent = (pending.abort_reason if pending.HasField("abort_reason") else None), pending.is_abort_by_parent
     run.wf_run.ClearField("rewind")
     for field in ("pending_failure", "aborted", "aborted_by_parent", "aborted_again", "is_unwinding"):

@@ -9,7 +9,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine.engines.python import continuations, kept, migration, mirror, node_runs, threads, timeouts
 from konik.statemachine.engines.python.control import failure_holds, handler_failures
 from konik.statemachine.engines.python.retracing import history, outcomes, workspace
-from konik.statemachine.engines.python.retracing.history import Visit
+from konik.statemachine.engines.python.retracing.history import PastStep
 from konik.statemachine.engines.python.retracing.requests import Alarm
 from konik.statemachine.engines.python.retracing.tracer import AT_STEP, FAILED, Tracer
 from konik.statemachine.engines.python.steps import STEPS
@@ -21,7 +21,7 @@ from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 
 
-def abandon(last: Visit, cut: TraceCursor.Cut) -> None:
+def abandon(last: PastStep, cut: TraceCursor.Cut) -> None:
     """Stops the thread's step, and marks the end of its history as abandoned. The step's work must stop at once."""
     run = last.run
     if failure_holds.is_held(last):
@@ -36,7 +36,7 @@ def abandon(last: Visit, cut: TraceCursor.Cut) -> None:
         _mark(history.record(run, last.thread, cut.position), cut)
 
 
-def _mark(first: Visit, cut: TraceCursor.Cut) -> None:
+def _mark(first: PastStep, cut: TraceCursor.Cut) -> None:
     marker = first.node_run.abandoned
     marker.resumes_at, marker.sequence = first.thread.current_node_position + 1, kept.next_sequence(first.run)
     marker.assignments.update(cut.assignments)
@@ -49,7 +49,7 @@ def continue_thread(run: Run, thread: ThreadRun, cursor: TraceCursor) -> None:
     cut, is_caught = cursor.cut, cursor.cut.position > thread.current_node_position
     first = None if is_caught else history.record(run, thread, cut.position)
     computed_at = kept.next_sequence(run) if first is None or first.plan.kind == "nop" else first.node_run.sequence
-    continuation = Continuation(replaces_from=cut.position, computed_at=computed_at)
+    continuation = Continuation(replaces_from=cut.position, computed_at=computed_at, changed=cut.changed)
     _aim(continuation, cursor)
     continuations.prepare(run, thread, continuation)
     if is_caught:
@@ -63,7 +63,7 @@ def _aim(continuation: Continuation, cursor: TraceCursor) -> None:
         continuation.failure.CopyFrom(cursor.failure)
 
 
-def carry_over(last: Visit, new: Tracer, own: TraceCursor) -> None:
+def carry_over(last: PastStep, new: Tracer, own: TraceCursor) -> None:
     """Gives a thread's current NodeRun the new version. Its work continues, and its timers keep their start."""
     cursor, node_run = new.cursors[last.thread.number], last.node_run
     node, entrypoint = new.node(cursor), new.plan.threads[cursor.thread_spec].entrypoint
@@ -82,7 +82,7 @@ def carry_over(last: Visit, new: Tracer, own: TraceCursor) -> None:
     last.run.save_node_run(node_run)
 
 
-def _set_alarms(step: Visit, old: Iterable[TraceCursor.Alarm], new: Iterable[TraceCursor.Alarm]) -> None:
+def _set_alarms(step: PastStep, old: Iterable[TraceCursor.Alarm], new: Iterable[TraceCursor.Alarm]) -> None:
     due = {each.kind: each.due_ms for each in new}
     if not step.node_run.HasField("cancellation"):
         timeouts.reset(step, due.get(Alarm.DEADLINE), due.get(Alarm.TIMEOUT))

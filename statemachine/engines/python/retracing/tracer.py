@@ -16,7 +16,7 @@ from konik.statemachine.engines.python import kept
 from konik.statemachine.engines.python.control import failure_holds, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator
 from konik.statemachine.engines.python.retracing import findings, history, outcomes, requests
-from konik.statemachine.engines.python.retracing.history import Untraceable, Visit
+from konik.statemachine.engines.python.retracing.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retracing.requests import Request
 from konik.statemachine.engines.python.retracing.scratch_host import ScratchHost
 from konik.statemachine.engines.python.retracing.workspace import ScratchHeap
@@ -150,7 +150,7 @@ class Tracer:
 
     # Records
 
-    def run_to_step(self, record: Visit, cursor: TraceCursor, turn: Turn | None = None) -> None:
+    def run_to_step(self, record: PastStep, cursor: TraceCursor, turn: Turn | None = None) -> None:
         """Leaves the previous step, and runs the code up to the next one, or to the error that the record holds."""
         marker = record.node_run.abandoned
         self._begin_turn(record, marker.assignments if record.is_abandoned else {}, marker.sequence)
@@ -162,20 +162,20 @@ class Tracer:
         if stops:
             cursor.position = record.position
 
-    def run_again(self, failed: Visit, cursor: TraceCursor) -> None:
+    def run_again(self, failed: PastStep, cursor: TraceCursor) -> None:
         """Runs the code that replaces the end of a history, at the time of `failed`, up to a step or an error."""
         self._begin_turn(failed, cursor.cut.assignments, 2**64)
         if cursor.state == AT_STEP:
             self._leave(failed, cursor, Turn())
         self.advance(failed.thread, cursor, stops_at_crash=True)
 
-    def raise_if_caught(self, step: Visit, cursor: TraceCursor) -> bool:
+    def raise_if_caught(self, step: PastStep, cursor: TraceCursor) -> bool:
         """Fails the cursor at the step where its thread has ended, if this version catches that failure."""
         if is_caught := self.catches(cursor, failure := outcomes.failure(step, self.plan)):
             self._fail(cursor, failure)
         return is_caught
 
-    def _begin_turn(self, record: Visit, assignments: Mapping[str, int], repaired_at: int) -> None:
+    def _begin_turn(self, record: PastStep, assignments: Mapping[str, int], repaired_at: int) -> None:
         """Variables that were set while the record's code had failed keep their values when it runs again."""
         self.host.ms, self.host.failure, self.host.load_output = record.ms, None, lambda: None
         self.session.count_again()
@@ -190,7 +190,7 @@ class Tracer:
             if held.plan.kind == "nop" and len(held.node_run.failures) > 1:
                 self._fail(cursor, self._failure_of(held, cursor, raiser))
 
-    def _leave(self, record: Visit, cursor: TraceCursor, turn: Turn) -> tuple[str, int] | None:
+    def _leave(self, record: PastStep, cursor: TraceCursor, turn: Turn) -> tuple[str, int] | None:
         """Moves the cursor to what follows its step. Returns the clause that is to catch a handler's failure."""
         step, node = history.record(self.run, record.thread, cursor.position), self.node(cursor)
         self.host.has_result = node.kind in ("task", "wait_for_child_wf")
@@ -220,7 +220,7 @@ class Tracer:
         found = handler_failures.clause_for(clauses, step, self.trace.failures[handler], is_cleanup=is_cleanup)
         return None if found is None else (found, handler)
 
-    def _failure_of(self, step: Visit, cursor: TraceCursor, raiser: int | None) -> Failure:
+    def _failure_of(self, step: PastStep, cursor: TraceCursor, raiser: int | None) -> Failure:
         """A failure that the code has raised must be this version's, whose heap has the exception."""
         deciding, found = step.node_run.start_multiple_threads.group.deciding_thread, Failure()
         if deciding and len(step.node_run.failures) == 1 and self.run.thread(deciding).HasField("failure"):
@@ -238,20 +238,20 @@ class Tracer:
         cursor.state = FAILED
         cursor.failure.CopyFrom(failure)
 
-    def _reacts(self, step: Visit, cursor: TraceCursor, failure: Failure, rescued_ms: int) -> bool:
+    def _reacts(self, step: PastStep, cursor: TraceCursor, failure: Failure, rescued_ms: int) -> bool:
         """Returns whether this version would have run code, instead of waiting for the rescue."""
         if failures.status_of(failure) == ERROR and self._would_hold(step, rescued_ms):
             return self.catches(cursor, failure)
         return self._sink(step.thread.number, cursor, failure) is not None
 
-    def _would_hold(self, step: Visit, rescued_ms: int) -> bool:
+    def _would_hold(self, step: PastStep, rescued_ms: int) -> bool:
         """Returns whether this version would have held the step's error until its rescue. A pause can delay that."""
         outcome = step.node_run.hold.outcome
         if outcome in (FailureHold.RETRIED, FailureHold.SKIPPED) and step.version.hold_ms <= self.plan.hold_ms:
             return True
         return outcome != FailureHold.RELEASED and rescued_ms < milliseconds(step.node_run.end_time) + self.plan.hold_ms
 
-    def would_clean_up(self, step: Visit) -> bool:
+    def would_clean_up(self, step: PastStep) -> bool:
         """Returns whether this version has code for the failure of the step at which the thread stands."""
         cursor = self.cursors[step.thread.number]
         if cursor.state != AT_STEP or step.failure is None:

@@ -59,6 +59,8 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "TerminateWfRun": {"wf_run_id": RUN},
     "RescueThreadRun": {"wf_run_id": RUN},
     "FailWfRun": {"wf_run_id": RUN},
+    "RepairWfRun": {"wf_run_id": RUN},
+    "GetVariablesAtStep": {"wf_run_id": RUN},
     "RetryCompensations": {"wf_run_id": RUN},
     "GetInactiveThreadRun": {"wf_run_id": RUN, "thread_run_number": 1},
     "AwaitWorkflowEvent": {"wf_run_id": RUN},
