@@ -37,8 +37,11 @@ export function Held({ run, spec, history }: { run: WfRun; spec: WfSpec; history
         <div class="actions">
           <Action
             name="Retry"
-            question={`${count > 1 ? "Each held step" : "The step"} is repeated as the same call, and the run continues. Fix the cause first.`}
-            obstacle={isCode && count === 1 ? OWN_CODE : undefined}
+            question={
+              isCode
+                ? "The code since the last step runs again. That helps only after you have set a variable."
+                : `${count > 1 ? "Each held step" : "The step"} is repeated as the same call, and the run continues. Fix the cause first.`
+            }
             act={rescue(0, false)}
             isPrimary
           />
