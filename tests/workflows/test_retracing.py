@@ -267,7 +267,7 @@ def test_held_code_continues_on_the_fix():
         run.rescue()
     assert run.is_held
     deploy(cluster, dividing_safely, hold_failures=DAY)
-    assert run.migrate().moved == 1
+    assert findings(run.migrate()) == ["the new code gets past the failure", "`size` changes"]
     assert (run.result, made(cluster), cluster.incidents()) == (101, ["charge 100"], [])
 
 

@@ -59,9 +59,16 @@ def _position(step: Step) -> str:
 def _status(step: Step, page: Page) -> str:
     if is_held(step.node_run):
         return "HELD"
+    if _was_rewound(step):
+        return "HALTED"
     if step.node.compensates or step.node_run.HasField("hold") or not page.is_caught(step.node_run):
         return LHStatus.Name(step.node_run.status)
     return "TIMED OUT" if step.node_run.failures[-1].failure_name in ("TIMEOUT", "not-answered") else "CAUGHT"
+
+
+def _was_rewound(step: Step) -> bool:
+    """A rewind cancels the current step with a failure that no code can see."""
+    return any("%Rewound" in failure.classes for failure in step.node_run.failures)
 
 
 def _item(step: Step, page: Page, *, has_threads: bool) -> Iterator[str]:
@@ -86,6 +93,8 @@ def _result_line(step: Step, run: WfRun) -> str:
 
 def _name(step: Step) -> str:
     node_run = step.node_run
+    if node_run.HasField("continuation"):
+        return "continue after the repair"
     if node_run.sleep.HasField("maturation_time"):
         ms = node_run.sleep.maturation_time.ToMilliseconds() - node_run.arrival_time.ToMilliseconds()
         return f"sleep {duration(max(ms, 0) / 1000)}"
@@ -117,6 +126,8 @@ def _attempts(step: Step) -> str:
 
 def _result(step: Step, run: WfRun) -> str:
     node_run = step.node_run
+    if _was_rewound(step):
+        return ""
     if node_run.failures and node_run.failures[-1].classes:
         return as_written(str(cause_of(node_run.failures[-1])))
     if node_run.start_multiple_threads.HasField("group"):

@@ -274,8 +274,9 @@ def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> No
         number = thread.number
         before = compared.own.plan.threads[compared.own.cursors[number].thread_spec]
         after = compared.new.plan.threads[compared.new.cursors[number].thread_spec]
-        for name in after.variables:
-            if name in before.variables and own.show(number, name) != new.show(number, name):
+        continues = compared.new.cursors[number].HasField("cut")  # Its code assigns what the failed code never reached.
+        for name in filter(before.variables.__contains__, after.variables):
+            if (old := own.show(number, name)) != new.show(number, name) and not (old is None and continues):
                 compared.add(findings.change(f"`{name}` changes", compared.new.trace.assigned.get(name, "")))
             passes.require_fuel(new)
         if compared.own.compensations(own, number) != compared.new.compensations(new, number):

@@ -100,6 +100,9 @@ def test_repairs_show_in_the_history(cluster):
     konik("rewind", "fee-0", "--to", "approved")
     shown = konik("show", "fee-0").stdout
     assert "set is_large, total" in shown and "rewound" in shown and "(abandoned)" in shown
+    cluster.pause(run)
+    konik("rewind", "fee-0", "--to", "approved")
+    assert "continue after the repair" in konik("show", "fee-0").stdout
 
 
 def test_a_step_shows_the_variables_that_it_has_changed(cluster):
