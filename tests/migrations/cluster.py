@@ -42,8 +42,10 @@ from konik.sdk.worker import attempts
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine import limits
 from konik.statemachine.context import Context
+from konik.statemachine.engines.python import current_version
 from konik.statemachine.runs import ids
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import wf_spec_key
 from konik.statemachine.version import KNOWN
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine, Refused
@@ -85,8 +87,14 @@ class Call(NamedTuple):
 class _Engine(Engine):
     """Its generated ids ascend. Timers that tie fire in the order of their runs' ids, which a move must not change."""
 
+    current = None
+    """The version in which a run restarts. All versions are registered at once, but each is to be deployed in turn."""
+
     def apply(self, *commands, **options):
-        with patch.object(ids, "generate", Context.new_id):
+        latest = patch.object(
+            current_version, "latest_key", lambda context, _: wf_spec_key(context.tenant, self.current)
+        )
+        with patch.object(ids, "generate", Context.new_id), latest:
             return super().apply(*commands, **options)
 
 
@@ -121,13 +129,13 @@ class Cluster:
     def snapshot(self):
         engine = self.engine
         own = self.calls, self.answers, self.in_flight, self.task_runs, self._used_tickets
-        return engine.view.snapshot(), (engine.index, engine.now_ms, engine.number, engine.tickets), own
+        return engine.view.snapshot(), (engine.index, engine.now_ms, engine.number, engine.tickets, engine.current), own
 
     def restore(self, snapshot):
         """The machine keeps its cache of definitions, so all versions are registered before the first snapshot."""
         engine, (view, counters, own) = self.engine, snapshot
         engine.view.restore(view)
-        engine.index, engine.now_ms, engine.number, engine.tickets = counters
+        engine.index, engine.now_ms, engine.number, engine.tickets, engine.current = counters
         self.calls, self.answers, self.in_flight, self.task_runs, self._used_tickets = own
         engine.deliveries.clear()
         engine.effects.clear()
@@ -149,6 +157,7 @@ class Cluster:
 
     def start(self, request, version):
         request.id, request.major_version, request.revision = ROOT.id, version.major_version, version.revision
+        self.engine.current = version
         self.engine.call("RunWf", request)
         self.work()
 
@@ -260,6 +269,10 @@ class Cluster:
     def rescue(self, skips=False):
         self._command("RescueThreadRun", RescueThreadRunRequest(wf_run_id=ROOT, skip_current_node=skips))
 
+    def assign(self, name, value):
+        action = RepairAction(assign={"variables": {name: to_value(value)}})
+        self._command("RepairWfRun", RepairWfRunRequest(wf_run_id=ROOT, action=action))
+
     def upgrade(self):
         self._command("konik.RaiseVersion", RaiseVersion(version=KNOWN))
 
@@ -278,6 +291,8 @@ class Cluster:
         request = RepairWfRunRequest(wf_run_id=id, action=RepairAction(migrate=migrate))
         while not (result := self.engine.call("RepairWfRun", request, RepairResult)).is_done:
             pass
+        if result.verdict.moves and id == ROOT:
+            self.engine.current = migrate.wf_spec_id
         return result.verdict
 
     def variables_at(self, step):

@@ -145,7 +145,7 @@ class Comparison:
         is_unreached = int(before.get("stage", 0)) < _first_changed_stage(old, new)
         is_healthy = is_live(runs[0]) and not has_failed(runs[0])
         must_move = is_unreached and is_healthy and not _is_from_earlier_release(runs[0])
-        if not self._is_comparable(runs, new, must_move) or not (migrations := self._migrations(runs, new)):
+        if not self._is_comparable(runs, new, must_move, moves) or not (migrations := self._migrations(runs, new)):
             return False
         features = self._features(runs, must_move, len(moves))
         verdict = self._migrate(migrations, is_thorough)
@@ -175,8 +175,10 @@ class Comparison:
             cluster.work()
             cluster.play(self._script[index + 1 : later + 1])
 
-    def _is_comparable(self, runs, new, must_move):
-        """The oracle never waits for a fix, and the result of a finished child stands whatever its code is now."""
+    def _is_comparable(self, runs, new, must_move, moves):
+        """The oracle never waits for a fix. What a finished child has done stands, and so does all before a restart."""
+        if runs[0].restarts and any(each.stage == 0 for _, version in moves for each in version.edits):
+            return False
         root, specs = runs[0], self._specs[new]
         if (has_failed(root) or not is_live(root)) and not has_just_failed(self.cluster, root):
             return False
@@ -200,6 +202,8 @@ class Comparison:
             "with a task in flight": cluster.in_flight,
             "with branches or handlers": root.greatest_threadrun_number,
             "with a live child": any(map(is_live, runs[1:])),
+            "restarted": root.restarts,
+            "with an assigned variable": ("RepairWfRun", "OK") in cluster.answers,
             "paused": root.status == HALTED,
             "rescued": ("RescueThreadRun", "OK") in cluster.answers,
             "aborted": ("AbortWfRun", "OK") in cluster.answers,

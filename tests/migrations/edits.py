@@ -43,6 +43,7 @@ class Editor:
     def _blocks(self):
         program = self.program
         roots = [(block, number + 1) for number, block in enumerate(program.stages)]
+        roots.append((program.prologue, ANY_STAGE))
         roots += [(each.blocks[0], ANY_STAGE) for each in program.handlers.statements]
         for function in reversed(program.functions.statements):
             name = re.search(r"def (\w+)", "".join(function.lines()))[1]

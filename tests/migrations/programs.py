@@ -16,7 +16,7 @@ from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from uuid import uuid4
 from konik.sdk import Aborted, Failure, ask, first, interrupt, parallel, reminder, sleep, spawn, timeout, undo
-from konik.sdk import wait_until, workflow
+from konik.sdk import restart, wait_until, workflow
 from tests.migrations.library import *
 """
 
@@ -90,6 +90,8 @@ class Program:
     functions: Block
     """The definitions of helpers and child workflows. Each calls only earlier ones."""
     handlers: Block
+    prologue: Block
+    """It is empty, or runs before the one restart of the run."""
     stages: list[Block]
     settings: dict[str, str]
     """The pieces of the source that are not statements."""
@@ -97,7 +99,7 @@ class Program:
 
     @property
     def roots(self):
-        return [self.functions, self.handlers, *self.stages]
+        return [self.functions, self.handlers, self.prologue, *self.stages]
 
     @property
     def source(self):
@@ -106,7 +108,9 @@ class Program:
             "stage, total, signals = 0, 2, 0",
             *LOCALS,
             "line = Line(key, count)",
-            *(line for block in (self.handlers, *self.stages) for line in block.lines()),
+            *self.handlers.lines(),
+            *(["if lap == 0:", *(f"    {line}" for line in self.prologue.lines())] if self.prologue.last else []),
+            *(line for block in self.stages for line in block.lines()),
             f"stage = {len(self.stages) + 1}",
             f'return f"{{total}} {{label}} {{amount}} {{alias}} {{order}} {{count}} {{prices}} {settings["result"]}"',
         ]
@@ -119,7 +123,7 @@ class Program:
             *filter(None, [settings["field"]]),
             *self.functions.lines(),
             f'@workflow(name="flow"{settings["deadline"]}{settings["hold"]})',
-            f"def flow(key: str, count: int, prices: list[Decimal]{settings['parameter']}) -> str:",
+            f"def flow(key: str, count: int, prices: list[Decimal], lap: int = 0{settings['parameter']}) -> str:",
             *(f"    {line}" for line in body),
         ]
         text = "".join(f"{line}\n" for line in lines)
@@ -155,10 +159,12 @@ class Author:
         handlers = Block(scope, [self.handler(scope, event) for event in events])
         scope = replace(scope, is_body=True, has_signals=bool(events), exit='return f"early {total}"')
         stages = [self.block(scope, first=(f"stage = {number + 1}",)) for number in range(self.pick(2, 3, 3, 4))]
+        restart = self.pick((), (), (), ("restart(key, total, prices, 1)",))
+        prologue = self.block(scope, last=restart) if restart else Block(scope, [])
         deadline = self.pick(*[""] * 7, ", deadline=timedelta(minutes=40)")
         settings = {"fee": "3", "field": "", "parameter": "", "result": "{line}", "deadline": deadline}
         settings["hold"] = self.pick("", "", ", hold_failures=timedelta(minutes=30)")
-        return Program(Block(Scope(), functions), handlers, stages, settings)
+        return Program(Block(Scope(), functions), handlers, prologue, stages, settings)
 
     def handler(self, scope, event):
         options = self.pick("", ", pauses=False")

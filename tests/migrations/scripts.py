@@ -42,7 +42,7 @@ def drawn(random, cluster, handled, upgrades=False):
         if not is_live(run) and not (run.rescuable and random.random() < 0.9):
             break
         due_s = cluster.next_timer_s()
-        options = _options(cluster, run, f"text{number}", handled, has_timer=due_s - now_s < TIMER_S_MAX)
+        options = _options(cluster, run, number, handled, has_timer=due_s - now_s < TIMER_S_MAX)
         (stimulus,) = random.choices([each for each, _ in options], [weight for _, weight in options])
         time_s = due_s if stimulus == ("wait",) else min(due_s, now_s + random.choice(GAPS_S))
         if time_s == due_s and random.random() < 0.7:
@@ -53,11 +53,12 @@ def drawn(random, cluster, handled, upgrades=False):
     return script
 
 
-def _options(cluster, run, content, handled, has_timer):
+def _options(cluster, run, number, handled, has_timer):
     """Returns stimuli with their weights. One that nothing waits for may matter to another version."""
     if not is_live(run):
-        return [(("rescue",), 4), (("rescue", True), 1)]
+        return [(("rescue",), 4), (("rescue", True), 1), (("assign", "count", number), 1)]
     steps = [step for each in cluster.runs() if is_live(each) for step in cluster.steps(each.id) if is_live(step)]
+    content = f"text{number}"
     awaited = {each.external_event.external_event_def_id.name for each in steps}
     weights = dict.fromkeys(("paid", "queued", "own"), 0.4) | dict.fromkeys(handled, 2.5) | dict.fromkeys(awaited, 6)
     return [
@@ -67,6 +68,7 @@ def _options(cluster, run, content, handled, has_timer):
         (("wait",), 4 * has_timer),
         (("resume",), 8) if run.status == HALTED else (("pause",), 0.9),
         (("rescue",), 8 * run.threads_held),
+        *((("assign", name, number), 0.3 + 2 * run.threads_held) for name in ("count", "signals")),
         (("abort",), 0.5),
     ]
 

@@ -7,7 +7,16 @@ from tests.migrations import campaigns
 FAILURES_SHOWN_MAX = 3
 FEATURES = (
     *("that must move", "with a task in flight", "with branches or handlers", "with a live child", "paused"),
-    *("rescued", "after a failure", "held", "aborted", "from before an upgrade", "for the second time"),
+    *(
+        "rescued",
+        "after a failure",
+        "held",
+        "restarted",
+        "with an assigned variable",
+        "aborted",
+        "from before an upgrade",
+        "for the second time",
+    ),
 )
 
 

@@ -15,6 +15,7 @@ class Observer:
     def __init__(self, cluster):
         self._cluster, self._seen = cluster, {}
         self._position, self._threads, self._was_alone = -1, 0, True
+        self._restarts = 0
 
     def __enter__(self):
         self._cluster.on_change = self._on_change
@@ -26,9 +27,12 @@ class Observer:
     def _on_change(self):
         run = self._cluster.run()
         position, threads = run.thread_runs[0].current_node_position, run.greatest_threadrun_number
-        if is_live(run) and position > self._position and threads == self._threads and self._was_alone:
+        if run.restarts != self._restarts:
+            self._seen.clear()
+        elif is_live(run) and position > self._position and threads == self._threads and self._was_alone:
             self._seen[position] = self._cluster.variables()
         self._position, self._threads, self._was_alone = position, threads, not run.concurrent_handlers
+        self._restarts = run.restarts
 
     def check(self):
         """Returns the number of checked steps."""
