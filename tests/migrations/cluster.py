@@ -116,7 +116,8 @@ class Cluster:
     def register(self, flow):
         """Returns the WfSpecId of the workflow and of each child workflow, by name. Raises WorkflowError."""
         workflows = [each.compiled for each in with_children(flow)]
-        if self.engine.machine.version < KNOWN and any(each.needs for each in workflows):
+        is_new = any(each.needs or each.request.retention_policy.seconds_holding_failures for each in workflows)
+        if is_new and self.engine.machine.version < KNOWN:
             raise WorkflowError("the workflow needs a later version")  # The SDK would wait for the upgrade first.
         with patch.object(registration.log, "disabled", True):
             specs = finish(registration.register_workflows(EngineClient(self.engine), workflows, force=True))
