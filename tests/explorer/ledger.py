@@ -298,6 +298,9 @@ def _without_abandoned(ledger, abandonment):
     found.read(abandonment.root, None)
     attempts = sorted(abandonment.renamed(ledger.attempts), key=lambda each: each.call)
     reported = {each.call for each in attempts if each.has_succeeded is not None}
+    # A rewind ends in a pause if one of its compensations has failed.
+    has_failed = any(each.kind == "compensation" and each.outcome not in (None, OK) for each in found.steps)
+    is_paused = has_failed and found.runs[0].status == HALTED
     known = {each.work for each in ledger.repairs.abandoned_steps}
     ledger = ledger._replace(
         attempts=tuple(attempts),
@@ -308,7 +311,7 @@ def _without_abandoned(ledger, abandonment):
             is_rewinding=abandonment.is_pending, abandoned_steps=tuple(found.steps), abandoned_marks=tuple(found.marks)
         ),
     )
-    return ledger, Part(abandonment, is_abandoned=False)
+    return (ledger._replace(is_paused=True) if is_paused else ledger), Part(abandonment, is_abandoned=False)
 
 
 def _is_aborted(step):

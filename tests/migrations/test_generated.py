@@ -30,7 +30,7 @@ def checked(*arguments):
 
 
 def test_a_sample_of_runs_moves_rightly():
-    counts = checked([1])
+    counts = checked([3])
     assert counts["cases"] > counts["moved"] > counts["moved that must move"] > 0
 
 

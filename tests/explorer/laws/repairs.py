@@ -8,7 +8,7 @@ from collections import Counter
 from konik.api.pb.ids_pb2 import VariableId, WfRunId
 from konik.api.pb.variable_pb2 import Variable
 from tests.explorer.abandonment import MARKER
-from tests.explorer.constructs import Child, Repairable
+from tests.explorer.constructs import Child, Repairable, Timeout
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import LEAVES, MAIN
 from tests.explorer.library import compensate
@@ -103,11 +103,13 @@ def abandoned_compensation_is_one_call(t):
 
 @rule
 def plain_run_can_be_rewound(t):
-    """Handlers, aborts and compensations that have started can each prevent it."""
+    """Handlers, aborts, compensations that have started and a time limit that has passed can each prevent it."""
     before = t.before
     if not isinstance(t.stimulus, Rewind) or before.handlers or before.aborts or before.is_terminated:
         return
     if before.repairs.is_rewinding or any(each.kind == "compensation" for each in before.steps):
+        return
+    if any(before.limit_ms(each) <= t.after.now_ms for each in t.stimulus.step(before).site.inside(Timeout)):
         return
     may_owe = before.marked("registered") or any(each.outcome is None for each in before.runs[1:])
     if t.after.repairs.refusal and (t.stimulus.compensate or not may_owe):
