@@ -199,7 +199,7 @@ def test_all_runs_of_an_incident_get_a_value_are_rewound_and_are_let_fail(page):
     for customer in ("Frances", "Radia"):
         subscribe(page, customer, is_held=True)
     page.goto("/#/incidents/subscribe")
-    page.get_by_role("link", name="ConnectionError").click()
+    page.locator("tbody tr", has_text="2held").get_by_role("link", name="ConnectionError").click()
     dialog = ask(page, "Set a variable")
     dialog.get_by_label("Variable").select_option("months")
     dialog.get_by_label("New value").fill("6")
