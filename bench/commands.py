@@ -252,6 +252,8 @@ def migration(
 
     It starts its own cluster. It prepares the runs on one node first, which takes longer than their migration.
     """
+    if backup is not None and not backup.parent.is_dir():  # Otherwise it would fail after the preparation.
+        raise typer.BadParameter(f"the directory of {backup} does not exist", param_hint="--backup")
     settings = migration_bench.Settings(runs, nodes, rate, seconds)
 
     async def measured(console: Console) -> Report:

@@ -4,7 +4,7 @@ import difflib
 import logging
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
-from typing import Final, Literal
+from typing import TYPE_CHECKING, Final, Literal
 
 from konik.api.pb import bulk_migration_pb2 as pb
 from konik.api.pb import repairs_pb2
@@ -20,7 +20,9 @@ from konik.sdk.client.migration_reports import Finding, MigrationGroup, Migratio
 from konik.sdk.client.searches import pages
 from konik.sdk.errors import NotFound, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
-from konik.sdk.transport.interfaces import ApiClient
+
+if TYPE_CHECKING:
+    from konik.sdk.transport.interfaces import ApiClient
 
 log = logging.getLogger(__name__)
 
@@ -69,11 +71,11 @@ def consents(accept: str | Iterable[str]) -> list[str]:
     return [kind + colon + repairs.as_registered(name) for kind, colon, name in parts]
 
 
-async def require_migrations(client: ApiClient) -> None:
+async def require_migrations(client: "ApiClient") -> None:
     await require_version(client, "migrating runs", needed=REPAIRS)
 
 
-async def current(client: ApiClient, name: str) -> Destination:
+async def current(client: "ApiClient", name: str) -> Destination:
     """Returns the current version of a workflow. Raises WorkflowError if there is none."""
     try:
         return Destination((await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=name), WfSpec)).id)
@@ -82,7 +84,7 @@ async def current(client: ApiClient, name: str) -> Destination:
 
 
 async def migrate(
-    client: ApiClient,
+    client: "ApiClient",
     destinations: Iterable[Destination],
     accept: Sequence[str],
     *,
@@ -108,7 +110,7 @@ async def migrate(
     return _concluded(finished, accept)
 
 
-async def migrate_run(client: ApiClient, run: WfRun, accept: Sequence[str], *, dry_run: bool) -> MigrationReport:
+async def migrate_run(client: "ApiClient", run: WfRun, accept: Sequence[str], *, dry_run: bool) -> MigrationReport:
     """Migrates one run to the current version of its workflow, also if it has failed."""
     await require_migrations(client)
     destination = await current(client, run.wf_spec_id.name)
@@ -123,7 +125,7 @@ async def migrate_run(client: ApiClient, run: WfRun, accept: Sequence[str], *, d
 
 
 async def _follow_job(
-    client: ApiClient, action: RepairAction.Migrate, show: Callable[[list[MigrationGroup]], None]
+    client: "ApiClient", action: RepairAction.Migrate, show: Callable[[list[MigrationGroup]], None]
 ) -> list[MigrationGroup]:
     job = await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action), BulkJob)
     while True:
@@ -136,7 +138,7 @@ async def _follow_job(
 
 
 async def _preview(
-    client: ApiClient, request: pb.PreviewMigrationRequest, show: Callable[[list[MigrationGroup]], None]
+    client: "ApiClient", request: pb.PreviewMigrationRequest, show: Callable[[list[MigrationGroup]], None]
 ) -> list[MigrationGroup]:
     totals: dict[tuple[str, bool, tuple[Finding, ...]], MigrationGroup] = {}
     async for page in pages(client, "PreviewMigration", request, pb.MigrationPreview):

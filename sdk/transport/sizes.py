@@ -16,6 +16,7 @@ _BYTES_MAX: Final = {
     "PutExternalEventRequest": 4 << 20,
     "PutCorrelatedEventRequest": 4 << 20,
     "PutRequestRequest": 4 << 20,
+    "RepairWfRunRequest": 4 << 20,
 }
 
 

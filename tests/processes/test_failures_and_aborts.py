@@ -187,10 +187,11 @@ def test_a_compensated_run_begins_with_its_original_cause(client, konik):
         "to = b",
         "Compensations: 1 succeeded, 1 failed\n  recall failed: LookupError: no such letter",
         "recall (undo)",
+        f"`konik rescue {run.id} --compensations` retries them",
         f"cannot be rescued. `konik retry {run.id}`",
     ):
         assert part in page
-    assert not re.search("konik rescue|NOP|%|workflow's code", page)
+    assert not re.search(f"konik rescue (?!{run.id} --compensations)|NOP|%|workflow's code", page)
 
 
 def test_an_error_in_the_workflows_code_is_shown_with_its_line(client, konik):

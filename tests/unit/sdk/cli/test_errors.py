@@ -25,6 +25,7 @@ client = "127.0.0.1:2023"
 A_FILE, NOWHERE = "configuration.toml", "nowhere/at/all"
 
 WRONG = {
+    "--backup": NOWHERE,
     "--certificates": NOWHERE,
     "--config": NOWHERE,
     "--data-dir": A_FILE,
@@ -54,11 +55,13 @@ RIGHT = {
     "method": "Whoami",
     "id": "run/guid",
     "partition": "0",
+    "values": "total=1",
 }
 """What makes sense as an argument of that name. The others are files."""
 
 ANY_TEXT = {
     "--after",
+    "--at",
     "--client",
     "--cluster-id",
     "--group",
@@ -67,6 +70,7 @@ ANY_TEXT = {
     "--principal",
     "--reason",
     "--time-input",
+    "--to",
     "--user",
     "--wf-run",
     "--workflow",
@@ -97,6 +101,7 @@ def needed(command: Any) -> list[str]:
     return [
         *(RIGHT.get(name, A_FILE) for name in arguments),
         *(("--config", A_FILE) if "--config" in options(command) else ()),
+        *(("--to", "charge") if any(each.opts[0] == "--to" and each.required for each in command.params) else ()),
     ]
 
 
