@@ -124,6 +124,8 @@ EQUAL_SCHEDULE_INPUTS: Final = Change(3)
 """A schedule's masked inputs count as unchanged if the workflow reads the same values from other bytes."""
 REPAIRS: Final = Change(3)
 """A `@workflow` run can be migrated by retracing, be rewound, and have its variables set."""
+NO_RESULT_AFTER_FAILURE: Final = Change(3)
+"""A thread that fails at its EXIT, for example with the failure of a handler, does not keep the result that it had."""
 MIGRATED_INPUTS: Final = Change(3)
 """A run does not migrate to a version that would misread one of its inputs, or whose type it does not fit."""
 FAITHFUL_HANDOVER: Final = Change(3)

@@ -40,6 +40,9 @@ class Case(NamedTuple):
         return "\nmoves to\n".join([source, *changes]) + f"\nscript: {list(self.script)}"
 
 
+_ACCEPTED_REQUEST = ("PutRequest", "OK")
+
+
 class Violation(Exception):
     def __init__(self, rule, detail):
         super().__init__(rule, detail)
@@ -51,6 +54,8 @@ class Oracle(NamedTuple):
     variables: dict
     """This and `snapshots` are by the index of a `MOVE` in the script. It has those that were needed so far."""
     outcome: dict
+    requests: dict
+    """By the same index: how many requests the run has accepted."""
 
 
 class Comparison:
@@ -113,13 +118,13 @@ class Comparison:
 
     def _oracle(self, version):
         if version not in self._oracles:
-            cluster, snapshots = self.cluster, {}
+            cluster, snapshots, requests = self.cluster, {}, {}
             self.start(version)
             for index, stimulus in enumerate(self._script):
                 cluster.play([stimulus])
                 if stimulus[1] == MOVE:
-                    snapshots[index] = cluster.snapshot()
-            self._oracles[version] = Oracle(snapshots, {}, self._finish(len(self._script)))
+                    snapshots[index], requests[index] = cluster.snapshot(), cluster.answers.count(_ACCEPTED_REQUEST)
+            self._oracles[version] = Oracle(snapshots, {}, self._finish(len(self._script)), requests)
         return self._oracles[version]
 
     def _variables(self, version, index):
@@ -176,7 +181,14 @@ class Comparison:
             cluster.play(self._script[index + 1 : later + 1])
 
     def _is_comparable(self, runs, new, must_move, moves):
-        """The oracle never waits for a fix. What a finished child has done stands, and so does all before a restart."""
+        """The oracle never waits for a fix. What a finished child has done stands, and so does all before a restart.
+
+        A request that the old code has refused has never reached the run, so its oracle has had other stimuli.
+        """
+        if self.cluster.answers.count(_ACCEPTED_REQUEST) < self._oracle(new).requests[moves[-1][0]]:
+            if ("PutRequest", "FAILED_PRECONDITION") in self.cluster.answers:
+                self.counts["left out because of a refused request"] += 1
+                return False
         if runs[0].restarts and any(each.stage == 0 for _, version in moves for each in version.edits):
             return False
         root, specs = runs[0], self._specs[new]

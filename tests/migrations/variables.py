@@ -1,6 +1,7 @@
 """Checks `GetVariablesAtStep` against two records of what a run really had: its Variables, and the inputs of tasks."""
 
 from konik.api.pb.ids_pb2 import NodeRunId
+from konik.testing.engine import Refused
 from tests.migrations.cluster import ROOT, is_live
 
 SHOWN = ("total", "label", "items", "order")
@@ -55,7 +56,12 @@ def check_shown(cluster):
     shown = {id.task_guid: call for call, id in calls if call.task == "show" and id.wf_run_id == ROOT}
     steps = [each for each in cluster.steps() if each.task.task_run_id.task_guid in shown] if shown else []
     for step in _some(steps):
-        before, _ = cluster.variables_at(step.id)
+        try:
+            before, _ = cluster.variables_at(step.id)
+        except Refused as refusal:
+            if cluster.run().machine_version or "has not kept the first value" not in refusal.message:
+                raise
+            return 0  # An earlier release has started the run, and it has since assigned an input.
         before = {name.removesuffix("_renamed"): value for name, value in before.items()}
         given = dict(zip(SHOWN, shown[step.task.task_run_id.task_guid].arguments, strict=True))
         _require_equal(f"before {step.node_name}", {name: before.get(name) for name in SHOWN}, given)

@@ -241,6 +241,27 @@ def test_a_restarted_run_is_retraced_from_its_restart():
     assert run.result == 60
 
 
+def test_a_run_that_fails_at_its_end_keeps_no_result_of_its_old_code():
+    def returning(text):
+        def flow() -> str:
+            @interrupt(moved, pauses=False)
+            def change(to: str) -> None:
+                paid.wait("late", timeout=HOUR)
+
+            paid.wait("key")
+            return text
+
+        return flow
+
+    cluster, run = started(returning("old"))
+    cluster.interrupt(run, moved, "office")
+    cluster.send(paid, "key", 1)
+    deploy(cluster, returning("new"))
+    assert run.migrate().moved == 1
+    cluster.skip(DAY)
+    assert (run.status, run.read().thread_runs[0].HasField("output")) == ("ERROR", False)
+
+
 # Failed code
 
 

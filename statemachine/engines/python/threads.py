@@ -73,6 +73,9 @@ def end(run: Run, thread: ThreadRun, failure: Failure | None, *, rescuable: bool
     if failure is not None:
         thread.error_message = failure.message
         thread.failure.CopyFrom(failure)
+        if version.NO_RESULT_AFTER_FAILURE.is_active(run.context.txn):
+            thread.ClearField("output")
+            thread.output_masked = False
     save(run, thread)
     if thread.number == 0:
         if failure is not None:
