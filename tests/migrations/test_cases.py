@@ -44,6 +44,11 @@ CASES = {
         "try:\n    flaky(2)\nfinally:\n    pass\npaid.wait(key)",
         [(7_200, "rescue"), (7_260, MOVE)],
     ),
+    "a failed branch that was rescued, whose parent the new code would have compensated": (
+        "with parallel():\n    flaky(2)\n    paid.wait(key)",
+        "undo(note, key)\nwith parallel():\n    flaky(2)\n    paid.wait(key)",
+        [(120, "rescue"), (180, MOVE)],
+    ),
     "the caught failure of a handler": (
         FAILING_HANDLER,
         f"{FAILING_HANDLER}\nnote(key)",

@@ -262,6 +262,25 @@ def test_a_run_that_fails_at_its_end_keeps_no_result_of_its_old_code():
     assert (run.status, run.read().thread_runs[0].HasField("output")) == ("ERROR", False)
 
 
+def test_a_rescued_child_is_a_difference_if_the_new_code_would_have_compensated():
+    @workflow
+    def child() -> int:
+        charge(-1)
+        return paid.wait("key")
+
+    def old() -> int:
+        return child()
+
+    def new() -> int:
+        undo(release, "a")
+        return child()
+
+    cluster, run = started(old)
+    run.rescue(skip=True)
+    deploy(cluster, new)
+    assert findings(run.migrate())[0] == "rescued:child"
+
+
 # Failed code
 
 

@@ -31,6 +31,8 @@ def follow(tracer: Tracer, record: PastStep, reference: Request | None = None, *
         return turn
     for _ in range(limits.STEPS_SKIPPED_MAX):
         if _match(tracer, record, cursor, reference, turn, may_cut=may_cut):
+            if record.plan.kind == "wait_for_child_wf" and tracer.reacts_to_rescued_child(record):
+                turn.findings.append(findings.rescued(tracer.node(cursor)))
             return turn
     raise findings.other_way(tracer.node(cursor), record.plan)
 

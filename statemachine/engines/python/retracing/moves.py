@@ -3,7 +3,7 @@
 A move to the run's own version runs its failed code again.
 """
 
-from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, Verdict
 from konik.api.pb.retracing_pb2 import TraceCursor
@@ -193,10 +193,20 @@ def _check_place(compared: VersionComparison, last: PastStep) -> None:
         if not comparison.awaits_repair(last) and not (comparison.is_waiting(last) and not migration.is_answered(last)):
             raise Untraceable("it has just finished a step that the new code does not have; try again")
     elif last.plan.kind == "nop":
-        if last.thread.status not in TERMINAL or cursor.state != FAILED:
-            raise Untraceable(_BUSY if cursor.state == FAILED else "it has failed where the new code would not have")
+        if last.thread.status in TERMINAL and cursor.state != FAILED:
+            raise Untraceable("it has failed where the new code would not have")
+        if last.thread.status not in TERMINAL and not _fails_alike(compared, last):
+            raise Untraceable(_BUSY)
     elif not last.node_run.HasField("continuation") and (cursor.state, cursor.position) != (AT_STEP, last.position):
         raise Untraceable(findings.extra(last.plan).text, findings.place_of(last.plan))
+
+
+def _fails_alike(compared: VersionComparison, last: PastStep) -> bool:
+    """Returns whether a program of the new code raises the failure at which a live thread stands."""
+    cursor, recorded = compared.new.cursors[last.thread.number], last.node_run.failures
+    if cursor.state != FAILED or compared.new.node(cursor).kind != "nop" or len(recorded) != 1:
+        return False
+    return (cursor.failure.classes, cursor.failure.text) == (recorded[0].classes, recorded[0].text)
 
 
 def _catch(compared: VersionComparison, lasts: list[PastStep]) -> None:
@@ -307,7 +317,7 @@ def _move(compared: VersionComparison) -> None:
     if continuing and run.wf_run.status == ERROR:
         rescue.resume(run, continuing)
     for thread in present:
-        if thread.status not in TERMINAL:
+        if thread.status == RUNNING:  # A paused thread is woken when it resumes, in the order that it has had so far.
             wakeups.wake(run, thread.number)
     if run.wf_run.status not in TERMINAL and (len(present) > 1 or run.threads[0].halt_reasons):
         deadline.watch(run)

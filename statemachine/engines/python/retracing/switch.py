@@ -14,6 +14,7 @@ from konik.statemachine.engines.python.retracing.requests import Alarm
 from konik.statemachine.engines.python.retracing.tracer import AT_STEP, FAILED, Tracer
 from konik.statemachine.engines.python.steps import STEPS
 from konik.statemachine.runs import indexed_inputs, user_tasks
+from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.nodes import sleep
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
@@ -123,9 +124,9 @@ def install(new: Tracer, present: list[ThreadRun]) -> None:
 
 def _change_version(new: Tracer) -> None:
     wf_run, handlers = new.run.wf_run, new.plan.entrypoint.interrupts
-    wf_run.has_stored_interrupts |= not handlers.keys() <= new.run.plan.entrypoint.interrupts.keys()
     for pending in wf_run.pending_interrupts:
         pending.handler_spec_name = handlers[pending.external_event_id.external_event_def_id.name]
     wf_run.old_wf_spec_versions.append(wf_run.wf_spec_id)
     wf_run.wf_spec_id.CopyFrom(new.plan.spec.id)
     new.run.changed_versions()
+    wf_run.has_stored_interrupts = external_events.next_interrupt(new.run) is not None

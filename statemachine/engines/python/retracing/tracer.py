@@ -6,7 +6,7 @@ from functools import partial
 
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.expressions_pb2 import VariableAssignment
-from konik.api.pb.node_run_pb2 import Failure, FailureHold
+from konik.api.pb.node_run_pb2 import Failure, FailureHold, Repair
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import KeptRepair, Trace, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
@@ -204,7 +204,7 @@ class Tracer:
         if step.failure.was_properly_handled:
             self._fail(cursor, failure)
             return None
-        if self._reacts(step, cursor, failure, record.ms):
+        if self._reacts(step, failure, record.ms):
             turn.findings.append(findings.rescued(node))
         if outcomes.was_skipped(step):
             if node.kind == "run_child_wf" and not node.node.run_child_wf.detached:
@@ -238,11 +238,25 @@ class Tracer:
         cursor.state = FAILED
         cursor.failure.CopyFrom(failure)
 
-    def _reacts(self, step: PastStep, cursor: TraceCursor, failure: Failure, rescued_ms: int) -> bool:
-        """Returns whether this version would have run code, instead of waiting for the rescue."""
-        if failures.status_of(failure) == ERROR and self._would_hold(step, rescued_ms):
-            return self.catches(cursor, failure)
-        return self._sink(step.thread.number, cursor, failure) is not None
+    def _reacts(self, step: PastStep, failure: Failure, rescued_ms: int) -> bool:
+        """Returns whether this version would have run code instead of waiting for the rescue, in this thread or above.
+
+        A group that has failed with the error shows no failure after the rescue, so its thread is asked here.
+        """
+        is_error = failures.status_of(failure) == ERROR
+        is_held = is_error and self._would_hold(step, rescued_ms)
+        thread: ThreadRun | None = step.thread
+        while thread is not None:
+            cursor = self.cursors[thread.number]
+            if self.catches(cursor, failure) if is_held else self._sink(thread.number, cursor, failure) is not None:
+                return True
+            thread = self.run.parent(thread) if is_error else None
+        return False
+
+    def reacts_to_rescued_child(self, wait: PastStep) -> bool:
+        """Like `_reacts`, for a wait that was rescued with its child workflow. It has not kept the child's error."""
+        is_rescued = any(each.kind == Repair.RESCUE for each in wait.node_run.repairs)
+        return is_rescued and self._reacts(wait, failures.technical("TASK_FAILURE", ""), limits.TIME_MS_MAX)
 
     def _would_hold(self, step: PastStep, rescued_ms: int) -> bool:
         """Returns whether this version would have held the step's error until its rescue. A pause can delay that."""
