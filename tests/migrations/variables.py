@@ -55,6 +55,7 @@ def check_shown(cluster):
     calls = zip(cluster.calls, cluster.task_runs, strict=True)
     shown = {id.task_guid: call for call, id in calls if call.task == "show" and id.wf_run_id == ROOT}
     steps = [each for each in cluster.steps() if each.task.task_run_id.task_guid in shown] if shown else []
+    steps = [each for each in steps if _is_since_restart(cluster.run(), each.id)]
     for step in _some(steps):
         try:
             before, _ = cluster.variables_at(step.id)
@@ -66,6 +67,10 @@ def check_shown(cluster):
         given = dict(zip(SHOWN, shown[step.task.task_run_id.task_guid].arguments, strict=True))
         _require_equal(f"before {step.node_name}", {name: before.get(name) for name in SHOWN}, given)
     return len(_some(steps))
+
+
+def _is_since_restart(run, id):
+    return id.thread_run_number > run.earlier_threads if id.thread_run_number else id.position >= run.first_position
 
 
 def _is_main(step):
