@@ -1,4 +1,4 @@
-"""Retraces a run's own version and another one side by side, and collects where they differ."""
+"""Retraces a run's own version and another one together, and collects where they differ."""
 
 from collections.abc import Iterable
 
