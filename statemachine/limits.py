@@ -82,15 +82,15 @@ STEPS_RETRACED_MAX = 128
 MIGRATED_PER_BATCH = 10
 """WfRuns whose migration MigrateWfSpec starts in one entry."""
 
-MIGRATION_FUEL_PER_MS = 1_500
+MIGRATION_FUEL_PER_MS = 800
 MIGRATION_PAUSE_MS_MIN = 5
-"""The pace of MigrateWfRuns. A replica computes about 5,000 fuel in a millisecond, so the job takes a quarter of it."""
+"""The pace of MigrateWfRuns. A replica computes about 5,000 fuel in a millisecond, so the job takes a sixth of it."""
 
 MIGRATION_PASSED_PER_BATCH = 100
 FUEL_PER_PASSED_WF_RUN = 150
 """WfRuns that need no migration, which MigrateWfRuns reads in one entry, and what each counts for its pace."""
 
-MIGRATION_SLICES_MAX = 2_000
+MIGRATION_SLICES_MAX = 8_000
 """The slices that MigrateWfRuns gives to one WfRun. One that keeps taking steps must not hold up the job for ever."""
 
 MIGRATION_LINES_MAX = 30
@@ -319,6 +319,9 @@ COMPENSATIONS_LISTED_MAX = 50
 
 FUEL_PER_RETRACED_SLICE = 50_000
 """What one command or query spends on retracing a run, before it leaves the rest to the next one."""
+
+JOB_SLICES_PER_SLICE = 4
+"""A bulk job's slices are that much shorter. It makes so many that they decide other callers' latency."""
 
 FUEL_PER_RETRACED_STEP_MAX = 4_000_000
 """The programs between two retraced steps, which can catch failures and so exceed the fuel of one session."""

@@ -71,7 +71,9 @@ def _on_slice(context: Context, request: MigrationSlice) -> None:
         _conclude(context, request, None)
     elif work.slices == limits.MIGRATION_SLICES_MAX:
         _conclude(context, request, migration_reports.staying("it has too many steps for a job; migrate it alone"))
-    elif (done := engine_of(run.plan).repair(run, RepairAction(migrate=request.migration.migrate))).is_done:
+    elif (
+        done := engine_of(run.plan).repair(run, RepairAction(migrate=request.migration.migrate), is_of_job=True)
+    ).is_done:
         _conclude(context, request, done.verdict)
     else:
         continue_later(context, request.result)

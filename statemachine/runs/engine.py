@@ -118,7 +118,7 @@ class Engine(ABC):
 
     # Retracing. Each operation does one metered slice, and is called again until its result `is_done`.
 
-    def repair(self, run: Run, action: RepairAction) -> RepairResult:
+    def repair(self, run: Run, action: RepairAction, *, is_of_job: bool = False) -> RepairResult:
         """Keeps its progress in the run. An impossible migration is a result, and other refusals raise Rejection."""
         raise _needs_python()
 

@@ -11,6 +11,7 @@ from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, StepVariables
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.engines.python import inputs, migration, mirror, rescue, scheduler, timeouts
 from konik.statemachine.engines.python.control import abort, failure_holds, pause, termination
@@ -80,17 +81,18 @@ class PythonEngine(Engine):
     def on_child_rescued(self, parent: Run, child: Run) -> None:
         rescue.on_child_rescued(child)
 
-    def repair(self, run: Run, action: RepairAction) -> RepairResult:
+    def repair(self, run: Run, action: RepairAction, *, is_of_job: bool = False) -> RepairResult:
         if run.wf_run.has_earlier_heap:
             raise failed_precondition("it has not finished a restart; try again")
+        fuel = limits.FUEL_PER_RETRACED_SLICE // limits.JOB_SLICES_PER_SLICE if is_of_job else 0
         match action.WhichOneof("action"):
             case "migrate":
                 plan = run.context.plan(key := wf_spec_key(run.context.tenant, action.migrate.wf_spec_id))
                 if plan is None or (run.context.txn.get(key) is None and plan.spec.id != run.wf_run.wf_spec_id):
                     raise not_found("the version to which the run is to move is not registered")
-                result = moves.migrate(run, plan, action.migrate)
+                result = moves.migrate(run, plan, action.migrate, fuel)
             case "rewind":
-                result = rewinds.rewind(run, action.rewind)
+                result = rewinds.rewind(run, action.rewind, fuel)
             case "assign":
                 assignments.assign(run, action.assign)
                 result = RepairResult(is_done=True)

@@ -51,7 +51,7 @@ def _on_slice(context: Context, request: RepairSlice) -> None:
         raise failed_precondition("the run has too many steps for a job; repair it alone")
     if action.HasField("migrate") and bulk_migration.is_later(run.wf_run.wf_spec_id, request.repair.latest):
         raise failed_precondition("the run has a version that was deployed after the job's start")
-    done = engine_of(run.plan).repair(run, action)
+    done = engine_of(run.plan).repair(run, action, is_of_job=True)
     if not done.is_done:
         bulk_migration.continue_later(context, request.result)
     elif action.HasField("migrate") and not done.verdict.moves:

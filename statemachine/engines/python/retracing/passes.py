@@ -34,12 +34,12 @@ class Pass:
     def advance(self, fuel: int = 0) -> bool:
         """Returns whether the pass is over. If it is not, the workspace has all that the next slice needs.
 
-        `fuel` allows a longer slice than usual.
+        `fuel` gives the slice another length than usual.
         """
         context = self.run.context
         # Loading the threads must not be most of the work.
         fuel_max = context.fuel + max(
-            fuel, limits.FUEL_PER_RETRACED_SLICE, limits.FUEL_PER_NODE * len(self.progress.threads)
+            fuel or limits.FUEL_PER_RETRACED_SLICE, limits.FUEL_PER_NODE * len(self.progress.threads)
         )
         while not self.is_over and context.fuel < fuel_max:
             match self._walk.next():

@@ -101,14 +101,14 @@ class _Rewinding(Pass):
         self.earlier.session.skip_draws()
 
 
-def rewind(run: Run, request: RepairAction.Rewind) -> RepairResult:
+def rewind(run: Run, request: RepairAction.Rewind, fuel: int) -> RepairResult:
     """Does one slice. Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
     _check_run(run)
     space = workspace.for_command(run, request)
     space.progress.target = space.progress.target or _target(run, request)
     try:
         rewinding = _Rewinding(run, space)
-        if not rewinding.advance():
+        if not rewinding.advance(fuel):
             space.store(run)
             return rewinding.unfinished()
         rewinding.conclude()
