@@ -321,7 +321,7 @@ FUEL_PER_RETRACED_SLICE = 50_000
 """What one command or query spends on retracing a run, before it leaves the rest to the next one."""
 
 JOB_SLICES_PER_SLICE = 4
-"""A bulk job's slices are that much shorter. It makes so many that they decide other callers' latency."""
+"""A bulk job divides the fuel of a slice by this number, because other callers wait for each of its slices."""
 
 FUEL_PER_RETRACED_STEP_MAX = 4_000_000
 """The programs between two retraced steps, which can catch failures and so exceed the fuel of one session."""
