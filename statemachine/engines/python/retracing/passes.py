@@ -1,5 +1,7 @@
 """One pass over the history of a run, in slices, and the check that its own code gives its present state."""
 
+from abc import ABC, abstractmethod
+
 from konik.api.pb.repairs_pb2 import RepairResult
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -16,7 +18,7 @@ from konik.statemachine.runs.wf_runs import TERMINAL, Run
 _NOT_REPRODUCED = "its own code does not give its present state from its history"
 
 
-class Pass:
+class Pass(ABC):
     """Feeds the history to a tracer for each plan. Subclasses decide what to do with each record."""
 
     def __init__(self, run: Run, workspace: Workspace, *plans: Plan, as_of: int = 2**64) -> None:
@@ -59,8 +61,9 @@ class Pass:
                 tracer.commit()
         return self.is_over
 
+    @abstractmethod
     def on_record(self, record: PastStep) -> None:
-        raise NotImplementedError
+        """Runs the tracers up to the record."""
 
     def on_repair(self, repair: KeptRepair) -> None:
         for tracer in self.tracers:
