@@ -1,0 +1,134 @@
+"""A run that has failed, or holds its failure, continues on fixed code."""
+
+import pytest
+
+from konik.sdk import KonikError, parallel, undo, workflow
+from konik.testing import Cluster
+from tests.workflows.retracing.library import (
+    DAY,
+    HOUR,
+    charge,
+    check,
+    deploy,
+    findings,
+    keys,
+    made,
+    note,
+    paid,
+    release,
+    started,
+)
+
+
+def dividing(text: str) -> int:
+    undo(release, note("hold"))
+    size = check(text)
+    share = 100 // size
+    size += 1
+    return charge(share) + size
+
+
+def dividing_safely(text: str) -> int:
+    undo(release, note("hold"))
+    size = check(text)
+    share = 100 // max(size, 1)
+    size += 1
+    return charge(share) + size
+
+
+def test_held_code_continues_on_the_fix():
+    cluster, run = started(dividing, "", hold_failures=DAY)
+    made(cluster)
+    with pytest.raises(KonikError, match="fails again with ZeroDivisionError"):
+        run.rescue()
+    assert run.is_held
+    deploy(cluster, dividing_safely, hold_failures=DAY)
+    assert findings(run.migrate()) == ["the new code gets past the failure", "`size` changes"]
+    assert (run.result, made(cluster), cluster.incidents()) == (101, ["charge 100"], [])
+
+
+def test_a_variable_that_was_set_keeps_its_value_when_held_code_is_retried():
+    cluster, run = started(dividing, "", hold_failures=DAY)
+    run.set(size=4)
+    run.rescue()
+    assert run.result == 25 + 5
+    assert run.variables(at=charge)["size"] == 5
+
+
+def test_a_run_that_has_compensated_stays_failed():
+    cluster, run = started(dividing, "")
+    deploy(cluster, dividing_safely)
+    assert findings(run.migrate()) == ["it has already compensated after its code failed"]
+    assert run.status == "ERROR"
+
+
+def branching(least):
+    def flow() -> list[int]:
+        return [100 // max(check(text), least) + paid.wait(text + "!") for text in parallel(["ab", "", "a"])]
+
+    return flow
+
+
+@pytest.mark.parametrize("options", [{}, {"hold_failures": DAY}])
+def test_failed_code_in_a_branch_continues_with_its_siblings(options):
+    cluster, run = started(branching(0), **options)
+    deploy(cluster, branching(1), **options)
+    assert run.migrate().moved == 1
+    for key in ("ab!", "!", "a!"):
+        cluster.send(paid, key, 1)
+    assert run.result == [51, 101, 101]
+
+
+def test_a_failed_child_continues_with_its_parent():
+    def dividing_by(least):
+        def flow() -> int:
+            return 100 // max(check(""), least)
+
+        return workflow(name="flow")(flow)
+
+    child = dividing_by(0)
+
+    @workflow
+    def parent() -> int:
+        return child() + 1
+
+    cluster = Cluster(parent)
+    run = cluster.start(parent)
+    assert run.status == "ERROR"
+    cluster.deploy(fixed := dividing_by(1))
+    assert cluster.migrate(fixed, failed=True).moved == 1
+    assert run.result == 101
+
+
+@pytest.mark.parametrize("options", [{}, {"hold_failures": DAY}])
+def test_a_failed_step_is_caught_by_the_new_code(options):
+    def old() -> int:
+        return charge(-1)
+
+    def new() -> int:
+        try:
+            return charge(-1)
+        except ConnectionError:
+            return paid.wait("key")
+
+    cluster, run = started(old, **options)
+    deploy(cluster, new, **options)
+    assert run.migrate().moved == 1
+    deploy(cluster, new, hold_failures=HOUR)
+    assert run.migrate().moved == 1
+    cluster.send(paid, "key", 5)
+    assert (run.result, len(keys)) == (5, 1)
+
+
+def test_a_failed_call_with_corrected_arguments_is_a_new_call():
+    def charging(cents):
+        def flow() -> int:
+            return charge(cents)
+
+        return flow
+
+    cluster, run = started(charging(-1), hold_failures=DAY)
+    deploy(cluster, charging(7), hold_failures=DAY)
+    assert run.migrate().moved == 0
+    run.migrate(accept=["arguments:charge"])
+    assert (run.result, len(set(keys))) == (7, 2)
