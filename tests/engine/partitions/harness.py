@@ -8,6 +8,8 @@ from konik.api.pb.courier_pb2 import BatchReceipt, CopyAllDefinitions, MessageBa
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.routing_pb2 import InitialisePartition
 from konik.cluster.courier import Lanes
+from konik.statemachine import meta
+from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import definitions, inbox
 from konik.statemachine.topology import routing, slots
 from konik.statemachine.topology.routing import Routing
@@ -94,6 +96,12 @@ class Partitioned:
     def receive(self, batch: MessageBatch) -> BatchReceipt:
         receipt: BatchReceipt = self.partitions[batch.receiver].call("konik.ReceiveBatch", batch, BatchReceipt)
         return receipt
+
+    def fail_over(self) -> None:
+        """Gives each partition a new leader, which has the state and no caches."""
+        for each in self.partitions:
+            each.machine = Machine(each.view, lambda index, command, error, each=each: each.unexpected.append(error))
+            each.begin_term(meta.term(each.view) + 1)
 
     def wait(self, seconds: float, down: Container[int] = ()) -> None:
         """Advances all clocks, and delivers what the timers send."""

@@ -17,8 +17,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest, StopWfRunRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, WRITE_METADATA, PutPrincipalRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Event, task, to_value, workflow
-from konik.statemachine import limits, meta
-from konik.statemachine.machine import Machine
+from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.statemachine.runs import migration_reports
 from konik.testing.client import EngineClient, finish
@@ -118,12 +117,7 @@ def test_a_job_migrates_the_runs_of_every_partition_also_paused_ones(cluster):
 
 
 def test_a_job_continues_under_new_leaders_that_have_only_the_state(cluster):
-    def fail_over():
-        for each in cluster.partitions:
-            each.machine = Machine(each.view, lambda index, command, error, each=each: each.unexpected.append(error))
-            each.begin_term(meta.term(each.view) + 1)
-
-    assert_finishes(cluster, migrate(cluster), fail_over)
+    assert_finishes(cluster, migrate(cluster), cluster.fail_over)
 
 
 @pytest.mark.parametrize(("parent", "batches_before"), [(0, 0), (0, 5), (0, 20), (1, 14), (2, 22)])

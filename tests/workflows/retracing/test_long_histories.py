@@ -3,9 +3,12 @@
 import pytest
 
 from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import parallel
 from konik.statemachine import limits
-from tests.workflows.retracing.library import check, deploy, findings, paid, started
+from konik.statemachine.rejection import Code
+from konik.statemachine.storage import keys
+from tests.workflows.retracing.library import DAY, check, deploy, findings, paid, started
 
 
 def summing(factor):
@@ -43,3 +46,28 @@ def test_a_run_beyond_the_limits_stays(monkeypatch):
     cluster, run = started(summing(1))
     deploy(cluster, summing(2))
     assert (run.migrate().moved, findings(run.migrate())) == (0, ["unchecked"])
+
+
+@pytest.mark.parametrize(
+    "action",
+    [{"migrate": {"wf_spec_id": {"name": "flow", "revision": 1}}}, {"rewind": {"position": 12}}],
+    ids=["migrate", "rewind"],
+)
+@pytest.mark.parametrize("keys_per_batch", [7, limits.DELETED_PER_TRANSACTION_MAX])
+def test_a_run_that_is_deleted_between_two_slices_leaves_no_key(
+    one_record_per_slice, monkeypatch, action, keys_per_batch
+):
+    monkeypatch.setattr(limits, "DELETED_PER_TRANSACTION_MAX", keys_per_batch)
+    cluster, run = started(summing(1))
+    deploy(cluster, summing(2))
+    run.set(number=11)
+    engine, request = cluster.engine, RepairWfRunRequest(wf_run_id=run.id, action=action)
+    for _ in range(5):
+        assert not engine.call("RepairWfRun", request, RepairResult).is_done
+    workspace = keys.wf_run(engine.tenant, run.id) + keys.PART_WORKSPACE
+    assert sum(key.startswith(workspace) for key in engine.view.pairs) > 2
+
+    engine.call("DeleteWfRun", DeleteWfRunRequest(id=run.id))
+    assert engine.refusal("RepairWfRun", request).code is Code.NOT_FOUND
+    cluster.skip(DAY)
+    assert [key for key in engine.view.pairs if key.startswith(keys.WF_RUN) or run.id.id.encode() in key] == []
