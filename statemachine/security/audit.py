@@ -34,6 +34,7 @@ TEXTS: Final = frozenset(("id", "name", "guid", "wf_spec_name", "cron_expression
 _HARMLESS: Final = (bulk_job_pb2.DESCRIPTOR, ids_pb2.DESCRIPTOR, security_pb2.DESCRIPTOR, timestamp_pb2.DESCRIPTOR)
 _SECRET_ID: Final = CorrelatedEventId.DESCRIPTOR
 """The only id that contains user data: its key may come from a masked variable."""
+_REPAIRS: Final = (RepairAction.DESCRIPTOR, RepairAction.Migrate.DESCRIPTOR)
 
 _CONTRACT: Final = {
     **service_pb2.DESCRIPTOR.services_by_name["LittleHorse"].methods_by_name,
@@ -95,7 +96,7 @@ def _is_kept(field: FieldDescriptor) -> bool:
     if kind is not None and kind.GetOptions().map_entry:
         kind = kind.fields_by_name["value"].message_type
     if kind is not None:
-        return (kind.file in _HARMLESS and kind is not _SECRET_ID) or kind is RepairAction.DESCRIPTOR
+        return (kind.file in _HARMLESS and kind is not _SECRET_ID) or kind in _REPAIRS
     return field.name in TEXTS if field.cpp_type == FieldDescriptor.CPPTYPE_STRING else True
 
 

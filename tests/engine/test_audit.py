@@ -11,6 +11,7 @@ from littlehorse.workflow import WorkflowThread
 
 from konik.api.pb import runs_pb2, schedule_control_pb2, service_pb2
 from konik.api.pb.bulk_job_pb2 import CreateBulkJobRequest
+from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
 from konik.api.pb.cluster_pb2 import AuditRecord
 from konik.api.pb.event_requests_pb2 import PutExternalEventRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId
@@ -141,7 +142,7 @@ KEPT = {
     *("id", "name", "guid", "wf_spec_name", "cron_expression", "user_id", "user_group"),
     *("WfRunId", "WfSpecId", "TaskDefId", "StructDefId", "UserTaskDefId", "ExternalEventDefId", "WorkflowEventDefId"),
     *("UserTaskRunId", "ScheduledWfRunId", "WorkflowMigrationPlanId", "OutputTopicConfig"),
-    *("BulkJobId", "BulkDeleteWfRun", "RepairAction", "Timestamp"),
+    *("BulkJobId", "BulkDeleteWfRun", "RepairAction", "Migrate", "Timestamp"),
     *("QuotaId", "TenantId", "PrincipalId", "ServerACLs", "PerTenantAclsEntry"),
 }
 """What texts of requests may be told. Whoever adds one has thought of whose text that is."""
@@ -167,6 +168,11 @@ def test_no_text_is_kept_but_names_and_ids(method: str) -> None:
 def test_it_is_told_which_runs_a_bulk_job_deletes() -> None:
     kept = CreateBulkJobRequest.FromString(record_of("CreateBulkJob").request)
     assert kept.bulk_delete_wf_run.wf_spec_name == CANARY
+
+
+def test_the_record_of_a_bulk_migration_has_its_version_and_its_consents() -> None:
+    kept = MigrateWfRunsRequest.FromString(record_of("MigrateWfRuns").request).migrate
+    assert (kept.wf_spec_id.name, kept.accept) == (CANARY, [CANARY])
 
 
 def test_the_key_of_a_correlated_event_is_not_told() -> None:
