@@ -40,7 +40,8 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
     is_release = request.action == ResolveIncidentRequest.FAIL and version.FAILURE_HOLDS.is_active(context.txn)
     is_repair = request.action == ResolveIncidentRequest.REPAIR and version.INCIDENT_REPAIRS.is_active(context.txn)
     if request.action not in _ACTIONS and not is_release and not is_repair:
-        raise invalid("action must be RESCUE, SKIP or ABORT")
+        has_repairs = version.INCIDENT_REPAIRS.is_active(context.txn)
+        raise invalid(f"action must be RESCUE, SKIP{', ABORT, FAIL or REPAIR' if has_repairs else ' or ABORT'}")
     if is_repair != bool(request.repair.WhichOneof("action")):
         raise invalid("the action REPAIR, and no other, needs a repair: migrate, assign or rewind")
     if not request.wf_spec_name or not request.id:
