@@ -130,6 +130,8 @@ MIGRATED_INPUTS: Final = Change(3)
 """A run does not migrate to a version that would misread one of its inputs, or whose type it does not fit."""
 FAITHFUL_HANDOVER: Final = Change(3)
 """A migration plan gives a value the type of its variable, and a wait keeps its start if its timer is unchanged."""
+ENDED_THREADS_IGNORED: Final = Change(3)
+"""A late timer of a thread that had ended before its run migrated does nothing. It caused an internal error."""
 SCHEDULE_FAILURES: Final = Change(3)
 """A schedule counts its runs that end with ERROR, and lists the latest of them."""
 NAMED_TIMEOUTS: Final = Change(3)

@@ -13,6 +13,7 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import wf_runs
@@ -45,7 +46,8 @@ def at_node(context: Context, id: NodeRunId) -> At | None:
         return None
     node_run = run.node_run(thread)
     if run.wf_run.old_wf_spec_versions and not run.is_mixed and node_run.wf_spec_id != run.wf_run.wf_spec_id:
-        return None  # The thread had ended when its run migrated.
+        if version.ENDED_THREADS_IGNORED.is_active(context.txn):
+            return None  # The thread had ended when its run migrated, so the new version may lack its node.
     return At(run, thread, node_run, run.node_plan(node_run))
 
 

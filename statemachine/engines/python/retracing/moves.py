@@ -26,7 +26,7 @@ from konik.statemachine.engines.python.retracing.history import Incomplete, Past
 from konik.statemachine.engines.python.retracing.scratch_host import ScratchHost
 from konik.statemachine.engines.python.retracing.tracer import AT_STEP, BEFORE_STEP, FAILED
 from konik.statemachine.engines.python.retracing.workspace import ScratchHeap, Workspace
-from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.compiled import Plan, ThreadPlan
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import Session
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
@@ -73,7 +73,7 @@ def retry(run: Run) -> None:
     result = migrate(run, run.plan, request, limits.FUEL_PER_RETRACED_STEP_MAX)
     if not result.is_done:
         raise failed_precondition(
-            "the run's history is too long for a rescue; `konik migrate` retries its code in portions"
+            "the run's history is too long for a rescue; `konik incidents migrate` retries its code in slices"
         )
     if not result.verdict.moves:
         finding = result.verdict.findings[-1]
@@ -146,11 +146,7 @@ def _check_inputs(run: Run, plan: Plan) -> None:
     before, after = Session(old, ScratchHost(run, run.plan, ScratchHeap(0), {})), Session(module, host)
     for name in sorted(module.definitions.inputs):
         host.variable(0, name)
-        if (
-            name in run.plan.entrypoint.types
-            and run.plan.entrypoint.types[name].masked > plan.entrypoint.types[name].masked
-        ):
-            raise Untraceable(f"`{name}` is masked, and the new code would show it")
+        _require_mask(name, run.plan.entrypoint, plan.entrypoint)
         before.meter.refill()
         after.meter.refill()
         if name in old.definitions.inputs and (
@@ -158,6 +154,12 @@ def _check_inputs(run: Run, plan: Plan) -> None:
         ):
             raise Untraceable(f"the input `{name}` {problem}")
     run.context.fuel += before.meter.used + after.meter.used
+
+
+def _require_mask(name: str, before: ThreadPlan, after: ThreadPlan) -> None:
+    """The compiler decides what is masked, so new code without the mask would pass the value on in the clear."""
+    if name in before.types and before.types[name].masked and not after.types[name].masked:
+        raise Untraceable(f"`{name}` is masked, and the new code would show it")
 
 
 # The end of the history
@@ -286,7 +288,9 @@ def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> No
         after = compared.new.plan.threads[compared.new.cursors[number].thread_spec]
         continues = compared.new.cursors[number].HasField("cut")  # Its code assigns what the failed code never reached.
         for name in filter(before.variables.__contains__, after.variables):
-            if (old := own.show(number, name)) != new.show(number, name) and not (old is None and continues):
+            if (old := own.show(number, name)) is not None:
+                _require_mask(name, before, after)
+            if old != new.show(number, name) and not (old is None and continues):
                 compared.add(findings.change(f"`{name}` changes", compared.new.trace.assigned.get(name, "")))
             passes.require_fuel(new)
         if compared.own.compensations(own, number) != compared.new.compensations(new, number):
