@@ -55,8 +55,8 @@ class Branches(NamedTuple):
 
 
 def same_branches(old: Plan, source: str, new: Plan, target: str) -> Branches | None:
-    """Returns None unless the branches of the two steps differ only in the numbers that the compiler has given out."""
-    before, after = _Outline(old, source), _Outline(new, target)
+    """Returns None unless the branches of the two steps differ only in the numbers that the compiler has assigned."""
+    before, after = _Structure(old, source), _Structure(new, target)
     if before.parts != after.parts:
         return None
     return Branches(
@@ -66,7 +66,7 @@ def same_branches(old: Plan, source: str, new: Plan, target: str) -> Branches | 
     )
 
 
-class _Outline:
+class _Structure:
     """The branches of a step, with threads, nodes and temporaries numbered in the order of their first use."""
 
     def __init__(self, plan: Plan, step: str) -> None:

@@ -46,7 +46,7 @@ def as_failure(error: NodeFailure | EvaluationError | Rejection) -> NodeFailure:
 
 
 REWOUND: Final = "%Rewound"
-"""The class of `rewound`, which no Python class can be named like."""
+"""The class of `rewound`. No Python class can have this name."""
 
 _TIMEOUT: Final = ("TimeoutError", "OSError")
 

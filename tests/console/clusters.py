@@ -22,7 +22,7 @@ def working(
     begin: Callable[[Client], Awaitable[None]] | None = None,
 ) -> Iterator[Cluster]:
     """Registers the workflows, and runs the tasks until the end. `begin` starts the first runs."""
-    begun, over = Event(), Event()
+    started, over = Event(), Event()
 
     async def work() -> None:
         async with Client(cluster.addresses) as client:
@@ -31,7 +31,7 @@ def working(
             async with Worker(client, tasks):
                 if begin is not None:
                     await begin(client)
-                begun.set()
+                started.set()
                 await asyncio.to_thread(over.wait)
 
     with Cluster(directory, size=size) as cluster:
@@ -39,7 +39,7 @@ def working(
         worker = Thread(target=lambda: asyncio.run(work()))  # the browser has a loop of its own
         worker.start()
         try:
-            assert begun.wait(START_SECONDS_MAX)
+            assert started.wait(START_SECONDS_MAX)
             yield cluster
         finally:
             over.set()

@@ -35,7 +35,7 @@ def browser() -> Iterator[Browser]:
 
 @pytest.fixture
 def page(browser: Browser, cluster: Cluster) -> Iterator[Page]:
-    """The console as a follower serves it, if there is one. Whatever the page complains of fails the test."""
+    """The console as a follower serves it, if there is one. An error in the page fails the test."""
     address = cluster.http[(cluster.followers() or [cluster.leader()])[0].name]
     context = browser.new_context(base_url=f"http://{address}", viewport={"width": 1440, "height": 900})
     context.set_default_timeout(SECONDS_MAX * 1000)

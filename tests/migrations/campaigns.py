@@ -23,11 +23,11 @@ from tests.migrations.programs import HEADER, Author, Program
 
 ARGUMENTS = (KEY, 1, [Decimal("2.50"), Decimal(4)])
 SEEDS = (0, 2_000)
-"""More than 20,000 cases need."""
+"""The range of seeds. It is larger than 20,000 cases need."""
 EDITS = 5
 SCRIPTS = 4
 UPGRADE_STRIDE = 8
-"""One seed in so many starts its runs before the upgrade from the last release."""
+"""Every eighth seed starts its runs before the upgrade from the last release."""
 PROGRESS_S = 10
 VERDICTS = ("SAME", "RECOMPUTED", "DIFFERS", "STAYS")
 

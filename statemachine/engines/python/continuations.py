@@ -1,7 +1,7 @@
 """Starts a step again after a repair.
 
-A thread whose step a repair has abandoned gets a NodeRun of its ENTRYPOINT, which names the step that comes next. It
-can stand there like at any other, so a pause, a handler or a rescue needs to know nothing about repairs.
+A thread whose step a repair has abandoned gets a NodeRun of its ENTRYPOINT, which names the step that comes next. The
+thread can wait at that NodeRun as at any other, so pauses, handlers and rescues need no special case for repairs.
 """
 
 from collections.abc import Callable

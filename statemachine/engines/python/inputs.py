@@ -36,7 +36,10 @@ def reads_alike(context: Context, plan: Plan, pairs: Mapping[str, tuple[Variable
 
 
 def problem(before: Session, after: Session, name: str, classes: Classes) -> str | None:
-    """Holds the new type to what the old one has met. The migration may be meant to fix a value that did not fit."""
+    """Returns why `after` would misread an input that `before` reads, or None.
+
+    The new type is checked only as strictly as the old one fits, because a migration may be meant to fix the type.
+    """
     for is_strict in (True, False):
         try:
             old = before.as_declared(0, name, is_strict=is_strict)

@@ -118,7 +118,7 @@ def _resolve(run: Run, task: Task) -> None:
 
 
 def retry_all(run: Run) -> None:
-    """Retries the run's failed compensations, whatever their incidents. Raises FAILED_PRECONDITION if it has none."""
+    """Retries the run's failed compensations in all incidents. Raises FAILED_PRECONDITION if it has none."""
     id, causes = keys.wf_run_text(run.wf_run.id), run.prefix + keys.PART_INCIDENT_CAUSE + _CAUSE
     has_failed = run.context.txn.first(causes, keys.after(causes)) is not None
     if not run.wf_run.compensations_unresolved:

@@ -121,7 +121,7 @@ def _output(at: At) -> VariableValue | None:
     return at.work.output if at.work.HasField("output") else None
 
 
-RUN_CHILD_WF_NODE: Final = register(NodeType("run_child_wf", arrive=start_child, output=_child_id))
+register(NodeType("run_child_wf", arrive=start_child, output=_child_id))
 WAIT_FOR_CHILD_WF_NODE: Final = register(
     NodeType("wait_for_child_wf", arrive=_wait, proceed=_has_ended, output=_output)
 )

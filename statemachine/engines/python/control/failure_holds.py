@@ -1,7 +1,7 @@
 """Failure holds: an error that no `except` clause will catch waits for an operator before any clean-up runs.
 
 A held thread stands at its failed NodeRun, which has a `FailureHold`. A program's failure gets a NodeRun where it is
-first raised. The thread has not ended, so its siblings continue, and whatever waits for it keeps waiting.
+first raised. The thread has not ended, so its siblings continue, and its parent keeps waiting.
 
 To the rest of the run, a held step is still in progress: an abort, a deadline or the failure of a handler is raised at
 it, in place of the error. Every other end of a hold is only recorded. The thread acts on it when it may move, in its
@@ -132,7 +132,7 @@ def _source(at: At) -> ThreadRun | None:
 
 
 def on_step_while_unwinding(at: At) -> None:
-    """A step outside clean-up shows that the thread has got over its failure, for example by `return` in `finally`."""
+    """A step outside clean-up shows that the thread has discarded its failure, for example by `return` in `finally`."""
     if not abort.is_cleanup(at):
         _set_unwinding(at, False)
 

@@ -1,7 +1,7 @@
 """Decides what it means when the code asks for another step than the one that the run has taken.
 
-Whether they are equal needs no guess. Only the explanation of a difference does, and each one needs a consent. It rests
-on the statements that one version has and the other lacks.
+The comparison of two steps is exact. The explanation of a difference is a guess, based on the statements that one
+version has and the other lacks, so each difference needs a consent.
 """
 
 from enum import Enum, auto

@@ -23,7 +23,9 @@ def assign(run: Run, request: RepairAction.Assign) -> None:
     values = request.variables
     declared, names = run.plan.entrypoint.variables, sorted(values)
     if run.wf_run.status == COMPLETED or rewinds.was_stopped(run):
-        raise failed_precondition("the run has ended for good, so nothing would read the variable")
+        raise failed_precondition(
+            "the run has completed, or was aborted or terminated, so nothing would read the variable"
+        )
     if run.wf_run.HasField("rewind"):
         raise failed_precondition("the run is being rewound; set the variable when it has reached its step")
     if not names:

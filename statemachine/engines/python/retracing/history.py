@@ -73,7 +73,7 @@ class PastStep(At):
 
 
 class Ended(NamedTuple):
-    """A thread has ended for good."""
+    """A thread has ended, and no rescue can resume it."""
 
     thread: ThreadRun
 

@@ -23,26 +23,26 @@ class _Inspection(Pass):
     def __init__(self, run: Run, space: Workspace, step: PastStep) -> None:
         super().__init__(run, space, step.version, as_of=step.node_run.sequence)
         self._step, self._tracer, self.found = step, self.tracers[0], self.progress.variables
-        if step.thread.number == 0 and step.position == run.wf_run.first_position and not self.has_begun:
+        if step.thread.number == 0 and step.position == run.wf_run.first_position and not self.has_reached_step:
             self._note_before()
 
     @property
-    def has_begun(self) -> bool:
+    def has_reached_step(self) -> bool:
         return self.found.HasField("wf_spec_id")
 
     def on_record(self, record: PastStep) -> None:
         is_own = record.thread.number == self._step.thread.number
-        if is_own and not self.has_begun and self._step.position == 0:
+        if is_own and not self.has_reached_step and self._step.position == 0:
             self._note_before()
-        if is_own and self.has_begun and self._is_replaced(record):
+        if is_own and self.has_reached_step and self._is_replaced(record):
             self.is_over = True
             return
-        if is_own and self.has_begun and not record.is_a_note:
+        if is_own and self.has_reached_step and not record.is_a_note:
             self._tracer.run_to_step(record, self._cursor(record.thread))
             self.is_over = True
             return
         matching.follow(self._tracer, record)
-        if is_own and not self.has_begun and record.position >= self._step.position and not record.is_a_note:
+        if is_own and not self.has_reached_step and record.position >= self._step.position and not record.is_a_note:
             self._note_before()
 
     def _is_replaced(self, following: PastStep) -> bool:
@@ -87,7 +87,7 @@ class _Inspection(Pass):
             self.found.variables.add(name=name, before=value, masked=is_masked)
 
     def conclude(self) -> StepVariables:
-        if not self.has_begun:
+        if not self.has_reached_step:
             self._note_before()
         after = self._values()
         for entry in self.found.variables:

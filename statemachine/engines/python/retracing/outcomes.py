@@ -102,7 +102,7 @@ def failure(step: PastStep, plan: Plan) -> Failure:
 
 
 def was_skipped(step: PastStep) -> bool:
-    """Tells how a thread has got past a failure that nothing has caught. An earlier release has not recorded that."""
+    """Returns whether an uncaught failure was skipped, and not retried. Release 0.2.0 has not recorded which."""
     kinds = [each.kind for each in step.node_run.repairs if each.kind in (Repair.RESCUE, Repair.SKIP)]
     if kinds:
         return kinds[-1] == Repair.SKIP

@@ -131,8 +131,7 @@ def _check_run(run: Run) -> None:
     obstacles = {
         "it has completed": wf_run.status == COMPLETED,
         "it was aborted or terminated": was_stopped(run),
-        "it has ended, and its parent has got its failure; rewind the parent": has_ended
-        and wf_runs.awaiting_parent(run),
+        "it has failed as the child of another run; rewind the parent": has_ended and wf_runs.awaiting_parent(run),
         "it is already being rewound": wf_run.HasField("rewind"),
         "it has a migration plan": run.migration is not None,
         "it is being aborted": not has_ended and (abort.is_pending(main) or main.aborted and _is_cleaning_up(run)),

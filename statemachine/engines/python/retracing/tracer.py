@@ -34,7 +34,7 @@ AT_STEP, BEFORE_STEP, FAILED = TraceCursor.AT_STEP, TraceCursor.BEFORE_STEP, Tra
 
 @dataclass(slots=True)
 class Turn:
-    """What a tracer has made of one record."""
+    """The result of matching one record."""
 
     request: Request | None = None
     """Set if the thread now stands at the record's step."""
@@ -139,13 +139,13 @@ class Tracer:
         self.cursor(self.run.threads[0])
         self.commit()  # The value that a variable holds can decide its type.
         if repair.name not in self.plan.entrypoint.variables:
-            raise Untraceable(f"it has had `{repair.name}` set by hand, which the new code lacks")
+            raise Untraceable(f"the new code lacks `{repair.name}`, which an operator has set")
         try:
             self.session.meter.refill()
             self.session.assign(0, repair.name, repair.value, is_strict=True)
         except ProgramFailed:
             raise Untraceable(
-                f"it has had `{repair.name}` set by hand, to a value that does not fit the new type"
+                f"an operator has set `{repair.name}` to a value that does not fit the new type"
             ) from None
 
     # Records
