@@ -2,7 +2,7 @@
 
 import pytest
 
-from konik.sdk import KonikError, parallel, undo, workflow
+from konik.sdk import KonikError, parallel, timeout, undo, workflow
 from konik.testing import Cluster
 from tests.workflows.retracing.library import (
     DAY,
@@ -132,3 +132,14 @@ def test_a_failed_call_with_corrected_arguments_is_a_new_call():
     assert run.migrate().moved == 0
     run.migrate(accept=["arguments:charge"])
     assert (run.result, len(set(keys))) == (7, 2)
+
+
+def test_a_held_run_stays_if_the_new_code_times_out_too():
+    def flow() -> int:
+        with timeout(HOUR):
+            return paid.wait("key")
+
+    cluster, run = started(flow, hold_failures=DAY)
+    cluster.skip(HOUR)
+    deploy(cluster, flow, hold_failures=2 * DAY)
+    assert (findings(run.migrate()), run.is_held) == (["the new code fails with TimeoutError"], True)

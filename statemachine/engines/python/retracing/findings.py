@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.statemachine.engines.python.retracing.history import Untraceable
 from konik.statemachine.plan.compiled import NodePlan
@@ -78,3 +79,8 @@ def staying(text: str, place: str = "") -> Verdict:
 
 def other_way(asked: NodePlan, taken: NodePlan) -> Untraceable:
     return Untraceable(f"it has {done(taken)} where the new code would have {done(asked)}", place_of(asked))
+
+
+def error_class(failure: Failure) -> str:
+    """Returns the name under which the workflow's code would catch the failure. `NotInTime` is internal."""
+    return next(("TimeoutError" if each == "NotInTime" else each for each in failure.classes), "an error")

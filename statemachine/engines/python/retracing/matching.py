@@ -48,7 +48,7 @@ def _match(
     if cursor.state == FAILED:
         if record.plan.kind == "exit" and record.thread.number == 0 and reference is not None:
             raise Untraceable("it has reached its end")
-        error = cursor.failure.classes[0] if cursor.failure.classes else "an error"
+        error = findings.error_class(cursor.failure)
         raise Untraceable(f"the new code would have failed with {error}", cursor.failure.place)
     request = _request(tracer, record, node)
     difference = None

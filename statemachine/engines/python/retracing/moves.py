@@ -232,7 +232,7 @@ def _continue(compared: VersionComparison, last: PastStep) -> None:
     if cursor.state == BEFORE_STEP:
         failure = requests.of(new.node(cursor), new.evaluator(last.thread.number), run.now_ms).failure
     if failure is not None and failures.status_of(failure) == ERROR:
-        error = failure.classes[0] if failure.classes else "an error"
+        error = findings.error_class(failure)
         is_own = new.plan.spec.id == run.wf_run.wf_spec_id
         raise Untraceable(
             f"the code fails again with {error}" if is_own else f"the new code fails with {error}", failure.place
