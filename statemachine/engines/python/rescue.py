@@ -21,7 +21,7 @@ from konik.statemachine.plan.compiled import PYTHON
 from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.runs import node_type, repairs, wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.incidents import compensations, holds
+from konik.statemachine.runs.incidents import compensations, holds, membership
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
@@ -119,6 +119,8 @@ def continue_after_hold(at: At) -> bool:
     skip = outcome == FailureHold.SKIPPED
     if not (skip or outcome == FailureHold.RETRIED) or _obstacle_after_hold(at, skip=skip) is not None:
         return False
+    if skip:
+        membership.dismiss_child(at.run.context, at.node_run)
     _revive(at, skip=skip)
     return True
 

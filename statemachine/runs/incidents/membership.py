@@ -6,6 +6,7 @@ from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
 from konik.api.pb.incidents_pb2 import Incident, IncidentRun, Step
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
@@ -62,6 +63,25 @@ def _on_task_run_changed(context: Context, id: TaskRunId) -> None:
     set_timestamp(member.time, context.now_ms)
     incident = _incident(run, Incident.RETRYING, steps.describe_task(context, task_run), error, error_class)
     records.join(context, cause, incident, member)
+
+
+def dismiss_child(context: Context, given_up: NodeRun | None) -> None:
+    """Takes the failed child workflow of a NodeRun out of its incident, because a repair has given up that step.
+
+    Nothing can continue the child any more. Its failed compensations are still owed, and keep their incidents.
+    """
+    if given_up is not None and given_up.wait_for_child_wf.HasField("child_wf_run_id"):
+        child = wf_runs.find(context, given_up.wait_for_child_wf.child_wf_run_id)
+        if child is not None and child.wf_run.status in FAILED:
+            context.send(_on_given_up, child.wf_run.id)
+
+
+@messages.on("DismissFailedChild", WfRunId)
+def _on_given_up(context: Context, id: WfRunId) -> None:
+    run = wf_runs.find(context, id)
+    if run is not None and run.wf_run.status in FAILED:
+        records.leave(context, run.prefix, FAILURE)
+        dismiss_child(context, steps.failed(context, run.wf_run))
 
 
 def on_stall(run: Run, condition: NodeRun, reason: str) -> None:

@@ -74,10 +74,17 @@ def failed(reader: Reader, wf_run: WfRun) -> NodeRun | None:
 
     Returns None if the WfRun is being deleted.
     """
-    thread = wf_run.thread_runs[0] if wf_run.thread_runs else None
+    return origin_of(reader, wf_run, wf_run.thread_runs[0] if wf_run.thread_runs else None)
+
+
+def origin_of(reader: Reader, wf_run: WfRun, thread: ThreadRun | None, since: int = 0) -> NodeRun | None:
+    """Like `failed`, for one thread. Returns None if that thread got the failure before the position `since`."""
     origin = None
     while thread is not None and (last := _current(reader, wf_run, thread)) is not None:
         origin = _first_raised(reader, last)
+        if origin.id.position < since:
+            return None
+        since = 0
         thread = _failed_handler(reader, wf_run, thread, origin) or _failed_child(reader, wf_run, thread, origin)
     return origin
 

@@ -44,7 +44,7 @@ from konik.statemachine.plan.labels import label
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import failures, repairs, wf_runs
-from konik.statemachine.runs.incidents import steps
+from konik.statemachine.runs.incidents import membership, steps
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.tasks.task_runs import OPEN
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -218,6 +218,9 @@ def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
     run, main = rewinding.run, rewinding.run.threads[0]
     last = history.last_record(run, main)
     repairs.record(run, last.node_run, Repair(kind=Repair.REWIND, position=rewinding.progress.target))
+    for thread in rewinding.present():
+        since = 0 if thread.number else rewinding.progress.target
+        membership.dismiss_child(run.context, steps.origin_of(run.context, run.wf_run, thread, since))
     if run.wf_run.status in TERMINAL:
         threads.reopen(run, main)
         run.wf_run.ClearField("aborted_handlers")
