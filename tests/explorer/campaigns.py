@@ -77,7 +77,11 @@ class Sampled(NamedTuple):
     def search(self, space, job):
         random = Random(f"histories {job}")
         for _ in range(self.walks):
-            space.walk(random, self.length)
+            space.walk(random, self.length, self.weights)
+
+    @staticmethod
+    def weights(ledger, choices):
+        return [each.weight for each in choices]
 
 
 class Repaired(NamedTuple):

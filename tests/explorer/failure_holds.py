@@ -18,8 +18,9 @@ HOLD_S = 3_600
 
 class Holding(OnePartition):
     def __init__(self, program):
-        for each in program.workflows:
-            each.request.retention_policy.seconds_holding_failures = HOLD_S
+        for version in filter(None, (program.revised, program)):
+            for each in version.workflows:
+                each.request.retention_policy.seconds_holding_failures = HOLD_S
         super().__init__(program)
 
 

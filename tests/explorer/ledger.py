@@ -173,6 +173,8 @@ class Ledger(NamedTuple):
     """The root, and then its children."""
     orphans: tuple[bytes, ...] = ()
     """The unfinished children of earlier roots."""
+    first_position: int = 0
+    """Where the root has last started or restarted."""
     steps: tuple[Step, ...] = ()
     marks: frozenset[Mark] = frozenset()
     handlers: tuple[Handler, ...] = ()
@@ -278,7 +280,10 @@ def observed(ledger, cluster):
         earlier.read(WfRunId.FromString(orphan), None)
     ended = {each.id for each in ledger.steps if each.outcome is not None}
     raised = {each.thread for each in current.steps if each.id not in ended and _is_aborted(each)}
+    if current.first_position != ledger.first_position:  # A restart begins with new variables.
+        ledger = ledger._replace(repairs=ledger.repairs._replace(setting=0, is_released=False))
     ledger = ledger._replace(
+        first_position=current.first_position,
         runs=tuple(current.runs),
         orphans=tuple(sorted({each.id for each in earlier.runs if each.outcome is None})),
         steps=tuple(current.steps),
@@ -340,6 +345,7 @@ class _Reader:
 
     def __init__(self, ledger, cluster):
         self.runs, self.steps, self.marks, self.handlers = [], [], [], []
+        self.first_position = 0
         self._program, self._scope, self._cluster = ledger.program, ledger.scope, cluster
 
     def read_handlers(self, id):
@@ -354,6 +360,8 @@ class _Reader:
     def read(self, id, started_by):
         run = self._cluster.get("GetWfRun", id, WfRun)
         self.runs.append(Run(id.SerializeToString(), started_by, run.status, _outcome(run.status, run.failure)))
+        if started_by is None:
+            self.first_position = run.first_position
         scopes = {} if started_by else {each.thread: each.scope for each in self.handlers}
         for node in self._cluster.get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList).results:
             kind, failures = node.WhichOneof("node_type"), node.failures

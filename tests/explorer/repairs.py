@@ -80,7 +80,7 @@ class Set(Stimulus):
 
 @stimulus
 class Rewind(Stimulus):
-    """Rewinds the run to one of the steps of its body."""
+    """Rewinds the run to one of the steps that its body has taken since its start or restart."""
 
     index: int
     compensate: bool
@@ -88,6 +88,7 @@ class Rewind(Stimulus):
     @staticmethod
     def _steps(ledger):
         steps = [each for each in ledger.steps if each.thread == MAIN and each.site is not None]
+        steps = [each for each in steps if each.position > ledger.first_position]
         return [each for each in steps if each.kind not in ("nop", "exit", "entrypoint", None)]
 
     @classmethod

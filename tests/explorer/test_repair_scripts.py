@@ -34,6 +34,24 @@ SCRIPTS = {
     ),
     "rewind-before-a-child": "[Repairable(), Task(), Child([Task()])], [Start(), Rewind(0, True), Succeed(0)]",
     "rewind-of-a-child": "[Repairable(), Child([Undo(), Wait()])], [Start(), Rewind(0, True), Pause(), Succeed(0)]",
+    "rewind-of-a-held-branch": (
+        "[Repairable(), Task(), Parallel([Undo(), Task()], [Wait()])],"
+        " [Start(), Succeed(0), Fail(0), Migrate(), Rewind(0, True), Succeed(0)], Holding"
+    ),
+    "rewind-after-a-paused-decision": (
+        "[Repairable(), Task(), Undo(), Task()],"
+        " [Start(), Succeed(0), Fail(0), Pause(), SkipHeld(), Migrate(), Rewind(0, True), Resume()], Holding"
+    ),
+    "rewind-of-a-held-child": (
+        "[Repairable(), Child([Undo(), Task()])], [Start(), Fail(0), Migrate(), Rewind(0, True), Succeed(0)], Holding"
+    ),
+    "rewind-of-the-last-step-before-a-restart": (
+        "[Repairable(), Restart([Task()]), Wait()], [Start(), Set('setting'), Rewind(0, False), Succeed(0), Succeed(0)]"
+    ),
+    "repairs-after-a-restart": (
+        "[Repairable(), Restart([Task()]), Task()],"
+        " [Start(), Migrate(), Succeed(0), Fail(0), Set('setting'), Rewind(0, False), Migrate()], Holding"
+    ),
 }
 
 

@@ -114,11 +114,11 @@ def drawn(random, size):
 
 
 def _drawn_body(random, size):
-    block = _drawn_block(random, size)
+    block = drawn_block(random, size)
     return (Deadline(block),) if random.random() < 0.2 else block
 
 
-def _drawn_block(random, size):
+def drawn_block(random, size):
     block = []
     while size > 0 and Raise() not in block:
         own = random.randint(1, size)
@@ -132,10 +132,10 @@ def _drawn_statement(random, size):
         return random.choices(list(STATEMENTS), [1 / each for each in STATEMENTS.values()])[0]
     if size > 2 and random.random() < 0.5:
         left = random.randint(1, size - 2)
-        return random.choice(GROUPS)(_drawn_block(random, left), _drawn_block(random, size - 1 - left))
+        return random.choice(GROUPS)(drawn_block(random, left), drawn_block(random, size - 1 - left))
     kind = random.choice(WRAPPERS)
     if kind is Child:
         return Child(_drawn_body(random, size - 1))
     if kind.has_cleanup:
-        return kind(_drawn_block(random, size - 1), random.choice((CLEANUP, _drawn_block(random, 2))))
-    return kind(_drawn_block(random, size - 1))
+        return kind(drawn_block(random, size - 1), random.choice((CLEANUP, drawn_block(random, 2))))
+    return kind(drawn_block(random, size - 1))

@@ -8,7 +8,7 @@ from tests.explorer.laws.rules import has_swallowed_cancellation, rule, uncancel
 from tests.explorer.ledger import MAIN, OK
 
 
-def _unraised(ledger, handlers):
+def unraised(ledger, handlers):
     """Those interrupt handlers whose exceptions the body has yet to raise. An abort takes their place."""
     raised = {each.outcome for each in (*ledger.steps, *ledger.repairs.abandoned_steps) if each.thread == MAIN}
     return [
@@ -23,7 +23,7 @@ def _unraised(ledger, handlers):
 def exception_of_handler_is_raised(t):
     """If the run fails with another exception first, the handler's thread is the record."""
     after = t.after
-    for handler in _unraised(after, after.handlers):
+    for handler in unraised(after, after.handlers):
         if after.outcome == OK:
             yield f"the run has completed without the exception of {handler.scope}"
         elif not after.is_held and not has_swallowed_cancellation(after):
@@ -38,7 +38,7 @@ def exception_of_handler_is_raised_where_the_body_waits(t):
     A concurrent handler holds nothing, so an event that came before its failure is received.
     """
     pausing = [each for each in t.after.handlers if each.site.construct.pauses]
-    failed = {each.scope for each in _unraised(t.before, pausing)} if t.is_same_run else set()
+    failed = {each.scope for each in unraised(t.before, pausing)} if t.is_same_run else set()
     waiting = {each.site for each in t.before.open_steps if not each.is_cleanup and not each.is_in_handler}
     for mark in t.new_marks:
         if mark.word == "received" and mark.site in waiting and not mark.site.inside(Child):

@@ -4,6 +4,7 @@ from uuid import uuid4
 
 import pytest
 
+from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.sdk import KonikError, first, interrupt, parallel, sleep, timeout, undo
 from tests.workflows.retracing.library import (
     DAY,
@@ -147,3 +148,26 @@ def test_random_values_after_a_rewind_are_new():
     run.rewind(to=check)
     run.rewind(to=check)
     assert len({each for each in made(cluster) if each.startswith("note")}) == 3
+
+
+def test_a_rewind_does_not_resume_the_handlers_that_the_failure_has_aborted():
+    def flow() -> int:
+        @interrupt(moved, pauses=False)
+        def change(to: str) -> None:
+            try:
+                sleep(DAY)
+            finally:
+                charge(-1)
+
+        return 100 // paid.wait("key")
+
+    cluster, run = started(flow)
+    cluster.interrupt(run, moved, "office")
+    cluster.send(paid, "key", 0)
+    assert (run.status, made(cluster)) == ("ERROR", ["charge -1"])
+    run.rewind(to=paid)
+    cluster.skip(2 * DAY)
+    cluster.send(paid, "key", 5)
+    assert (run.result, made(cluster)) == (20, [])
+    handler = cluster.engine.get("ListThreadRuns", ListThreadRunsRequest(wf_run_id=run.id), ThreadRunList).results[1]
+    assert handler.failure.classes[0] == "ConnectionError"
