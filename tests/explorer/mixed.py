@@ -1,4 +1,8 @@
-"""Runs that hold their failures, may restart, and are also migrated, assigned to and rewound."""
+"""Runs that hold their failures, may restart, and are also migrated, assigned to and rewound.
+
+`events.interrupt_is_handled_once` does not know that no handler starts while a restart waits for an earlier one. Seeds
+beyond those of `test_mixed.py` can reach that case.
+"""
 
 from collections import Counter
 from random import Random
