@@ -84,7 +84,7 @@ MIGRATED_PER_BATCH = 10
 
 MIGRATION_FUEL_PER_MS = 800
 MIGRATION_PAUSE_MS_MIN = 5
-"""The pace of MigrateWfRuns. A replica computes about 5,000 fuel in a millisecond, so the job takes a sixth of it."""
+"""The pace of MigrateWfRuns. A replica retraces 3,000 fuel in a millisecond, so the job takes a fifth of its time."""
 
 MIGRATION_PASSED_PER_BATCH = 100
 FUEL_PER_PASSED_WF_RUN = 150

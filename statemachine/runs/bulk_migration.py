@@ -8,7 +8,7 @@ from typing import Final
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.bulk_migration_pb2 import BulkMigration
-from konik.api.pb.ids_pb2 import BulkJobId, WfSpecId
+from konik.api.pb.ids_pb2 import BulkJobId, WfRunId, WfSpecId
 from konik.api.pb.internal_pb2 import BulkBatchResult, BulkWork, MigrationSlice
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -52,7 +52,7 @@ def _is_due(context: Context, job: BulkJobId, migration: BulkMigration, wf_run: 
     return (
         migration_reports.is_subject(wf_run, migration.migrate)
         and not is_later(wf_run.wf_spec_id, migration.latest)
-        and context.txn.get(keys.wf_run(context.tenant, wf_run.id) + keys.PART_JUDGED_BY) != job.id.encode()
+        and not is_judged(context, wf_run.id, job)
     )
 
 
@@ -84,10 +84,19 @@ def _conclude(context: Context, request: MigrationSlice, verdict: Verdict | None
     result = after_wf_run(context, request.result)
     if verdict is not None:
         migration_reports.count(result.judged, request.wf_run_id, verdict)
-        # A split can give the WfRun to a partition that the job has yet to visit. It must not be counted again there.
-        if not verdict.moves and (run := wf_runs.find(context, request.wf_run_id)) is not None:
-            context.txn.put(run.prefix + keys.PART_JUDGED_BY, result.work.id.id.encode())
+        if not verdict.moves:
+            mark_judged(context, request.wf_run_id, result.work.id)
     context.send(BATCH_DONE, result)
+
+
+def mark_judged(context: Context, id: WfRunId, job: BulkJobId) -> None:
+    """A split can give the WfRun to a partition that the job has yet to visit. It must not be counted again there."""
+    if (run := wf_runs.find(context, id)) is not None:
+        context.txn.put(run.prefix + keys.PART_JUDGED_BY, job.id.encode())
+
+
+def is_judged(context: Context, id: WfRunId, job: BulkJobId) -> bool:
+    return context.txn.get(keys.wf_run(context.tenant, id) + keys.PART_JUDGED_BY) == job.id.encode()
 
 
 def continue_later(context: Context, so_far: BulkBatchResult) -> None:

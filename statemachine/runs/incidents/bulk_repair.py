@@ -16,7 +16,6 @@ from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records, resolution
 from konik.statemachine.runs.wf_runs import Run
-from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS
 
 
@@ -63,7 +62,7 @@ def _on_slice(context: Context, request: RepairSlice) -> None:
 def _is_due(run: Run, request: RepairSlice) -> bool:
     """The WfRun still has the entry that the batch has found, and the job has not reached it in another partition."""
     joined = run.context.load(INCIDENT_MEMBERSHIPS, records.membership_key(run.prefix, request.incident))
-    is_judged = run.context.txn.get(run.prefix + keys.PART_JUDGED_BY) == request.result.work.id.id.encode()
+    is_judged = bulk_migration.is_judged(run.context, request.wf_run_id, request.result.work.id)
     return joined is not None and joined.entry == request.result.next and not is_judged
 
 
@@ -74,9 +73,7 @@ def _conclude(context: Context, request: RepairSlice, outcome: IncidentOutcome |
         outcome.wf_run_id.CopyFrom(request.wf_run_id)
         result.outcome.CopyFrom(outcome)
         result.reached = 1
-        # A repaired WfRun can stay in the incident, and a split can give it to a partition that is yet to be visited.
-        if (run := wf_runs.find(context, request.wf_run_id)) is not None:
-            context.txn.put(run.prefix + keys.PART_JUDGED_BY, result.work.id.id.encode())
+        bulk_migration.mark_judged(context, request.wf_run_id, result.work.id)  # It can stay in the incident.
     context.send(bulk_migration.BATCH_DONE, result)
 
 

@@ -1,13 +1,15 @@
 """An operator sets variables of a run."""
 
 from decimal import Decimal
+from typing import Annotated
 
 import pytest
 
 from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
-from konik.sdk import KonikError, sleep, wait_until
+from konik.sdk import KonikError, Var, sleep, wait_until
 from konik.statemachine.entry import Accepted, Command
 from konik.statemachine.security import audit
+from konik.testing.engine import Refused
 from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, findings, keys, made, note, paid, started
 
 
@@ -69,3 +71,20 @@ def test_the_audit_record_has_the_names_and_not_the_values():
     accepted = Accepted(command=command, answer=RepairResult().SerializeToString(), entry=1, transaction=1, time_ms=1)
     kept = audit.record(accepted).request
     assert b"card" in kept and b"4242" not in kept
+
+
+def test_the_cluster_refuses_the_mask_as_the_value_of_a_masked_variable():
+    def flow(card: Annotated[str, Var(masked=True)], title: str) -> str:
+        paid.wait("key")
+        return title + card[:2]
+
+    def assign(name):
+        action = {"assign": {"variables": {name: {"str": "*****"}}}}
+        cluster.engine.call("RepairWfRun", RepairWfRunRequest(wf_run_id=run.id, action=action), RepairResult)
+
+    cluster, run = started(flow, "4242", "")
+    with pytest.raises(Refused, match="is the mask"):
+        assign("card")
+    assign("title")
+    cluster.send(paid, "key", 0)
+    assert run.result == "*****42"

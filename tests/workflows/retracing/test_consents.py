@@ -172,11 +172,25 @@ def test_a_restarted_run_is_retraced_from_its_restart():
     cluster.send(paid, "key", 0)
     cluster.send(paid, "key", 0)
     deploy(cluster, rounds(10))
-    assert findings(run.migrate()) == ["`value` changes"]
+    assert findings(run.migrate()) == ["the arguments of the last restart are not recomputed", "`value` changes"]
     with pytest.raises(KonikError, match="restarted since"):
         run.rewind(to=1)
     cluster.send(paid, "key", 0)
     assert run.result == 60
+
+
+def test_a_run_does_not_count_as_unchanged_if_its_restart_may_carry_a_wrong_value():
+    def meter(factor):
+        def flow(total: int) -> None:
+            restart(total + paid.wait("key") * factor)
+
+        return flow
+
+    cluster, run = started(meter(100), 0)
+    cluster.send(paid, "key", 1)
+    deploy(cluster, meter(1))
+    assert str(run.migrate()) == "  1 run moves, and the arguments of the last restart are not recomputed"
+    assert run.variables()["total"] == 100
 
 
 def test_a_run_that_fails_at_its_end_keeps_no_result_of_its_old_code():

@@ -16,6 +16,7 @@ from konik.statemachine.runs import repairs
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.values.errors import shortened
+from konik.statemachine.values.value import MASK
 
 
 def assign(run: Run, request: RepairAction.Assign) -> None:
@@ -37,6 +38,8 @@ def assign(run: Run, request: RepairAction.Assign) -> None:
             )
         if values[name].ByteSize() > limits.VALUE_BYTES_MAX:
             raise invalid(f"the value for {name} exceeds the size limit of {limits.VALUE_BYTES_MAX:,} bytes")
+        if values[name] == MASK and _is_masked(run, name):
+            raise invalid(f"the value for {name} is the mask that hides its value; leave {name} out to keep it")
         if name in request.typed and not ProbingSession(run.plan.programs.module, RunHost(run)).has_type(0, name):
             raise invalid(
                 f"the type of {name} is unknown, so the value would arrive as text or a dict; annotate {name}"
@@ -47,7 +50,11 @@ def assign(run: Run, request: RepairAction.Assign) -> None:
             try:
                 programs.assign(name, values[name], is_strict=True)
             except ProgramFailed as error:
-                variable = run.context.load(VARIABLES, run.prefix + variable_part(0, name))
-                reason = "" if variable is None or variable.masked else f": {error.failure.text}"
+                reason = "" if _is_masked(run, name) else f": {error.failure.text}"
                 raise invalid(f"the value for {name} does not fit its type{reason}") from None
             kept.keep_repair(run, KeptRepair(name=name, value=values[name]))
+
+
+def _is_masked(run: Run, name: str) -> bool:
+    variable = run.context.load(VARIABLES, run.prefix + variable_part(0, name))
+    return variable is None or variable.masked

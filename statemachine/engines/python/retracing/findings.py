@@ -73,6 +73,11 @@ def change(text: str, place: str = "") -> Finding:
     return Finding(kind=Verdict.RECOMPUTED, text=text, place=place)
 
 
+def restarted() -> Finding:
+    """The old code has computed them, in steps that are no longer retraced."""
+    return change("the arguments of the last restart are not recomputed")
+
+
 def staying(text: str, place: str = "") -> Verdict:
     return Verdict(kind=Verdict.STAYS, findings=[Finding(kind=Verdict.STAYS, text=text, place=place)])
 

@@ -114,7 +114,8 @@ def _judge(
         if not compared.advance(fuel):
             return compared.unfinished(), compared
         _conclude(compared)
-        found = list(space.progress.findings)
+        has_restart_arguments = run.wf_run.restarts and plan.programs.module.definitions.inputs
+        found = [*([findings.restarted()] if has_restart_arguments else ()), *space.progress.findings]
         verdict = Verdict(kind=max((each.kind for each in found), default=Verdict.SAME), findings=found)
     except Incomplete as reason:
         verdict, compared = _unchecked(run, plan, reason), None
