@@ -12,8 +12,8 @@ from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import Array, InlineStructDef, Map, Struct, TypeDefinition, VariableValue
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.input_types import InputType
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.input_types import InputType
 from konik.sdk.errors import NotFound, ValueConversionError
 from konik.sdk.ids import wf_run_id
 from konik.sdk.values.conversion import to_value

@@ -10,10 +10,10 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.input_types import variable_types
 from konik.sdk.cli.inputs import inputs_of, typed
 from konik.sdk.client import repairs
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.input_types import variable_types
 
 Values = Annotated[
     list[str], typer.Argument(metavar="NAME=VALUE…", help="The new values. Lists, objects and structs are JSON.")

@@ -14,9 +14,9 @@ from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.commands.outcomes import Timeout, ended, print_result
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.input_types import input_types
 from konik.sdk.cli.inputs import event_content, inputs_of, typed
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.input_types import input_types
 from konik.sdk.client.recordings import assigned_variables, changed_variables
 from konik.sdk.client.starts import set_id, start_run
 from konik.sdk.errors import NotFound
