@@ -15,6 +15,9 @@ _WORD_CHARACTERS_MAX = 300
 """More than a chosen run id has."""
 _MESSAGE_LINE_CHARACTERS_MAX = 2_000
 
+_REPAIRS = ("RepairWfRun", "GetVariablesAtStep", "RescueThreadRun", "FailWfRun", "RetryCompensations")
+"""Their refusals explain themselves, and the general hint of a status would mislead."""
+
 
 def abridged(message: str) -> str:
     """Drops the middle of each very long word and line, so that an error does not repeat a huge id or name."""
@@ -186,7 +189,9 @@ class RequestError(KonikError):
     hint: ClassVar[str] = "see the message"
 
     def __init__(self, request: str, code: "grpc.StatusCode", message: str) -> None:
-        super().__init__(f"{request}: {code.name}: {abridged(message) or 'no message'} ({self.hint})")
+        is_explained = request in _REPAIRS and isinstance(self, InvalidArgument | NotFound | FailedPrecondition)
+        advice = "" if is_explained else f" ({self.hint})"
+        super().__init__(f"{request}: {code.name}: {abridged(message) or 'no message'}{advice}")
         self.request = request
         self.code = code
         self.message = message

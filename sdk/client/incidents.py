@@ -2,7 +2,7 @@
 
 import logging
 from collections.abc import AsyncIterator, Callable, Generator, Iterable, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Literal
@@ -11,11 +11,12 @@ from konik.api.pb import incidents_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.repairs_pb2 import RepairAction
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client import migrations, repairs
 from konik.sdk.client.deployment.specs import latest_version, version_text, versions
 from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.searches import every_page, pages
-from konik.sdk.errors import Unimplemented, WorkflowError, abridged
+from konik.sdk.errors import PermissionDenied, Unimplemented, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.transport.interfaces import ApiClient
 
@@ -192,7 +193,11 @@ async def repair_action(
     if consents and not migrate:
         raise WorkflowError("accept applies only with migrate=True")
     if values is not None:
-        return repairs.assignment(values, {})
+        action = repairs.assignment(values, {})
+        with suppress(PermissionDenied):  # For a caller that may repair but not read, only the cluster checks.
+            current = await migrations.current(client, incident.workflow)
+            repairs.require_fit(await client.call("GetWfSpec", current.id, WfSpec), values, {})
+        return action
     if rewind is not None:
         return repairs.rewinding(rewind, compensate)
     return await migration(client, incident, consents)

@@ -1,24 +1,27 @@
-"""Checks an input against the Python type that a `@workflow` function declares for it.
+"""Checks an input, or a value for a variable, against the Python type that a `@workflow` function declares for it.
 
 A TypeDefinition says only JSON_OBJ for a dataclass, and DOUBLE for a timedelta. The Python types are in
 `WfSpec.module`, in the grammar of `statemachine/programs/codec/linker.py`. The cluster decodes an input only after the
 run has started, and it keeps unknown fields for the sake of newer workers, so it cannot report a typing mistake.
 
-The check never refuses a value that the cluster would read, except for an unknown field. It leaves pydantic's
-constraints and validators, and the keys of dicts, to the cluster.
+`read` never refuses a document that the cluster would read, except for an unknown field. `problems` also sees the
+classes of Python values, which the wire format loses. Both leave pydantic's constraints and validators, and the keys of
+dicts, to the cluster.
 """
 
 import difflib
 import json
 from collections.abc import Callable, Collection, Mapping
-from datetime import date, datetime, time
+from datetime import date, datetime, time, timedelta
 from decimal import Decimal
-from typing import Any
+from typing import Any, cast
 from uuid import UUID
 
 from konik.api.inputs.quantities import parse_seconds
 from konik.sdk.client.machine_version import LOCALS
-from konik.sdk.values.narrowing import is_dict, is_list
+from konik.sdk.values.conversion import from_value, within_json
+from konik.sdk.values.narrowing import class_of, is_dict, is_list
+from konik.sdk.values.records import is_record, record_of
 
 _SCALARS: dict[str, tuple[str, tuple[type, ...]]] = {
     "none": ("null", (type(None),)),
@@ -53,6 +56,17 @@ _ESCAPES = {
 }
 """A value that JSON cannot represent is an object with one of these keys."""
 
+_CLASSES: dict[str, type] = {
+    "bytes": bytes,
+    "decimal": Decimal,
+    "uuid": UUID,
+    "datetime": datetime,
+    "date": date,
+    "time": time,
+    "timedelta": timedelta,
+}
+"""The scalar types that JSON writes as a plain string or number. A subclass comes before its base class."""
+
 
 class InputType:
     """The Python type of one input of a workflow."""
@@ -69,6 +83,12 @@ class InputType:
         """Returns the document with durations such as "1h30m" in seconds, and a message for each mismatch."""
         reader = _Reader(self._classes, {})
         return reader.read(name, document, self._description), reader.problems
+
+    def problems(self, name: str, value: object, declared: Any) -> list[str]:
+        """Returns a message for each mismatch of a Python value that is sent as the type `declared`."""
+        reader = _ValueReader(self._classes, {})
+        reader.read(name, _with_scalars(from_value(within_json(value, declared)), value), self._description)
+        return reader.problems
 
 
 def input_types(module: str) -> dict[str, InputType]:
@@ -170,7 +190,7 @@ class _Reader:
             return None
         outcomes: list[tuple[Any, list[str]]] = []
         for member in [each for each in members if each != "none"] or members:
-            reader = _Reader(self._classes, self._recursive)
+            reader = type(self)(self._classes, self._recursive)
             outcomes.append((reader.read(path, document, member), reader.problems))
         # A member that takes the document unchanged wins: "5m" stays a string for `timedelta | str`.
         best, problems = min(outcomes, key=lambda outcome: (len(outcome[1]), outcome[0] != document))
@@ -217,3 +237,45 @@ class _Reader:
                 self.problems.append(f"{path} has no field {key!r}; {hint}")
         self.problems += [f"{path} lacks the field {key!r}" for key in required if key not in document]
         return {key: self.read(f"{path}.{key}", each, types.get(key)) for key, each in document.items()}
+
+
+class _ValueReader(_Reader):
+    """Reads the result of `_with_scalars`. Its messages show no value, because the variable may be masked."""
+
+    def _mismatch(self, path: str, document: object, expected: str) -> None:
+        self.problems.append(f"the {type(document).__name__} for {path} is not {expected}")
+
+    def _scalar(self, path: str, document: Any, name: str) -> Any:
+        if _scalar_name(document) == name:
+            return document
+        if name != "datetime":
+            return super()._scalar(path, document, name)
+        if not _is_aware_time(document):  # The cluster would make a naive datetime, which no task can be given.
+            self._mismatch(path, document, "a datetime with a time zone")
+        return document
+
+
+def _scalar_name(value: object) -> str | None:
+    return next((name for name, kind in _CLASSES.items() if isinstance(value, kind)), None)
+
+
+def _is_aware_time(document: object) -> bool:
+    try:
+        return isinstance(document, str) and datetime.fromisoformat(document.partition("[")[0]).tzinfo is not None
+    except ValueError:
+        return False
+
+
+def _with_scalars(document: Any, value: Any) -> Any:
+    """Returns the value's JSON document, with the original in place of each scalar that has lost its class."""
+    if _scalar_name(value) is not None:
+        return value
+    if is_list(document) and isinstance(value, list | tuple):
+        return list(map(_with_scalars, document, cast(Collection[Any], value)))
+    if is_dict(document) and is_dict(value):
+        parts = dict(zip(document, value.values(), strict=False))
+    elif is_dict(document) and is_record(kind := class_of(value)):
+        parts = {each.written: getattr(value, each.name, None) for each in record_of(kind).fields.values()}
+    else:
+        return document
+    return {key: _with_scalars(each, parts.get(key)) for key, each in document.items()}

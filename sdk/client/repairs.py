@@ -9,21 +9,25 @@ from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, RepairWfRunRequest, StepVariables
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
+from konik.sdk.client.input_types import variable_types
 from konik.sdk.client.inspection import value_of
 from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.searches import pages
-from konik.sdk.errors import ValueConversionError, WorkflowError, abridged
+from konik.sdk.errors import InvalidArgument, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.forms import form_name
 from konik.sdk.names import step_label
 from konik.sdk.values.conversion import to_value
+from konik.sdk.values.records import is_record
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import Callee, Event
     from konik.sdk.language.tasks import Task
     from konik.sdk.transport.interfaces import ApiClient
 
-Step: TypeAlias = "Task[Any] | Event[Any] | Callee | str | int"
+Step: TypeAlias = "Task[Any] | Event[Any] | Callee | type | str | int"
 
 _POSITION_MAX: Final = 2**31 - 1
 _PAGE: Final = 1_000
@@ -53,6 +57,19 @@ def assignment(values: Mapping[str, object], types: Mapping[str, Any]) -> Repair
     return action
 
 
+def require_fit(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, Any]) -> None:
+    """Raises InvalidArgument for a value that is not of the type that this version gives its variable.
+
+    The cluster cannot tell: it ignores unknown fields, and gets a date or a Decimal as a string.
+    """
+    import grpc  # Imported late, because a module that only defines workflows imports this one.
+
+    for name, expected in variable_types(spec.module).items():
+        if name in values and not isinstance(values[name], VariableValue):
+            for problem in expected.problems(name, values[name], types.get(name, object)):
+                raise InvalidArgument("RepairWfRun", grpc.StatusCode.INVALID_ARGUMENT, problem)
+
+
 def rewinding(to: Step, compensate: bool) -> RepairAction:
     step = _name_or_position(to)
     if isinstance(step, int):
@@ -63,11 +80,13 @@ def rewinding(to: Step, compensate: bool) -> RepairAction:
 def _name_or_position(step: object) -> str | int:
     if isinstance(step, int) and not isinstance(step, bool) and 0 <= step <= _POSITION_MAX:
         return step
+    if isinstance(step, type) and is_record(step):
+        return form_name(step)
     name = step if isinstance(step, str) else getattr(step, "name", None)
     if not isinstance(name, str) or not name:
         raise WorkflowError(
-            f"{abridged(repr(step))} is not a step. Pass a task, an event or a child workflow, its name, or the "
-            "position that `konik show` lists"
+            f"{abridged(repr(step))} is not a step. Pass a task, an event, a form's class or a child workflow, its "
+            "name, or the position that `konik show` lists"
         )
     return as_registered(name)
 

@@ -17,6 +17,7 @@ from konik.api.pb.runs_pb2 import AbortWfRunRequest, FailWfRunRequest, RetryComp
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
 from konik.sdk.client import migrations, repairs
 from konik.sdk.client.failures import Namespace, run_failed
@@ -187,8 +188,8 @@ class Run(Generic[R]):
         """Returns the current inputs and variables of the workflow's body by name, as their Python types.
 
         A variable that has no value yet is None, and a masked one is `"*****"`. With `at`, they are the values with
-        which that step began. A step is a task, an event or a child workflow, its name, or its position. A name stands
-        for its latest step.
+        which that step began. A step is a task, an event, a form's class or a child workflow, its name, or its
+        position. A name stands for its latest step.
         """
         await self._read()
         if at is None:
@@ -207,7 +208,9 @@ class Run(Generic[R]):
         ValueConversionError for a value that cannot be sent.
         """
         action = repairs.assignment(values, self._types)
-        await self._check()
+        with suppress(PermissionDenied):  # For a caller that may repair but not read, only the cluster checks.
+            spec = await self._client.call("GetWfSpec", (await self._read()).wf_spec_id, WfSpec)
+            repairs.require_fit(spec, values, self._types)
         await repairs.repair(self._client, self._id, action)
 
     async def rewind(self, to: Step, *, compensate: bool = False) -> None:

@@ -7,7 +7,7 @@ import pytest
 
 from konik.api.pb.bulk_job_pb2 import BulkJob, GetBulkJobRequest
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
-from konik.sdk import FailedPrecondition, Failure, WorkflowError, task, undo, wait_until, workflow
+from konik.sdk import FailedPrecondition, Failure, WorkflowError, task, to_value, undo, wait_until, workflow
 from konik.statemachine import limits
 from konik.statemachine.entry import Accepted, Command, CommandId
 from konik.statemachine.security import audit
@@ -113,7 +113,7 @@ def test_a_run_that_fails_again_is_rewound_once():
 
 
 def test_a_value_that_does_not_fit_is_refused_by_each_run():
-    end = outcome(with_runs(share, 0, 0), set={"seats": "four"})
+    end = outcome(with_runs(share, 0, 0), set={"seats": to_value("four")})  # The client checks only Python values.
     assert (end.succeeded, end.refused) == (0, 2) and "does not fit its type" in end.refusals["run-0"]
 
 

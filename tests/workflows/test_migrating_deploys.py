@@ -346,3 +346,25 @@ def test_a_step_is_a_task_an_event_a_name_or_a_position():
     for wrong in (-1, True, 1.5, ""):
         with pytest.raises(WorkflowError, match="is not a step"):
             run.rewind(to=wrong)
+
+
+@dataclass
+class SeatCheck:
+    is_fine: bool
+
+
+@workflow
+def confirm(order: str) -> None:
+    seats = reserve(order)
+    seats += ask(SeatCheck, group="office").is_fine
+    paid.wait(order)
+
+
+def test_a_forms_class_names_its_step():
+    cluster = Cluster(confirm)
+    run = cluster.start(confirm, "o")
+    cluster.answer(SeatCheck(True))
+    assert (run.variables(at=SeatCheck)["seats"], run.variables["seats"]) == (10, 11)
+    run.rewind(to=SeatCheck)
+    cluster.answer(SeatCheck(False))
+    assert run.variables["seats"] == 10
