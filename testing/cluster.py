@@ -29,6 +29,7 @@ from konik.sdk import (
     WorkflowFunction,
 )
 from konik.sdk.client import migrations
+from konik.sdk.client.arguments import require_event, require_workflow
 from konik.sdk.client.deployment import plans
 from konik.sdk.client.deployment.registration import register_served, register_workflows
 from konik.sdk.client.deployment.specs import nodes_of, task_calls
@@ -236,6 +237,7 @@ class Cluster:
         **kwargs: P.kwargs,
     ) -> "Run[Any] | Schedule[Any]":
         """Starts a run, and advances it until it finishes or waits. With `buy.every(…)`, it creates a schedule."""
+        require_workflow(workflow)
         if isinstance(workflow, Repeated):
             created = self._do(put_schedule(self._client, workflow.request(*args, **kwargs), workflow.workflow))
             return self._schedule(workflow.workflow, created.wf_spec_id.name, created.id.id)
@@ -248,6 +250,7 @@ class Cluster:
     def run(self, workflow: WorkflowFunction[..., R], id: str | UUID) -> "Run[R]": ...
     def run(self, workflow: WorkflowFunction[..., Any], id: str | UUID) -> "Run[Any]":
         """Returns the handle of a workflow's run. Raises NotFound if none has the id, or WorkflowError."""
+        require_workflow(workflow)
         return self._handle(workflow, require_run_of(workflow, finish(self._client.get_wf_run(id))).id)
 
     @overload
@@ -303,6 +306,7 @@ class Cluster:
 
     def interrupt(self, run: AnyRun, event: Event[T], content: T) -> None:
         """Sends an event to one run, and interrupts that run."""
+        require_event(event)
         self._do(self._client.interrupt(self._remote(run), event, content))
 
     def request(self, run: "Run[Any]", request: Request[T, R], content: T, *, id: str | UUID | None = None) -> R:

@@ -25,6 +25,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.client import incidents, migrations
+from konik.sdk.client.arguments import require_event, require_workflow
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
@@ -262,6 +263,7 @@ class Client(Connection):
         `buy.options(id=…, if_exists=…)` chooses the run's id. With `buy.every("0 8 * * *")`, it creates or
         updates a schedule instead.
         """
+        require_workflow(workflow)
         return await workflow.start(self, *args, **kwargs)
 
     @overload
@@ -278,6 +280,7 @@ class Client(Connection):
         with them. `since` and `until` bound the start time. A filter that cannot be applied raises InvalidArgument, or
         FailedPrecondition if an earlier version did not index the input.
         """
+        require_workflow(workflow)
         request = search_request(workflow.name, **filters)
         returns = workflow.returns
         return (Run(self, id, returns, workflow) async for id in matching_ids(self, request))
@@ -291,6 +294,7 @@ class Client(Connection):
 
         The handle's methods raise NotFound if no run has the id, and WorkflowError if it is a run of another workflow.
         """
+        require_workflow(workflow)
         return Run(self, wf_run_id(id), workflow.returns, workflow, is_checked=False)
 
     @overload
@@ -315,10 +319,12 @@ class Client(Connection):
         A further call with the same key and `id` does nothing, for as long as the event waits or the run that has taken
         it keeps that step. Pass the id of a webhook that may be repeated.
         """
+        require_event(event)
         await self.put_correlated_event(str(key), event.name, to_value(content, event.content), guid=id)
 
     async def interrupt(self, run: "Run[Any] | str", event: "Event[T]", content: T) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
+        require_event(event)
         await self.put_external_event(
             run if isinstance(run, str) else run.id, event.name, to_value(content, event.content)
         )

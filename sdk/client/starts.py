@@ -14,6 +14,7 @@ from konik.api.pb.run_requests_pb2 import (
 )
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import tracing
+from konik.sdk.client.arguments import require_event
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.errors import WorkflowError
@@ -83,6 +84,7 @@ class WithOptions(Generic[P, R]):
         Using a run that has finished raises FailedPrecondition, because the event would be lost. To start
         a new run then, pass `if_exists="use-running"`.
         """
+        require_event(event)
         if self._options.HasField("event_def_id"):
             raise WorkflowError("a run can be started with one event only; send the others afterwards")
         options = RunWfRequest(

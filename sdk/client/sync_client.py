@@ -15,6 +15,7 @@ import grpc
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client import migrations
+from konik.sdk.client.arguments import require_event, require_workflow
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.plans import require_migrate
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
@@ -199,6 +200,7 @@ class SyncClient:
 
         With `buy.every("0 8 * * *")`, it creates or updates a schedule instead.
         """
+        require_workflow(workflow)
         if isinstance(workflow, Repeated):
             return SyncSchedule(self, self.wait_for(workflow.start(self._client, *args, **kwargs)))
         return SyncRun(self, self.wait_for(workflow.start(self._client, *args, **kwargs)))
@@ -241,6 +243,7 @@ class SyncClient:
 
     def interrupt(self, run: "SyncRun[Any] | str", event: Event[T], content: T) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
+        require_event(event)
         self.wait_for(self._client.interrupt(run if isinstance(run, str) else run.id, event, content))
 
     def answer(self, run: "SyncRun[Any] | str", form: object, user: str) -> None:

@@ -15,6 +15,7 @@ from zoneinfo import ZoneInfo
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
+from konik.sdk.client.arguments import require_workflow
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
 from konik.sdk.client.starts import IfExists, WithOptions, set_id, start_run
@@ -197,6 +198,7 @@ def with_children(
     workflow: WorkflowFunction[..., Any], callers: tuple[WorkflowFunction[..., Any], ...] = ()
 ) -> list[WorkflowFunction[..., Any]]:
     """Returns the workflow and all that it calls, children before parents. Raises WorkflowError for a cycle."""
+    require_workflow(workflow)
     if workflow in callers:
         names = " and ".join(sorted({each.name for each in callers[callers.index(workflow) :]}))
         raise WorkflowError(f"{names} call each other, so neither can be registered first; write a loop")

@@ -1,0 +1,19 @@
+"""Refuses a name, or an object of another kind, where a call takes a workflow or an event.
+
+The checks look for attributes, not for classes, so that a test's stand-in passes too.
+"""
+
+from konik.sdk.errors import WorkflowError, abridged
+
+
+def require_workflow(given: object) -> None:
+    """Raises WorkflowError unless this is a `@workflow` function, or what its `options` or `every` returns."""
+    if not hasattr(given, "start"):
+        raise WorkflowError(
+            f"{abridged(repr(given))} is not a @workflow function. Pass the decorated function, without calling it"
+        )
+
+
+def require_event(given: object) -> None:
+    if not (hasattr(given, "name") and hasattr(given, "content")):
+        raise WorkflowError(f"{abridged(repr(given))} is not an Event. Pass the object that Event(name, type) returns")
