@@ -78,8 +78,8 @@ def replay(workflow: WorkflowFunction[..., Any], recording: str | Path | Recordi
     """Replays a recorded run against the workflow. Returns the differences in order, or an empty list.
 
     `konik record RUN FILE` writes the recording. An input that the workflow reassigns must be passed in `inputs`,
-    because the cluster has only its latest value. Raises ValueError if such an input is missing, or if `keep_steps` has
-    dropped steps of the run.
+    because the cluster has only its latest value. Raises ValueError if such an input is missing, if the run has
+    restarted, or if `keep_steps` has dropped some of its steps.
     """
     if not isinstance(recording, Recording):
         recording = Recording.from_file(Path(recording))

@@ -60,8 +60,9 @@ class Recording:
         """Raises ValueError if the run, or a child, has restarted or dropped a part of its history."""
         if self.run.restarts:
             raise ValueError(
-                f"the run {wf_run_id_text(self.run.id)} cannot be replayed, because it has restarted. "
-                "Record a run before its first restart"
+                f"the run {wf_run_id_text(self.run.id)} cannot be replayed, because it has restarted, and a restart "
+                "discards the first inputs and old steps. Record a run that has not restarted yet, or check live runs "
+                "with `konik deploy --migrate --dry-run`"
             )
         if dropped := dropped_steps(self.steps) + self.run.handlers_dropped:
             raise ValueError(

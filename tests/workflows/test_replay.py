@@ -9,7 +9,7 @@ from typing import Annotated, Any
 import pytest
 
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Event, Failure, Var, WorkflowFunction, ask, sleep, task, task_context, workflow
+from konik.sdk import Event, Failure, Var, WorkflowFunction, ask, restart, sleep, task, task_context, workflow
 from konik.sdk.client.recordings import Recording, record
 from konik.testing import Cluster, replay
 
@@ -211,3 +211,17 @@ def test_a_task_whose_first_attempts_were_dropped_is_replayed() -> None:
 def test_a_run_whose_steps_were_dropped_says_why_it_cannot_be_replayed() -> None:
     with pytest.raises(ValueError, match="keep_steps has dropped 4 of its steps"):
         replay(persists, persisted(failures=0, rounds=12))
+
+
+@workflow
+def repeats() -> None:
+    sleep(timedelta(days=1))
+    restart()
+
+
+def test_a_run_that_has_restarted_says_why_it_cannot_be_replayed() -> None:
+    cluster = Cluster(repeats)
+    run = cluster.start(repeats)
+    cluster.skip(timedelta(days=1))
+    with pytest.raises(ValueError, match="a restart discards the first inputs"):
+        replay(repeats, asyncio.run(record(_Asked(cluster), run.id)))
