@@ -79,6 +79,11 @@ class InputType:
         """Whether the input is a timedelta, which may be optional or constrained."""
         return _is_duration(self._description)
 
+    @property
+    def is_optional(self) -> bool:
+        """Whether None is one of its values."""
+        return is_list(self._description) and self._description[0] == "union" and "none" in self._description
+
     def read(self, name: str, document: object) -> tuple[Any, list[str]]:
         """Returns the document with durations such as "1h30m" in seconds, and a message for each mismatch."""
         reader = _Reader(self._classes, {})

@@ -1,6 +1,6 @@
 """Sets the variables of a live run, rewinds it, and reads its variables at an earlier step."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import datetime
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
@@ -14,6 +14,7 @@ from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
 from konik.sdk.client.input_types import variable_types
 from konik.sdk.client.inspection import value_of
 from konik.sdk.client.machine_version import REPAIRS, require_version
+from konik.sdk.client.schedule_ids import is_hidden
 from konik.sdk.client.searches import pages
 from konik.sdk.errors import InvalidArgument, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
@@ -58,16 +59,26 @@ def assignment(values: Mapping[str, object], types: Mapping[str, Any]) -> Repair
 
 
 def require_fit(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, Any]) -> None:
-    """Raises InvalidArgument for a value that is not of the type that this version gives its variable.
+    """Raises InvalidArgument for a value that is not of the type that this version gives its variable, or is a mask.
 
     The cluster cannot tell: it ignores unknown fields, and gets a date or a Decimal as a string.
     """
     import grpc  # Imported late, because a module that only defines workflows imports this one.
 
-    for name, expected in variable_types(spec.module).items():
-        if name in values and not isinstance(values[name], VariableValue):
-            for problem in expected.problems(name, values[name], types.get(name, object)):
-                raise InvalidArgument("RepairWfRun", grpc.StatusCode.INVALID_ARGUMENT, problem)
+    for problem in _problems(spec, values, types):
+        raise InvalidArgument("RepairWfRun", grpc.StatusCode.INVALID_ARGUMENT, problem)
+
+
+def _problems(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, Any]) -> Iterator[str]:
+    variables = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
+    masked = {each.var_def.name for each in variables if each.var_def.type_def.masked}
+    expected = variable_types(spec.module)
+    for name, value in values.items():
+        declared = types.get(name, object)
+        if is_hidden(sent := to_value(value, declared)) and (name in masked or not sent.HasField("str")):
+            yield f"{name} is masked, and the asterisks would replace its value. Pass the real value, or leave it out"
+        if name in expected and not isinstance(value, VariableValue):
+            yield from expected[name].problems(name, value, declared)
 
 
 def rewinding(to: Step, compensate: bool) -> RepairAction:

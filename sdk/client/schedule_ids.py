@@ -82,5 +82,5 @@ def _differing_inputs(stored: ScheduledWfRun, request: ScheduleWfRequest) -> int
 
 
 def is_hidden(value: VariableValue) -> bool:
-    """Whether the cluster has replaced a schedule's input, or a field of it, with asterisks."""
+    """Whether the cluster has replaced a value, or a field of it, with asterisks."""
     return VariableValue(str="*****").SerializeToString() in value.SerializeToString()

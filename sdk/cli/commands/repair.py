@@ -6,6 +6,7 @@ from typing import Annotated
 import typer
 
 from konik.api.pb.repairs_pb2 import RepairAction
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -16,7 +17,11 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.input_types import variable_types
 
 Values = Annotated[
-    list[str], typer.Argument(metavar="NAME=VALUE…", help="The new values. Lists, objects and structs are JSON.")
+    list[str],
+    typer.Argument(
+        metavar="NAME=VALUE…",
+        help="The new values. Lists, objects and structs are JSON, and `null` is None for an optional variable.",
+    ),
 ]
 To = Annotated[
     str, typer.Option(metavar="STEP", help="The step's position in `konik show`, or a name for the latest such step.")
@@ -56,7 +61,11 @@ async def assignment(client: Client, spec: WfSpec, given: dict[str, str]) -> Rep
             similar = difflib.get_close_matches(name, declared, n=1)
             hint = f"did you mean {similar[0]!r}?" if similar else f"it has {', '.join(declared) or 'none'}"
             raise UsageError(f"{spec.id.name} has no variable {name!r}; {hint}")
-        action.assign.variables[name].CopyFrom(await typed(client, name, text, declared[name], python_types.get(name)))
+        python_type = python_types.get(name)
+        is_none = text == "null" and python_type is not None and python_type.is_optional
+        value = VariableValue() if is_none else await typed(client, name, text, declared[name], python_type)
+        action.assign.variables[name].CopyFrom(value)
+    repairs.require_fit(spec, action.assign.variables, {})
     return action
 
 
