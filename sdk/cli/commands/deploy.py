@@ -14,7 +14,7 @@ from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.arguments import Yes, confirmed
-from konik.sdk.cli.commands.migrate import Accept, checked, conclude, print_report, with_progress
+from konik.sdk.cli.commands.migrate import Accept, checked, conclude, notes_on_failed, print_report, with_progress
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.differences import changed_lines, workflow_difference
 from konik.sdk.cli.errors import UsageError
@@ -111,7 +111,9 @@ def deploy(
             registered = ask_cluster(server, certificates, partial(plans.deploy, plan=plan, force=force))
             _show_registered(plan, registered)
     if migrate:
-        conclude(move(plan, registered), output, dry_run=dry_run)
+        report, to = move(plan, registered), plans.destinations(plan, registered)
+        notes = ask_cluster(server, certificates, lambda client: notes_on_failed(client, to))
+        conclude(report, output, dry_run=dry_run, notes=notes)
 
 
 def _show_registered(plan: DeployPlan, registered: Sequence[WfSpec]) -> None:

@@ -10,7 +10,7 @@ import typer
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
-from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING
+from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING, LHStatus
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -90,7 +90,8 @@ async def with_progress(
     columns = (TextColumn(verb), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     with Progress(*columns, console=errors, transient=True, disable=not errors.is_terminal) as bar:
         task, printed_s = bar.add_task(verb, total=None), time.monotonic()
-        expected = sum([await _count(client, each, failed) for each in destinations])
+        statuses = (RUNNING, HALTED, ERROR) if failed else (RUNNING, HALTED)
+        expected = sum([await _count(client, each, statuses) for each in destinations])
 
         def show(report: MigrationReport) -> None:
             nonlocal printed_s
@@ -103,13 +104,24 @@ async def with_progress(
         return await migrations.migrate(client, destinations, accept, dry_run=dry_run, failed=failed, on_progress=show)
 
 
-async def _count(client: Client, destination: Destination, failed: bool) -> int:
-    """Returns how many runs the migration will judge, if none starts or finishes meanwhile."""
+async def notes_on_failed(client: Client, destinations: Sequence[Destination]) -> list[str]:
+    """Returns a line for each workflow with failed runs of other versions, which a deploy does not migrate."""
+    notes = list[str]()
+    for destination in destinations:
+        if count := await _count(client, destination, [ERROR]):
+            name = destination.id.name
+            runs = f"1 run of {name} has" if count == 1 else f"{count:,} runs of {name} have"
+            notes.append(f"{runs} ended with ERROR. After the deploy, `konik migrate {name} --failed` moves such runs.")
+    return notes
+
+
+async def _count(client: Client, destination: Destination, statuses: Sequence[LHStatus]) -> int:
+    """Returns how many runs with these statuses have another version than the destination."""
     count, name = 0, destination.id.name
     for id in await versions(client, name):
         if id == destination.id and destination.candidate is None:
             continue
-        for status in (RUNNING, HALTED, ERROR) if failed else (RUNNING, HALTED):
+        for status in statuses:
             request = SearchWfRunRequest(
                 wf_spec_name=name,
                 wf_spec_major_version=id.major_version,
@@ -126,8 +138,8 @@ def print_report(report: MigrationReport, *, dry_run: bool) -> None:
     typer.echo(printable(table(report, has_samples=dry_run)))
 
 
-def conclude(report: MigrationReport, output: Format, *, dry_run: bool) -> None:
-    """Prints the report, and exits with RUNS_STAY if a run stays."""
+def conclude(report: MigrationReport, output: Format, *, dry_run: bool, notes: Sequence[str] = ()) -> None:
+    """Prints the report, and the notes on standard error. Exits with RUNS_STAY if a run stays."""
     if output is Format.TABLE:
         print_report(report, dry_run=dry_run)
     else:
@@ -136,5 +148,7 @@ def conclude(report: MigrationReport, output: Format, *, dry_run: bool) -> None:
             for each in report.groups
         ]
         print_one(output, {"dry_run": dry_run, "moved": report.moved, "stayed": report.stayed, "groups": groups}, str)
+    for note in notes:
+        typer.echo(note, err=True)
     if report.stayed:
         raise typer.Exit(RUNS_STAY)

@@ -2,13 +2,16 @@
 
 import json
 import re
+from datetime import timedelta
 from decimal import Decimal
+from typing import Annotated
 
 import pytest
 from typer.testing import CliRunner
 
-from konik.sdk import Finding, MigrationGroup, MigrationReport
+from konik.sdk import Finding, InvalidArgument, MigrationGroup, MigrationReport, Var, sleep, workflow
 from konik.sdk.cli.main import app
+from konik.testing import Cluster
 from tests.workflows import test_incident_repairs as incidents
 from tests.workflows import test_migrating_deploys as shop
 
@@ -147,3 +150,37 @@ def test_business_errors_are_listed_last_and_not_as_failed(monkeypatch):
     assert shown.index("held") < shown.index("business") and "failed" not in shown
     assert [each.is_business_error for each in desk.incidents()] == [True, False]
     assert "dismiss 2 runs of share with a business error?" in konik("incidents", "abort", id, answer="n\n").stdout
+
+
+def test_a_deploy_names_the_failed_runs_that_it_leaves(monkeypatch):
+    desk, _ = desk_with(monkeypatch, incidents.old_total, 1, 1)
+    for mode in ("--dry-run", "--yes"):
+        shown = konik("deploy", f"{incidents.__name__}:fixed_total", "--migrate", mode).stderr
+        assert "2 runs of total have ended with ERROR" in shown and "`konik migrate total --failed`" in shown
+    konik("migrate", "total", "--failed")
+    assert not konik("deploy", f"{incidents.__name__}:fixed_total", "--migrate", "--yes").stderr
+
+
+@workflow
+def deliver(card: Annotated[str, Var(masked=True)], note: str | None, label: str) -> None:
+    sleep(timedelta(days=1))
+
+
+@pytest.fixture
+def delivery(monkeypatch):
+    desk = Cluster(deliver)
+    monkeypatch.setattr("konik.sdk.cli.connection.Client", lambda **options: desk.client())
+    return desk.start(deliver.options(id="run"), "4242", "fragile", "new")
+
+
+def test_null_clears_a_variable_that_may_be_none(delivery):
+    konik("set", "run", "note=null", "label=null")
+    assert (delivery.variables["note"], delivery.variables["label"]) == (None, "null")
+
+
+def test_the_mask_cannot_replace_a_masked_value(delivery):
+    assert "card is masked" in konik("set", "run", "card=*****", code=1).stderr
+    with pytest.raises(InvalidArgument, match="card is masked"):
+        delivery.set(**delivery.variables)
+    konik("set", "run", "card=5555", "label=*****")
+    assert delivery.variables["label"] == "*****"
