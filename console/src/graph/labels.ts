@@ -91,7 +91,7 @@ export function caught(handler: FailureHandlerDef): string {
 export function titled(name: string, node?: Node): string {
   if (node) return what(node).name || what(node).kind;
   const [, label = name, type = ""] = NODE_NAME.exec(name) ?? [];
-  return { NOP: "code", ENTRYPOINT: "start", EXIT: "end" }[type] ?? label;
+  return { NOP: "code", ENTRYPOINT: "start", EXIT: label === "restart" ? label : "end" }[type] ?? label;
 }
 
 /** The name by which a workflow catches the failure. Timeouts have internal classes, which its author never writes. */
@@ -119,6 +119,7 @@ export type Kind =
   | "code"
   | "start"
   | "end"
+  | "restart"
   | "fail";
 
 /** What a node does, and to what. */
@@ -150,7 +151,7 @@ export function what(node: Node): { kind: Kind; name: string } {
     return { kind: "workflow", name: node.runChildWf.wfSpecName ?? expression(node.runChildWf.wfSpecVar) };
   if (node.waitForChildWf) return { kind: "wait", name: "for a child workflow" };
   if (node.throwEvent) return { kind: "publish", name: node.throwEvent.eventDefId?.name ?? "" };
-  if (node.exit?.restart) return { kind: "end", name: "and restart" };
+  if (node.exit?.restart) return { kind: "restart", name: "" };
   if (node.exit) return { kind: node.exit.failureDef ? "fail" : "end", name: node.exit.failureDef?.failureName ?? "" };
   return { kind: node.entrypoint ? "start" : "code", name: "" };
 }

@@ -24,6 +24,7 @@ export const KIND_ICONS: Record<Kind, IconName> = {
   code: "code",
   start: "runs",
   end: "check",
+  restart: "retry",
   fail: "incidents",
 };
 
