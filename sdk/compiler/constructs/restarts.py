@@ -57,6 +57,6 @@ def _caught_returns(block: ir.Block, *, is_caught: bool) -> Iterator[ir.Return]:
         if isinstance(statement, ir.Return) and is_caught:
             yield statement
         for inner in ir.blocks_of(statement):
-            is_guarded = isinstance(statement, ir.Try) and inner is statement.body
-            catches = is_guarded and not all(handler.classes for handler in statement.handlers)
+            handlers = statement.handlers if isinstance(statement, ir.Try) and inner is statement.body else ()
+            catches = not all(handler.classes for handler in handlers)
             yield from _caught_returns(inner, is_caught=is_caught or catches)
