@@ -141,7 +141,7 @@ def test_a_restart_is_a_row_of_the_timeline(page):
     page.goto(f"/#/runs/{begin(page, 'bill-monthly', customer={'str': 'John'}, month={'int': 1})}")
     expect(region(page, "Timeline")).to_contain_text("Restarted in version 0.0")
     expect(step(page, "event renewed, running")).to_be_visible()
-    expect(step(page, re.compile("^restart"))).to_be_visible()
+    expect(step(page, "restart, completed")).to_be_visible()
     look(page, "restarted")
 
 
