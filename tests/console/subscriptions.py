@@ -1,5 +1,6 @@
 """Subscriptions whose runs need an operator, and the fixed versions of their workflows."""
 
+from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal
 from typing import Annotated
@@ -89,5 +90,16 @@ def bill_monthly(customer: str, month: int) -> None:
     restart(customer, month + 1)
 
 
-WORKFLOWS = (subscribe, renew, share, bill_monthly)
+@dataclass
+class Address:
+    city: str
+    zip: str = ""
+
+
+@workflow
+def deliver(addresses: list[Address]) -> None:
+    renewed.wait(len(addresses))
+
+
+WORKFLOWS = (subscribe, renew, share, bill_monthly, deliver)
 TASKS = (open_account, close_account, charge, check_fraud)

@@ -117,6 +117,17 @@ def test_a_variable_is_set_and_a_value_of_another_type_is_refused(page):
     expect(region(page, "Timeline")).to_contain_text("Set total")
 
 
+def test_a_misspelled_field_is_refused(page):
+    page.goto(f"/#/runs/{begin(page, 'deliver', addresses={'jsonArr': '[]'})}")
+    dialog = ask(page, "Set a variable")
+    dialog.get_by_label("New value").fill('[{"city": "Rome", "zpi": "00100"}]')
+    dialog.locator("[type=submit]").click()
+    expect(dialog.get_by_role("alert")).to_contain_text('addresses[0] has no field "zpi". It has city, zip.')
+    dialog.get_by_label("New value").fill('[{"city": "Rome", "zip": "00100"}]')
+    confirm(dialog)
+    expect(region(page, "Timeline")).to_contain_text("Set addresses")
+
+
 def test_a_rewind_is_refused_until_it_may_compensate(page):
     subscribe(page, "Donald")
     step(page, "task open-account, completed").click()

@@ -7,6 +7,7 @@ import { editable } from "../../components/values";
 import type { Variable, VariableType, VariableValue, WfSpec } from "../../contract";
 import { isGenerated, variableName } from "../../graph/labels";
 import { Retracing, type Target } from "./target";
+import { unknownFields } from "./unknown_fields";
 
 const HINTS: Partial<Record<VariableType, string>> = {
   INT: "A whole number.",
@@ -43,8 +44,12 @@ export function SetVariable({ target, spec, current = [] }: { target: Target; sp
   const isQuoted = variable.type.startsWith("JSON") && value.str !== undefined;
   const text = typed ?? (masked ? "" : isQuoted ? JSON.stringify(value.str) : editable(value));
   const reset = () => (type(undefined), setNone(false));
-  const set = () =>
-    target.apply({ assign: { variables: { [variable.name]: isNone ? {} : parsed(variable.type, text) } } });
+  const set = () => {
+    const given = isNone ? {} : parsed(variable.type, text);
+    const [unknown] = unknownFields(spec, variable.name, JSON.parse(given.jsonObj ?? given.jsonArr ?? "null"));
+    if (unknown) throw Error(unknown);
+    return target.apply({ assign: { variables: { [variable.name]: given } } });
+  };
   return (
     <Action
       name="Set a variable"
