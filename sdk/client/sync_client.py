@@ -53,6 +53,7 @@ class SyncClient:
         self._lock = threading.RLock()
         """Keeps `close` from missing a call that the loop has already started."""
         self._loop = asyncio.new_event_loop()
+        self._loop.set_exception_handler(_on_loop_error)
         self._thread = threading.Thread(target=self._loop.run_forever, name="konik client", daemon=True)
         self._thread.start()
 
@@ -465,3 +466,9 @@ class SyncSchedule(Generic[R]):
     def end(self) -> None:
         """Deletes the schedule, if it still exists. Runs that have already started continue."""
         self._client.wait_for(self._schedule.end())
+
+
+def _on_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    """gRPC wakes all event loops through one socket, and those that find it already read raise a harmless error."""
+    if not (isinstance(context.get("exception"), BlockingIOError) and "PollerCompletionQueue" in context["message"]):
+        loop.default_exception_handler(context)

@@ -9,7 +9,7 @@ import pytest
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Client
+from konik.sdk import Client, SyncClient
 from tests.unit.sdk.conftest import GRPC
 
 
@@ -47,3 +47,14 @@ def test_a_client_serves_event_loops_that_take_turns(address: str) -> None:
             assert runner.run(client.get_wf_run("run")).id.id == "run"
         for runner in (one, other):
             runner.run(client.close())
+
+
+def test_several_blocking_clients_log_no_errors(address: str, caplog: pytest.LogCaptureFixture) -> None:
+    def call(_: int) -> None:
+        with SyncClient(address) as client:
+            for _ in range(50):
+                client.wait_for(client.client.get_wf_run("run"))
+
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(call, range(4)))
+    assert not caplog.records
