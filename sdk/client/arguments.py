@@ -1,4 +1,4 @@
-"""Refuses a name, or an object of another kind, where a call takes a workflow or an event.
+"""Refuses a name, or an object of another kind, where a call takes a workflow, an event or an incident.
 
 The checks look for attributes, not for classes, so that a test's stand-in passes too.
 """
@@ -17,3 +17,8 @@ def require_workflow(given: object) -> None:
 def require_event(given: object) -> None:
     if not (hasattr(given, "name") and hasattr(given, "content")):
         raise WorkflowError(f"{abridged(repr(given))} is not an Event. Pass the object that Event(name, type) returns")
+
+
+def require_incident(given: object) -> None:
+    if not (hasattr(given, "workflow") and hasattr(given, "id")):
+        raise WorkflowError(f"{abridged(repr(given))} is not an Incident. Pass one of those that incidents() returns")

@@ -25,7 +25,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.client import incidents, migrations
-from konik.sdk.client.arguments import require_event, require_workflow
+from konik.sdk.client.arguments import require_event, require_incident, require_workflow
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
@@ -348,6 +348,7 @@ class Client(Connection):
 
     async def incident_runs(self, incident: Incident, limit: int = 1_000) -> list[str]:
         """Returns the ids of the runs that the incident has now, oldest first."""
+        require_incident(incident)
         return await incidents.run_ids(self, incident, limit)
 
     async def rescue_incident(
@@ -358,6 +359,7 @@ class Client(Connection):
         Retrying runs make their next attempt now. It returns once every run has resumed or refused, and calls
         `on_progress` meanwhile. The cluster does the work as a bulk job, which continues if the caller stops waiting.
         """
+        require_incident(incident)
         return await incidents.rescue(self, incident, skip, on_progress)
 
     async def abort_incident(
@@ -367,10 +369,12 @@ class Client(Connection):
 
         Failed runs have already ended. They leave the incident, and keep their status and history.
         """
+        require_incident(incident)
         return await incidents.abort(self, incident, reason, on_progress)
 
     async def fail_incident(self, incident: Incident, *, on_progress: OnProgress | None = None) -> Resolution:
         """Lets every held run of the incident fail, as a bulk job like `rescue_incident`. It needs REPAIR."""
+        require_incident(incident)
         return await incidents.fail(self, incident, on_progress)
 
     async def repair_incident(
@@ -389,6 +393,7 @@ class Client(Connection):
         Pass one of `set`, `rewind` and `migrate`, which act like `Run.set`, `Run.rewind` and `Run.migrate`. A run that
         cannot be repaired, or that stays in its version, is counted as refused.
         """
+        require_incident(incident)
         action = await incidents.repair_action(self, incident, set, rewind, compensate, migrate, accept)
         return await incidents.repair(self, incident, action, on_progress)
 

@@ -66,6 +66,16 @@ def test_an_action_that_changes_what_is_undone_needs_repair_for_its_workflow(nam
     action(desk)
 
 
+def test_a_deploy_that_may_not_migrate_says_that_it_has_deployed():
+    desk = Desk(saga)
+    request = principal("READ", "RUN", "WRITE_METADATA")
+    request.per_tenant_acls["default"].acls[0].ClearField("name")
+    desk.engine.call("PutPrincipal", request)
+    desk.engine.principal = "ada"
+    with pytest.raises(PermissionDenied, match="the new code is deployed, but its runs were not migrated: Missing"):
+        desk.deploy(saga, migrate=True)
+
+
 def test_retrying_a_held_step_needs_only_the_permission_to_run():
     desk = Desk(saga)
     act_as(desk, "READ", "RUN")

@@ -1,6 +1,7 @@
 """A call that is given the wrong kind of object says what it takes."""
 
 import asyncio
+import functools
 import inspect
 
 import pytest
@@ -49,3 +50,10 @@ def test_only_an_event_is_sent(client):
 def test_only_an_event_is_sent_with_a_start():
     with pytest.raises(WorkflowError, match="'paid' is not an Event"):
         buy.options(id="id").with_event("paid", 1)
+
+
+def test_only_an_incident_is_resolved(client):
+    repair = functools.partial(client.repair_incident, migrate=True)
+    for method in (client.incident_runs, client.rescue_incident, client.abort_incident, client.fail_incident, repair):
+        with pytest.raises(WorkflowError, match="'a3d644' is not an Incident"):
+            call(method, "a3d644")

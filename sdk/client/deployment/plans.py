@@ -29,7 +29,7 @@ from konik.sdk.client.machine_version import language_of, require_version
 from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.migrations import Destination, OnProgress
 from konik.sdk.client.schedules import list_schedules
-from konik.sdk.errors import DeployError, FailedPrecondition, WorkflowError, abridged
+from konik.sdk.errors import DeployError, FailedPrecondition, PermissionDenied, WorkflowError, abridged
 from konik.sdk.language.workflows import WorkflowFunction, with_children
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
@@ -158,7 +158,13 @@ async def deploy_and_migrate(
         registered = await deploy(client, plan, force=force)
         on_deployed()
     targets = destinations(plan, registered)
-    return await migrations.migrate(client, targets, consents, dry_run=dry_run, on_progress=on_progress)
+    try:
+        return await migrations.migrate(client, targets, consents, dry_run=dry_run, on_progress=on_progress)
+    except PermissionDenied as error:
+        if dry_run:
+            raise
+        message = f"the new code is deployed, but its runs were not migrated: {error.message}"
+        raise PermissionDenied(error.request, error.code, message) from None
 
 
 def require_migrate(accept: Iterable[str], dry_run: bool) -> None:
