@@ -28,8 +28,8 @@ from konik.sdk import (
     Workflow,
     WorkflowFunction,
 )
+from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client import migrations
-from konik.sdk.client.arguments import require_event, require_workflow
 from konik.sdk.client.deployment import plans
 from konik.sdk.client.deployment.registration import register_served, register_workflows
 from konik.sdk.client.deployment.specs import nodes_of, task_calls

@@ -24,8 +24,8 @@ from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest, RegisterTa
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
+from konik.sdk.arguments import require_event, require_incident, require_workflow
 from konik.sdk.client import incidents, migrations
-from konik.sdk.client.arguments import require_event, require_incident, require_workflow
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount

@@ -14,7 +14,7 @@ from konik.api.pb.run_requests_pb2 import (
 )
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import tracing
-from konik.sdk.client.arguments import require_event
+from konik.sdk.arguments import require_event
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.errors import WorkflowError

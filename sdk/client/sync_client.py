@@ -14,8 +14,8 @@ import grpc
 
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client import migrations
-from konik.sdk.client.arguments import require_event, require_workflow
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.plans import require_migrate
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount

@@ -15,7 +15,7 @@ from zoneinfo import ZoneInfo
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
-from konik.sdk.client.arguments import require_workflow
+from konik.sdk.arguments import require_workflow
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
 from konik.sdk.client.starts import IfExists, WithOptions, set_id, start_run
