@@ -7,7 +7,7 @@ from typing import Annotated
 
 import pytest
 
-from konik.sdk import Var, ask, first, reminder, sleep, struct, task, workflow
+from konik.sdk import InvalidArgument, Var, ask, first, reminder, sleep, struct, task, to_value, workflow
 from konik.statemachine.release import THIS
 from konik.testing import Cluster
 from konik.testing.engine import Engine
@@ -71,9 +71,12 @@ def test_neither_reports_nor_refusals_nor_earlier_variables_have_a_masked_field(
     cluster = Cluster(old := version(0))
     run = cluster.start(old, Login("ada", "hunter2"), 0)
     report = cluster.deploy(version(1), migrate=True)
-    refused = cluster.repair_incident(*cluster.incidents(old), set={"login": {"user": "", "password": ["hunter2"]}})
+    wrong = {"user": "", "password": ["hunter2"]}
+    with pytest.raises(InvalidArgument) as by_client:
+        cluster.repair_incident(*cluster.incidents(old), set={"login": wrong})
+    refused = cluster.repair_incident(*cluster.incidents(old), set={"login": to_value(wrong)})
     assert (report.stayed, refused.refused) == (1, 1)
-    assert "unter2" not in repr((report, refused, run.variables(at=note)))
+    assert "unter2" not in repr((report, by_client.value, refused, run.variables(at=note)))
 
 
 def migrated_with_a_late_reminder():
