@@ -99,8 +99,8 @@ def _check_parts(container: VariableValue, what: str, meter: WorkMeter) -> None:
 def _normal_json(text: str, make: Callable[[str], VariableValue], refusal: str, meter: WorkMeter) -> VariableValue:
     meter.spend(len(text) // work.COPIED_BYTES_PER_UNIT + work.json_elements(text) * work.PER_WRITTEN_ELEMENT)
     try:
-        document = json_text.parse(text)
-        return NULL if document is None else make(json_text.write(document))
+        normal = json_text.normalise(text)
+        return NULL if normal is None else make(normal)
     except (ValueError, EvaluationError) as error:
         raise MalformedJson(f"{refusal}: {error}") from error
 

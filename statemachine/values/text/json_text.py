@@ -42,6 +42,11 @@ _HTML_ESCAPES: Final = {character: f"\\u{ord(character):04x}" for character in "
 """These characters can occur only inside JSON strings, so replacing them in the whole document is safe."""
 _INT_CHARACTERS_MAX: Final = len(str(INT_MIN))
 _SURROGATE_ESCAPE: Final = re.compile(r"\\u[dD][89a-fA-F]")
+_NO_STRUCTURE: Final = bytes(set(range(256)) - set(b'[]{}"'))
+_ALL_DIGITS_ZERO: Final = bytes.maketrans(b"123456789", b"0" * 9)
+_LONG_NUMBER: Final = b"0" * len(str(INT_MAX))
+_SCIENTIFIC: Final = re.compile(r"(?:^|[:,\[])-?(?:[0-9]{8,}+\.|[0-9](?:\.[0-9]++)?e|0\.000)")
+"""Finds every float that `repr` and `double_text` write differently, and a few strings."""
 _WRITTEN_CHARACTERS_MAX: Final = 26 * JSON_PATH_VISITS_MAX
 """Enough for the longest list of aggregates, so that an infinity in it is reported before its length."""
 
@@ -70,10 +75,51 @@ def write(document: Json) -> str:
 
     Raises EvaluationError for NaN and infinities, and for a document too deep or too large to be parsed again.
     """
-    text = _Serialiser().text(document)
+    return _finished(_Serialiser().text(document))
+
+
+def write_tree(document: Json) -> str:
+    """Like `write`, but many times faster. No object or list may occur so often that the text could fill the memory."""
+    try:
+        text = _encode(document)
+    except (ValueError, RecursionError):
+        return write(document)
+    return write(document) if _SCIENTIFIC.search(text) else _finished(text)
+
+
+def normalise(text: str) -> str | None:
+    """Returns the stored form of JSON, or None for an empty string and `null`. Raises like `parse` and `write`."""
+    if (quick := _normalise_quickly(text)) is not None:
+        return quick
+    parsed = parse(text)
+    return None if parsed is None else write(parsed)
+
+
+def _normalise_quickly(text: str) -> str | None:
+    """Has no Python call for a member or an integer. Returns None for all errors, and for rare forms of JSON."""
+    if text[:1] not in ("{", "[") or "\\u0022" in text or _depth(text) > JSON_DEPTH_MAX:
+        return None
+    has_long_number = _LONG_NUMBER in text.encode().translate(_ALL_DIGITS_ZERO)
+    try:
+        written = _encode((_PLAIN_LONG_DECODER if has_long_number else _PLAIN_DECODER).decode(text))
+        if written != text:
+            written.encode()  # Raises for a lone surrogate.
+            if written.count('"') != text.count('"'):  # The decoder has dropped a repeated key.
+                return None
+        return bounded(_escaped(written))
+    except (ValueError, EvaluationError):
+        return None
+
+
+def _escaped(text: str) -> str:
     for character, escape in _HTML_ESCAPES.items():
         text = text.replace(character, escape)
-    if _depth(bounded(text)) > JSON_DEPTH_MAX:
+    return text
+
+
+def _finished(text: str) -> str:
+    text = bounded(_escaped(text))
+    if _depth(text) > JSON_DEPTH_MAX:
         raise EvaluationError(f"JSON nested more than {JSON_DEPTH_MAX} deep")
     return text
 
@@ -195,7 +241,10 @@ def _depth(text: str) -> int:
     """Returns the nesting depth of JSON that may be malformed. It is correct at least up to the first error."""
     if text.count("{") + text.count("[") <= JSON_DEPTH_MAX:
         return 0
-    return max(accumulate(map(_DEPTH_CHANGE.__getitem__, _BETWEEN_BRACKETS.sub("", text))), default=0)
+    if '\\"' not in text:  # Every quote then starts or ends a string, and most strings have no bracket.
+        text = text.encode(errors="replace").translate(None, _NO_STRUCTURE).replace(b'""', b"").decode()
+    brackets = _BETWEEN_BRACKETS.sub("", text) if '"' in text else text
+    return max(accumulate(map(_DEPTH_CHANGE.__getitem__, brackets)), default=0)
 
 
 def _integer(digits: str) -> int | float:
@@ -208,6 +257,18 @@ def _fraction(digits: str) -> float:
     number = float(digits)
     if math.isinf(number):
         raise ValueError("a number is too large for a double")
+    return number
+
+
+def _plain_integer(digits: str) -> int:
+    if not isinstance(number := _integer(digits), int):
+        raise ValueError("a large integer becomes a float")
+    return number
+
+
+def _plain_fraction(digits: str) -> float:
+    if (number := float(digits)) and not 1e-3 <= abs(number) < 1e7:
+        raise ValueError("the number needs an exponent")
     return number
 
 
@@ -232,4 +293,11 @@ def _refuse_lone_surrogates(document: Json) -> None:
 _DECODER: Final = json.JSONDecoder(
     parse_int=_integer, parse_float=_fraction, parse_constant=_refuse_constant, object_pairs_hook=_members
 )
+_PLAIN_DECODER: Final = json.JSONDecoder(parse_float=_plain_fraction, parse_constant=_refuse_constant)
+_PLAIN_LONG_DECODER: Final = json.JSONDecoder(
+    parse_int=_plain_integer, parse_float=_plain_fraction, parse_constant=_refuse_constant
+)
+_encode: Final = json.JSONEncoder(
+    ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":")
+).encode
 _quoted: Final[Callable[[str], str]] = json.JSONEncoder(ensure_ascii=False).encode

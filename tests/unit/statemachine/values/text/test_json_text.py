@@ -1,5 +1,8 @@
 import json
 import math
+import re
+from itertools import accumulate
+from random import Random
 
 import pytest
 from hypothesis import given
@@ -191,3 +194,38 @@ def test_a_text_is_parsed_or_refused_and_nothing_else(text: str) -> None:
 
 def _int64(digits: str) -> int | float:
     return int(digits) if -(2**63) <= int(digits) < 2**63 else float(digits)
+
+
+PIECES = [
+    *'[]{}",: \\\n<é',
+    *('"a":', '"a":1,', "null", "-0", "1.50", "1e2", "12345678.5", "0.0001", "1e999", "NaN", "9" * 19, "9" * 18),
+    *("\\u0022", '\\"', "\\ud800", "\\ud83d\\ude00", "\\u003c", "\\/", "[" * JSON_DEPTH_MAX),
+]
+
+
+def outcome(work, argument):
+    try:
+        return work(argument)
+    except (ValueError, EvaluationError) as error:
+        return type(error), str(error)
+
+
+def test_normalising_gives_the_text_or_the_error_of_parsing_and_writing():
+    def slowly(text):
+        return None if (document := json_text.parse(text)) is None else json_text.write(document)
+
+    random, deep = Random(1), "[" * (JSON_DEPTH_MAX - 1) + '"]", 1' + "]" * (JSON_DEPTH_MAX - 1)
+    for _ in range(6_000):
+        text = random.choice(('{"a": [1, 2.5, "x"], "b": {"a": "[y"}}', '[1,{"a":0.5},""]', f"[{deep}, []]"))
+        for _ in range(random.randrange(3)):
+            start = random.randrange(len(text))
+            text = text[:start] + random.choice(PIECES) + text[start + random.randrange(2) :]
+        assert outcome(json_text.normalise, text) == outcome(slowly, text)
+        skeleton = re.sub(r'"(?:[^"\\]|\\.)*"?|[^][{}"]', "", text, flags=re.DOTALL)
+        is_too_deep = max(accumulate(1 if each in "[{" else -1 for each in skeleton), default=0) > JSON_DEPTH_MAX
+        assert ("nested" in str(outcome(json_text.parse, text))) == is_too_deep
+
+
+@given(DOCUMENTS | st.lists(st.floats()))
+def test_a_tree_is_written_like_any_document(document):
+    assert outcome(json_text.write_tree, document) == outcome(json_text.write, document)
