@@ -15,6 +15,12 @@ class Storage(Protocol):
 
     def delete(self, key: bytes) -> None: ...
 
+    def task_result(self, guid: str) -> VariableValue | None:
+        """Returns the result of one of the run's tasks. The heap refers to it instead of storing a copy."""
+
+    def class_table(self) -> str:
+        """Returns that of the run's present version. The module of another version needs it to read the heap."""
+
 
 class Host(Storage, Protocol):
     """One run, as its programs see it. Threads are identified by their number in the run."""
@@ -30,6 +36,9 @@ class Host(Storage, Protocol):
 
     def is_result(self, thread: int) -> bool:
         """Returns whether that output is the result of a task or child workflow, and not a value from a client."""
+
+    def task_guid(self, thread: int) -> str:
+        """Returns the guid of the task that the thread has just left, or an empty string."""
 
     def caught(self, thread: int) -> Failure | None:
         """Returns the failure by which the thread reached its current node."""

@@ -53,7 +53,7 @@ class LimitExceeded(Exception):
 class Meter:
     """Counts the fuel and the stack of a session. Work is charged before it is done."""
 
-    __slots__ = ("decimal_context", "fuel", "granted", "has_hashed_records", "language", "stack")
+    __slots__ = ("decimal_context", "fuel", "granted", "has_hashed_records", "has_packed_values", "language", "stack")
 
     def __init__(self, fuel: int = FUEL_MAX, language: int = version.KNOWN) -> None:
         self.language = language
@@ -66,6 +66,8 @@ class Meter:
         self.stack = 0
         self.has_hashed_records = False
         """See `Header.record_keys`. Hashing knows its session only as a meter."""
+        self.has_packed_values = False
+        """Whether a commit has to look for them."""
 
     @property
     def used(self) -> int:
@@ -95,6 +97,10 @@ class Meter:
     def overdraw(self, cost: int) -> None:
         """Charges bounded work that must not be interrupted. The next `spend` raises if the fuel has run out."""
         self.fuel -= cost
+
+    def count(self, cost: int) -> None:
+        """Adds to `used`, but leaves the program its fuel. Another limit must bound that work."""
+        self.granted += cost
 
     def spend_text(self, length: int) -> None:
         """Charges a new string or bytes of this length."""

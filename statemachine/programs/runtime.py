@@ -8,6 +8,8 @@ from hashlib import blake2b
 from typing import Any, Final, TypeAlias
 
 from konik.api.pb.node_run_pb2 import LogLine
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
 from konik.statemachine.programs.codec import Codec, WireType
 from konik.statemachine.programs.errors import Error, type_error
 from konik.statemachine.programs.host import Host
@@ -15,6 +17,13 @@ from konik.statemachine.programs.meter import OBJECT_COST, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
 from konik.statemachine.programs.values.classes import Classes, ExceptionClass
+from konik.statemachine.programs.values.packed import (
+    COPIED_PER_UNIT,
+    HEAP_BYTES_PACKING_MAX,
+    JSON_PER_UNIT,
+    Packable,
+    Packed,
+)
 
 Code: TypeAlias = Callable[["Frame"], Value]
 """A linked expression, which returns its value, or linked statements (see `statements.py`)."""
@@ -76,7 +85,17 @@ class Slot:
 class Runtime(Meter):
     """A meter, together with everything else that operations need of their session."""
 
-    __slots__ = ("_heap", "definitions", "frame", "host", "logs", "place", "slots", "visible_slots")
+    __slots__ = (
+        "_has_packed_whole",
+        "_heap",
+        "definitions",
+        "frame",
+        "host",
+        "logs",
+        "place",
+        "slots",
+        "visible_slots",
+    )
 
     frame: "Frame"
     """The frame of the running program. Functions take their thread from it."""
@@ -93,6 +112,7 @@ class Runtime(Meter):
         self.visible_slots: dict[int, dict[str, Slot]] = {}
         """By the thread that uses them."""
         self._heap: Heap | None = None
+        self._has_packed_whole = False
 
     @property
     def heap(self) -> Heap:
@@ -105,6 +125,7 @@ class Runtime(Meter):
         if self._heap is not None:
             self._heap.commit()
         self.slots, self.visible_slots, self._heap = {}, {}, None
+        self.has_packed_values = False
 
     def identity(self, value: HeapObject) -> int:
         return self.heap.reserve_address(value)
@@ -119,7 +140,8 @@ class Runtime(Meter):
     def read(self, slot: Slot) -> Value:
         """Returns a name's value or UNBOUND. A name that was never assigned takes the value of its Variable."""
         if slot.value is UNREAD:
-            slot.value = self.heap.read_name(slot.thread, slot.name)
+            slot.value = value = self.heap.read_name(slot.thread, slot.name)
+            slot.changed = isinstance(value, HeapObject) and not value.address  # It is stored inside the name's cell.
         if slot.value is UNREAD:
             slot.value = self._decode_variable(slot)
             slot.changed = slot.value is not UNBOUND
@@ -132,7 +154,22 @@ class Runtime(Meter):
             return UNBOUND
         if stored.WhichOneof("value") is None and slot.name not in self.definitions.inputs:
             return UNBOUND
-        return declared.decode(stored, self)
+        packed = self.pack(declared, stored)
+        return declared.decode(stored, self) if packed is None else packed
+
+    def pack(self, declared: WireType, value: VariableValue) -> Packable | None:
+        """Returns an unopened value, or None if it must be decoded. The state machine must have normalised its JSON."""
+        text = value.json_obj or value.json_arr
+        if not text or not version.PACKED_VALUES.is_in(self.language):
+            return None
+        if self.heap.cells.header.size > HEAP_BYTES_PACKING_MAX:
+            return None
+        if (form := self.definitions.codec.forms.of_whole(declared, text[0] == "[")) is None:
+            return None
+        # The command that has brought a value has counted the work for its size.
+        self.spend(40 + len(text) // (JSON_PER_UNIT if self._has_packed_whole else COPIED_PER_UNIT))
+        self._has_packed_whole = True
+        return form.packed(Packed(form, self, text)) if form.matches(text) else None
 
     def call(self, function_id: str, arguments: list[Value], keywords: dict[str, Value]) -> Value:
         function = self.definitions.functions[function_id]

@@ -185,6 +185,13 @@ class Session:
             {name_key(thread, new): name_key(thread, old) for new, old in kept.items()},
         )
 
+    def leave_to(self, successor: Module) -> None:
+        """Prepares the heap for the module of a migration."""
+        definitions = self._runtime.definitions
+        if version.PACKED_VALUES.is_in(definitions.language):
+            if definitions.codec.forms.digest != successor.definitions.codec.forms.digest:
+                self._runtime.heap.packing.keep_classes()
+
     @property
     def has_record_keys(self) -> bool:
         """Whether the run has ever used a record as a key of a dict or set."""
@@ -194,6 +201,8 @@ class Session:
         """Stores everything that programs have written. It cannot fail, because they have paid for it."""
         runtime, changes = self._runtime, []
         with decimal.localcontext(DECIMAL_CONTEXT):
+            if runtime.has_packed_values:
+                runtime.heap.count_holders([slot.value for slot in runtime.slots.values() if slot.changed])
             for slot in runtime.slots.values():
                 if not slot.changed:
                     continue

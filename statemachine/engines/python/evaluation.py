@@ -106,6 +106,9 @@ class Evaluator:
     def rename(self, names: Iterable[str], kept: Mapping[str, str]) -> None:
         self._session.rename(self._thread, names, kept)
 
+    def leave_to(self, successor: Programs) -> None:
+        self._session.leave_to(successor.module)
+
     def refill(self) -> None:
         self._session.meter.refill()
 

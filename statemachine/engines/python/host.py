@@ -6,7 +6,7 @@ from konik.statemachine import meta
 from konik.statemachine.context import Reader
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.storage.tables import TASK_RUNS, VARIABLES, WF_RUNS, task_run_part, variable_part, wf_spec_key
 
 
 class ReadOnlyHost:
@@ -27,6 +27,19 @@ class ReadOnlyHost:
 
     def delete(self, key: bytes) -> None:
         raise AssertionError("a query deletes from the heap")
+
+    def task_result(self, guid: str) -> VariableValue | None:
+        found = self._reader.load(TASK_RUNS, self._prefix + task_run_part(guid))
+        return None if found is None else found.attempts[-1].output
+
+    def class_table(self) -> str:
+        wf_run = self._reader.load(WF_RUNS, self._prefix + keys.PART_WF_RUN)
+        plan = None if wf_run is None else self._reader.plan(wf_spec_key(self._reader.tenant, wf_run.wf_spec_id))
+        assert plan is not None, "a heap has no run"
+        return plan.programs.module.definitions.codec.forms.class_table
+
+    def task_guid(self, thread: int) -> str:
+        return ""
 
     def owner(self, thread: int, name: str) -> int:
         """A Variable's id already names its owner."""
@@ -102,6 +115,10 @@ class RunHost(ReadOnlyHost):
     def is_result(self, thread: int) -> bool:
         step = self._run.find_node_run(thread, self._run.thread(thread).current_node_position)
         return step is not None and (step.HasField("task") or step.HasField("wait_for_child_wf"))
+
+    def task_guid(self, thread: int) -> str:
+        step = self._run.find_node_run(thread, self._run.thread(thread).current_node_position)
+        return "" if step is None else step.task.task_run_id.task_guid
 
     def caught(self, thread: int) -> Failure | None:
         return self.failure

@@ -140,6 +140,7 @@ def switch(run: Run, new: Plan, found: Carryover, given: Mapping[str, VariableVa
     main = run.threads[0]
     with evaluator(run, 0) as programs:
         programs.rename(run.plan.entrypoint.spec.temporaries, found.temporaries)
+        programs.leave_to(new.programs)
     repairs.record(run, run.node_run(main), Repair(kind=Repair.MIGRATION, wf_spec_id=new.spec.id))
     run.wf_run.old_wf_spec_versions.append(run.wf_run.wf_spec_id)
     run.wf_run.wf_spec_id.CopyFrom(new.spec.id)

@@ -18,6 +18,7 @@ from konik.statemachine.engines.python import kept, threads, totals, wakeups
 from konik.statemachine.engines.python.host import RunHost
 from konik.statemachine.programs.failures import RAISED
 from konik.statemachine.programs.session import Session
+from konik.statemachine.programs.storage.cells import take_over_result
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import guids
 from konik.statemachine.runs.tasks import attempts, queue, task_runs
@@ -218,6 +219,8 @@ def _drop_task(context: Context, id: TaskRunId) -> Iterator[None]:
         checkpoint = CheckpointId(task_run=id, checkpoint_number=task.task_run.total_checkpoints)
         context.remove(tables.CHECKPOINTS, tables.checkpoint_key(context.tenant, checkpoint))
         yield
+    if task.attempt.HasField("output") and (run := wf_runs.find(context, id.wf_run_id)) is not None:
+        take_over_result(RunHost(run), id.task_guid)
     context.remove(tables.TASK_RUNS, task.key)
 
 

@@ -23,6 +23,7 @@ from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember
 from konik.statemachine.programs.values.kinds import Opaque
+from konik.statemachine.programs.values.packed import Packable, Packed
 
 _DIGITS: Final = re.compile(r"[0-9]{1,77}")
 
@@ -149,6 +150,9 @@ class UnionType(WireType):
             if not isinstance(value := attempt(meter, member.read, document, meter, dialect, tolerance), Raised):
                 by_distance.setdefault(_distance(member, document, meter), []).append(value)
         return by_distance[min(by_distance)] if by_distance else []
+
+    def source_of(self, value: Packable, dialect: Dialect) -> Packed | None:
+        return self.members[0].source_of(value, dialect) if len(self.members) == 1 else None
 
     def _ranked(self, document: Document, meter: Meter) -> list[WireType]:
         meter.spend(8 * len(self.members))

@@ -38,6 +38,8 @@ class ArrayType(WireType):
         return isinstance(value, Sequence | AnySet)
 
     def dump(self, value: Sequence | AnySet, meter: Meter, dialect: Dialect) -> Document:
+        if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
+            return kept
         meter.spend(CONTAINER_COST)
         meter.enter()
         write, inner = self.item.write, INNER[dialect]
@@ -80,6 +82,8 @@ class FixedTupleType(WireType):
         return isinstance(value, Sequence) and len(value) == len(self.items)
 
     def dump(self, value: Sequence, meter: Meter, dialect: Dialect) -> Document:
+        if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
+            return kept
         meter.spend(CONTAINER_COST)
         meter.enter()
         documents = [of.write(item, meter, INNER[dialect]) for of, item in zip(self.items, value.all(), strict=True)]
@@ -130,6 +134,8 @@ class DictType(WireType):
         return isinstance(value, Dict)
 
     def dump(self, value: Dict, meter: Meter, dialect: Dialect) -> Document:
+        if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
+            return kept
         meter.spend(CONTAINER_COST + 4 * len(value))
         meter.enter()
         document, inner = {}, INNER[dialect]

@@ -14,6 +14,7 @@ In the class table, the codec reads the options of `RecordFormat`, a field's "ke
 enum's "missing_hook".
 """
 
+import json
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
@@ -21,6 +22,7 @@ from typing import Any, Final
 from konik.statemachine.programs.codec import models
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
+from konik.statemachine.programs.codec.forms import ModuleForms
 from konik.statemachine.programs.codec.models import RELATIONS, CheckedType, Constraint
 from konik.statemachine.programs.codec.records import NO_DEFAULT, RecordFormat, RecordType, WireField
 from konik.statemachine.programs.codec.scalars import ScalarType
@@ -30,7 +32,7 @@ from konik.statemachine.programs.documents import expect, expect_name, expect_na
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.values.classes import Classes, EnumClass, RecordClass
+from konik.statemachine.programs.values.classes import Classes, EnumClass, RecordClass, link_classes
 from konik.statemachine.programs.values.kinds import List, Record, Tuple
 from konik.statemachine.programs.values.mappings import Counter, FrozenSet, Set
 
@@ -64,6 +66,15 @@ class Codec:
         self._any.classes = {**self._records, **self._enums}
         for record in self._records.values():
             self._add_fields(record.format)
+            record.description = ["record", record.cls.id]
+        self.forms = ModuleForms(self, self)
+        self._foreign_forms: dict[str, ModuleForms] = {}
+
+    def foreign_forms(self, class_table: str) -> ModuleForms:
+        """Returns the forms of the texts that another version of the workflow has written to a heap."""
+        if class_table not in self._foreign_forms:
+            self._foreign_forms[class_table] = ModuleForms(Codec(link_classes(json.loads(class_table))), self)
+        return self._foreign_forms[class_table]
 
     def link(self, description: Any) -> WireType:
         return self._link(description, {}, 0)
@@ -92,6 +103,14 @@ class Codec:
             format.fields[key] = WireField(name, key, self.link(field.type), default, factory)
 
     def _link(self, node: Any, enclosing: dict[str, BackReference], depth: int) -> WireType:
+        linked = self._link_node(node, enclosing, depth)
+        if linked.description is None and isinstance(
+            linked, ArrayType | FixedTupleType | DictType | RecordType | UnionType
+        ):
+            linked.description = node
+        return linked
+
+    def _link_node(self, node: Any, enclosing: dict[str, BackReference], depth: int) -> WireType:
         if depth > TYPE_DEPTH_MAX:
             raise InvalidProgram(f"a type is nested more than {TYPE_DEPTH_MAX} levels deep")
         untyped = self._any

@@ -156,9 +156,9 @@ def _fill(message: VariableValue, document: Document, meter: Meter, depth: int) 
             _fill(entry.key, key, meter, depth + 1)
             _fill(entry.value, item, meter, depth + 1)
     elif kind is list:
-        message.json_arr = json_text.write(document)
+        message.json_arr = json_text.write_tree(document)
     elif kind is dict:
-        message.json_obj = json_text.write(document)
+        message.json_obj = json_text.write_tree(document)
 
 
 def _fill_timestamp(message: VariableValue, value: datetime) -> None:

@@ -89,7 +89,7 @@ class RecordType(WireType):
         self._tags = {subclass.cls.id: tag for tag, subclass in subclasses.items()}
         self._own_dialect = _OWN_DIALECTS.get(self.cls.library)
 
-    def _inner(self, dialect: Dialect) -> Dialect:
+    def inner_dialect(self, dialect: Dialect) -> Dialect:
         if dialect in NATIVE:
             return STRUCT if self.format.struct is not None else self._own_dialect or JSON
         return self._own_dialect or dialect
@@ -111,7 +111,7 @@ class RecordType(WireType):
         if is_other_class or (tolerance == EXACT and self.distance(document, meter) != (0, 0)):
             raise type_error(f"{self.name} is expected, and this dict has other fields")
         meter.enter()
-        values, inner, found = {}, self._inner(dialect), 0
+        values, inner, found = {}, self.inner_dialect(dialect), 0
         try:
             for key, each in fields.items():
                 if key not in document and (each.name not in document or each.name in fields):
@@ -185,6 +185,8 @@ class RecordType(WireType):
         return type(value) is Record and (value.cls is self.cls or value.cls.id in self._tags)
 
     def dump(self, value: Record, meter: Meter, dialect: Dialect) -> Document:
+        if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
+            return kept
         meter.spend(CONTAINER_COST + 6 * len(self.format.fields))
         meter.enter()
         if value.cls is self.cls:
@@ -197,7 +199,7 @@ class RecordType(WireType):
         return document
 
     def _dump_fields(self, value: Record, meter: Meter, dialect: Dialect) -> Document:
-        format, inner = self.format, self._inner(dialect)
+        format, inner = self.format, self.inner_dialect(dialect)
         document = {} if inner == STRUCT else dict[str, Document](format.tag)
         try:
             for key, each in format.fields.items():

@@ -25,6 +25,7 @@ from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values.classes import EnumMember
 from konik.statemachine.programs.values.kinds import List, Opaque, Record, type_name
 from konik.statemachine.programs.values.mappings import Dict
+from konik.statemachine.programs.values.packed import Packable, Packed
 
 RUN_ID: Final = "WfRunId"
 
@@ -68,7 +69,7 @@ class RunIdType(OpaqueType):
 class AnyType(WireType):
     """A value is written by its own class, and read as plain JSON data."""
 
-    name = "any"
+    name = description = "any"
 
     def __init__(self) -> None:
         super().__init__(self)
@@ -77,6 +78,7 @@ class AnyType(WireType):
         self.classes: dict[str, WireType] = {}
         """The types of the module's records and enums, by class id."""
         self._list, self._dict = ArrayType(self, List, self), DictType(self, self, self)
+        self._list.description, self._dict.description = ["list", "any"], ["dict", "any", "any"]
         self._opaque = OpaqueType(self, "value", self)
         self._by_class: dict[type, WireType] = {scalar.kind: scalar for scalar in self.scalars.values()}
         self._by_document = {**self._by_class, list: self._list, dict: self._dict, RunIdDocument: self.run_id}
@@ -94,6 +96,9 @@ class AnyType(WireType):
 
     def owns(self, value: Value) -> bool:
         return True
+
+    def source_of(self, value: Packable, dialect: Dialect) -> Packed | None:
+        return self._type_of(value).source_of(value, dialect)
 
     def write(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(2)

@@ -2,7 +2,7 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from typing import Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias, TypeVar
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
@@ -18,6 +18,7 @@ from konik.statemachine.programs.errors import Raised, type_error, value_error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.kinds import Opaque, plain
+from konik.statemachine.programs.values.packed import COPIED_PER_UNIT, JSON_PER_UNIT, Packable, Packed, is_unchanged
 
 T = TypeVar("T")
 
@@ -68,6 +69,8 @@ class WireType(ABC):
     """Reads and writes the values of one type. Each call charges the meter, and each level of nesting enters it."""
 
     name: str
+    description: Any = None
+    """The type's JSON, for a type that can have packed values."""
 
     def __init__(self, untyped: "WireType") -> None:
         self.untyped = untyped
@@ -107,7 +110,29 @@ class WireType(ABC):
 
     def encode(self, value: Value, meter: Meter) -> VariableValue:
         """Returns the VariableValue. None is NULL in every type. Raises TypeError or ValueError in the program."""
+        if isinstance(value, Packable) and (packed := self.source_of(value, VARIABLE)) is not None:
+            text = packed.text
+            meter.spend(30 + len(text) // COPIED_PER_UNIT)
+            return VariableValue(json_arr=text) if text[0] == "[" else VariableValue(json_obj=text)
         return message_of(None if value is None else self.write(value, meter, VARIABLE), meter)
+
+    def inner_dialect(self, dialect: Dialect) -> Dialect:
+        """Returns the dialect of the parts of a value that stands in this dialect."""
+        return INNER[dialect]
+
+    def source_of(self, value: Packable, dialect: Dialect) -> Packed | None:
+        """Returns the JSON that a value came from, if this type would write just that."""
+        packed = value.packed
+        if packed is None or self.description is None or packed.form.description != self.description:
+            return None
+        return packed if packed.form.dialect == self.inner_dialect(dialect) and is_unchanged(value) else None
+
+    def packed_document(self, value: Packable, meter: Meter, dialect: Dialect) -> Document:
+        """Returns the document of `source_of`, or None."""
+        if (packed := self.source_of(value, dialect)) is None:
+            return None
+        meter.spend(10 + len(packed.text) // JSON_PER_UNIT)
+        return packed.document
 
     @abstractmethod
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:

@@ -109,7 +109,7 @@ def set_attribute(runtime: Runtime, target: Value, name: str, value: Value) -> N
     if cls.library == "namedtuple":
         raise raised("AttributeError", "can't set attribute")
     if not cls.frozen:
-        target.fields[name] = value
+        target.set(name, value)
     elif cls.library == "pydantic":
         raise raised("ValidationError", f"1 validation error for {cls.name}\n{name}\n  Instance is frozen")
     elif cls.library == "msgspec":

@@ -21,6 +21,7 @@ from konik.statemachine.programs.operations.containers import get_item
 from konik.statemachine.programs.operations.formatting import CONVERSIONS, format_value
 from konik.statemachine.programs.runtime import Code, Frame
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
+from konik.statemachine.programs.storage.packing import SHORT_MAX
 from konik.statemachine.programs.values.iteration import items_of
 from konik.statemachine.programs.values.kinds import List, Tuple, integer_limit, mismatch, type_name
 from konik.statemachine.programs.values.mappings import Dict, Set
@@ -282,6 +283,10 @@ def _output(linking: Linking, described: Node) -> Code:
         host = frame.runtime.host
         if (output := host.output(frame.thread)) is None:
             return None
+        if (value := frame.runtime.pack(declared, output)) is not None:
+            assert value.packed is not None
+            value.packed.lender = host.task_guid(frame.thread) if len(value.packed.text) > SHORT_MAX else ""
+            return value
         is_unchecked = version.UNCHECKED_ANNOTATIONS.is_in(frame.runtime.language) and host.is_result(frame.thread)
         return declared.decode(output, frame.runtime, OPAQUE if is_unchecked else NULLABLE)
 

@@ -11,6 +11,7 @@ from typing import Any, Final, TypeAlias
 
 from konik.statemachine.programs.host import Storage
 from konik.statemachine.programs.meter import HEAP_BYTES_MAX, Meter
+from konik.statemachine.programs.values.packed import COPIED_PER_UNIT
 from konik.statemachine.programs.values.pages import page_numbers
 
 HEAD: Final = ""
@@ -18,8 +19,14 @@ PAGE: Final = "p"
 BUCKET: Final = "b"
 _COUNT: Final = "c"
 
+PACKED: Final = "packed"
+"""The class in the head of a value that is stored as text. See `packing.py`."""
+_LENT: Final = b"-"
+"""Stands in the cell of a text that is a task's stored result."""
+
 NAMES: Final = b"n"
 """The prefix of the cells of names."""
+_CLASS_TABLES: Final = b"k"
 _HEADER_KEY: Final = b"h"
 _READ_COST: Final = 50
 """Reading a cell, and checking at commit whether it has changed."""
@@ -80,6 +87,21 @@ def _garbage_key(number: int) -> bytes:
     return b"g" + number.to_bytes(6)
 
 
+def _text_key(name: str) -> bytes:
+    return b"t" + name.encode()
+
+
+def _result_text(storage: Storage, guid: str) -> str:
+    result = storage.task_result(guid)
+    return "" if result is None else result.json_obj or result.json_arr
+
+
+def take_over_result(storage: Storage, guid: str) -> None:
+    """Call it before a task is deleted. Copies its result into the heap, if that refers to it."""
+    if storage.get(_text_key(guid)) == _LENT:
+        storage.put(_text_key(guid), _result_text(storage, guid).encode())
+
+
 def _payload(cell: bytes) -> Any:
     return _decode(cell[cell.index(b"|") + 1 :].decode(errors="surrogatepass"))[0]
 
@@ -131,6 +153,33 @@ class Cells:
             self._storage.delete(key)
             self._release(key, old)
         return old
+
+    def read_text(self, name: str) -> str:
+        cell = self._storage.get(_text_key(name))
+        text = _result_text(self._storage, name) if cell == _LENT else (cell or b"").decode()
+        assert text, "the text of a packed value is missing"
+        self._meter.count(_READ_COST + len(text) // COPIED_PER_UNIT)
+        return text
+
+    def write_text(self, address: int, text: str, lender: str) -> tuple[str, int]:
+        """Stores a long text, or refers to the task that has it. Returns its name and size, which count either way."""
+        is_lent = lender and not self._storage.get(_text_key(lender)) and _result_text(self._storage, lender) == text
+        name = lender if is_lent else f"#{address}"
+        self._storage.put(_text_key(name), _LENT if is_lent else text.encode())
+        self.header.size += len(text)
+        return name, len(text)
+
+    def delete_text(self, name: str, size: int) -> None:
+        self._storage.delete(_text_key(name))
+        self.header.size -= size
+
+    def read_class_table(self, digest: str) -> str:
+        """The heap has the tables of the versions that the run has left, so any other is that of its present one."""
+        table: str = self.read(_CLASS_TABLES + digest.encode()) or self._storage.class_table()
+        return table
+
+    def write_class_table(self, digest: str, table: str) -> None:
+        self.write(_CLASS_TABLES + digest.encode(), table, [])
 
     def rename(self, keys: list[bytes], kept: dict[bytes, bytes]) -> None:
         """Deletes the cells of `keys`. `kept` maps new keys to the deleted keys whose cells they get."""
@@ -188,7 +237,9 @@ class Cells:
             budget -= 1 + len(self._count_changes)
             jobs += self._store_counts()
             if part == HEAD and cell is not None:
-                pages, buckets = parts(_payload(cell))
+                pages, buckets = parts(head := _payload(cell))
+                if head[0] == PACKED and isinstance(head[-1], list):
+                    self.delete_text(*head[-1])
                 jobs += [(address, PAGE, pages.start, pages.stop)] if pages else []
                 jobs += [(address, BUCKET, buckets.start, buckets.stop)] if buckets else []
         for offset in range(0, len(jobs), _JOBS_PER_CELL):

@@ -1,8 +1,8 @@
 """The persistent heap of a run: loads objects on demand, and stores what has changed.
 
 In a cell, a value is a JSON scalar, `[address]` for a reference, `[text]` for another scalar (see `scalars.py`), or
-`[]` for a gap in a table. Long scalars have cells of their own, so that a page stays small and a string that is shared
-is stored once.
+`[]` for a gap in a table. A JSON object is a packed value (`packing.py`). Long scalars have cells of their own, so that
+a page stays small and a string that is shared is stored once.
 """
 
 from collections.abc import Iterable
@@ -15,7 +15,8 @@ from konik.statemachine.programs.errors import Error
 from konik.statemachine.programs.host import Storage
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import HeapObject, Reference, Value, loaded
-from konik.statemachine.programs.storage.cells import BUCKET, PAGE, Cells, name_key, object_key, parts
+from konik.statemachine.programs.storage.cells import BUCKET, PACKED, PAGE, Cells, name_key, object_key, parts
+from konik.statemachine.programs.storage.packing import Packing
 from konik.statemachine.programs.storage.scalars import scalar, scalar_text
 from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE, RecordClass
 from konik.statemachine.programs.values.iteration import Cursor, Enumerate, TableCursor, Zip
@@ -30,6 +31,7 @@ from konik.statemachine.programs.values.mappings import (
     HashTable,
     Set,
 )
+from konik.statemachine.programs.values.packed import Packable, objects_in
 from konik.statemachine.programs.values.pages import BUCKET_KEYS, PAGE_ITEMS, PagedIndex, PagedList, bucket_number
 
 UNBOUND: Final = GAP
@@ -38,6 +40,7 @@ UNREAD: Final = object()
 _INLINE_MAX: Final = 64
 _INLINE_NOT_ASCII_MAX: Final = 24
 _INLINE_INT_BOUND: Final = 2**128
+_NOT_SCALARS: Final = (list, dict)
 _JSON_SCALARS: Final = frozenset((NoneType, bool, float))
 
 _TABLE: Final = ("first", "version")
@@ -93,6 +96,13 @@ class Heap:
         """Every mutable object that was loaded, and every object that was given an address."""
         self._long_scalars: dict[str, int] = {}
         self._scalar_items: dict[_Identity, list[Any]] = {}
+        self._packing: Packing | None = None
+
+    @property
+    def packing(self) -> Packing:
+        if self._packing is None:
+            self._packing = Packing(self.cells, self._meter, self._codec)
+        return self._packing
 
     # Loading
 
@@ -103,9 +113,11 @@ class Heap:
 
     def _values(self, items: list[Any]) -> list[Value]:
         self._meter.overdraw(len(items))
-        return [self._value(item) if type(item) is list else item for item in items]
+        return [self._value(item) if type(item) in _NOT_SCALARS else item for item in items]
 
-    def _value(self, item: list[Any]) -> Value:
+    def _value(self, item: list[Any] | dict[str, str]) -> Value:
+        if isinstance(item, dict):
+            return self.packing.load_item(item)
         if not item:
             return GAP
         if type(item[0]) is int:
@@ -123,6 +135,11 @@ class Heap:
         if head[0] == "scalar":
             self._long_scalars.setdefault(head[2], address)
             value = scalar(self._classes, head[2])
+        elif head[0] == PACKED:
+            value = self.packing.load_head(address, head)
+            if isinstance(value, Packable):
+                value.address = address
+                self._unwritten.append(value)
         else:
             self._meter.enter(8)
             value = self._restore(address, head)
@@ -135,6 +152,8 @@ class Heap:
         kind, attributes = _STORED[name]
         value: Value = object.__new__(kind)
         value.address = address
+        if isinstance(value, Packable):
+            value.packed = None
         for attribute, each in zip(attributes, self._values(state), strict=True):
             setattr(value, attribute, loaded(each))
         if kind is Record:
@@ -188,6 +207,10 @@ class Heap:
             value.address = -self.cells.new_address()
         return abs(value.address)
 
+    def count_holders(self, named: list[Value]) -> None:
+        """Call it before writing names to these values, if the session has met packed values."""
+        self.packing.count_holders(named, self._unwritten.copy(), _parts)
+
     def write_name(self, thread: int, name: str, value: Value) -> None:
         references: list[int] = []
         self.cells.write(name_key(thread, name), self._items([value], references), references)
@@ -213,6 +236,8 @@ class Heap:
             address = value.address
         elif kind in _NAMES:
             if value.address <= 0:
+                if self._packing is not None and (text := self._packing.item(value)) is not None:
+                    return text
                 value.address = self.reserve_address(value)
                 self._unwritten.append(value)
             address = value.address
@@ -243,6 +268,13 @@ class Heap:
         return address
 
     def _store(self, value: Value) -> None:
+        if self._packing is not None:
+            if isinstance(value, Packable):
+                if self._packing.store_head(value):
+                    return
+                self._prepare_pages(value)
+            if type(value) in _IMMUTABLE:  # It is never stored again, so a part that can change needs its own cell.
+                self._packing.share(_parts(value))
         name, address = _NAMES[type(value)], value.address
         references: list[int] = []
         state = self._items([getattr(value, attribute) for attribute in _STORED[name][1]], references)
@@ -263,6 +295,21 @@ class Heap:
             for part, old, new in zip((PAGE, BUCKET), self._old_parts[address], parts(head), strict=True):
                 for number in (*range(old.start, min(old.stop, new.start)), *range(max(old.start, new.stop), old.stop)):
                     self.cells.delete(object_key(address, part, number))
+
+    def _prepare_pages(self, value: Packable) -> None:
+        """Pages that came from text have no cells yet. A stored page has changed if a packed value in it has."""
+        content = value.content()
+        if not isinstance(content, PagedList):
+            return
+        if value.packed is None:
+            for number, page in content.pages.items():
+                if any(part.address or self.packing.item(part) is None for part in objects_in(page)):
+                    content.changed.add(number)
+            return
+        known = set(objects_in(content))
+        items = content.as_stored()
+        self.packing.count_holders([part for part in objects_in(items) if part not in known], [], lambda _: ())
+        setattr(value, "items" if isinstance(value, Sequence) else "entries", items)
 
     def _store_collection(
         self,
@@ -287,6 +334,20 @@ class Heap:
         for number, bucket in buckets.items():
             self.cells.write(object_key(address, BUCKET, number), bucket, [], is_new)
         return [start, stop, count], [len(index)]
+
+
+def _parts(value: HeapObject) -> list[Value]:
+    """Returns the loaded objects that an object holds."""
+    if type(value) not in _NAMES:
+        return []
+    if isinstance(value, Packable) and value.packed is not None and value.packed.content is None:
+        return []
+    held = [getattr(value, attribute) for attribute in _STORED[_NAMES[type(value)]][1]]
+    if isinstance(value, Packable):
+        held += objects_in(value.content())
+    elif isinstance(value, Error):
+        held += [value.cause, value.content, value.failure, *value.arguments]
+    return held
 
 
 def _is_short(text: str) -> bool:

@@ -28,6 +28,7 @@ from konik.statemachine.programs.meter import (
 )
 from konik.statemachine.programs.objects import HeapObject, Reference, Value, loaded
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, RecordClass, UserClass
+from konik.statemachine.programs.values.packed import Packable
 from konik.statemachine.programs.values.pages import PagedList
 
 DECIMAL_CONTEXT: Final = decimal.Context(
@@ -101,7 +102,7 @@ class Opaque(HeapObject):
         self.text = text
 
 
-class Sequence(HeapObject):
+class Sequence(Packable):
     """A list or tuple. It takes ownership of the list that it is given."""
 
     __slots__ = ("items",)
@@ -112,8 +113,11 @@ class Sequence(HeapObject):
         if len(items) > ITEMS_MAX:
             check_size(len(items))
         meter.spend(OBJECT_COST + ITEM_COST * len(items))
-        self.address = 0
+        self.address, self.packed = 0, None
         self.items: list[Value] | PagedList = items
+
+    def content(self) -> list[Value] | PagedList:
+        return self.items
 
     def __len__(self) -> int:
         return len(self.items)
@@ -141,19 +145,26 @@ class Tuple(Sequence):
     python_name = "tuple"
 
 
-class Record(HeapObject):
+class Record(Packable):
     """An instance of a dataclass, model or named tuple. `fields` has every field of the class, in the class's order."""
 
     __slots__ = ("cls", "extra", "fields")
 
     def __init__(self, meter: Meter, cls: RecordClass, fields: dict[str, Value], extra: Value = "") -> None:
         meter.spend(OBJECT_COST + ITEM_COST * len(fields))
-        self.address = 0
+        self.address, self.packed = 0, None
         self.cls = cls
         self.fields = fields
         """A value here may be a `Reference`. Read it with `get` or `all`."""
         self.extra = extra
         """The JSON text of fields that the class does not know, for the codec. Read it with `loaded`."""
+
+    def content(self) -> dict[str, Value]:
+        return self.fields
+
+    def set(self, name: str, value: Value) -> None:
+        self.fields[name] = value
+        self.packed = None
 
     def get(self, name: str) -> Value:
         value = self.fields[name]

@@ -21,6 +21,7 @@ from konik.statemachine.programs.values.kinds import (
     plain,
     type_name,
 )
+from konik.statemachine.programs.values.packed import Packable
 from konik.statemachine.programs.values.pages import PagedIndex, PagedList
 
 GAP: Final = Ellipsis
@@ -29,7 +30,7 @@ GAP: Final = Ellipsis
 _TOKEN_MAX: Final = 40
 
 
-class HashTable(HeapObject):
+class HashTable(Packable):
     """The hash table of a dict or set.
 
     `entries` holds keys and values alternately, in insertion order. `index` maps each key's token to its position.
@@ -41,7 +42,7 @@ class HashTable(HeapObject):
 
     def __init__(self, meter: Meter) -> None:
         meter.spend(OBJECT_COST + ENTRY_COST)
-        self.address = 0
+        self.address, self.packed = 0, None
         self.entries: list[Value] | PagedList = []
         self.index: dict[str, int] | PagedIndex = {}
         self.first = 0
@@ -51,6 +52,9 @@ class HashTable(HeapObject):
 
     def __len__(self) -> int:
         return len(self.index)
+
+    def content(self) -> list[Value] | PagedList:
+        return self.entries
 
     def has(self, meter: Meter, key: Value) -> bool:
         return self.index.get(key_token(meter, key)) is not None

@@ -71,6 +71,10 @@ class PagedList:
     def page_numbers(self) -> range:
         return page_numbers(self.start, self.stop)
 
+    def as_stored(self) -> list[Value]:
+        """Returns all items, with their references unloaded. Never raises."""
+        return [item for number in self.page_numbers() for item in self.page(number)][self.start % PAGE_ITEMS :]
+
     def all(self) -> list[Value]:
         items: list[Value] = []
         for number in self.page_numbers():

@@ -19,6 +19,7 @@ from konik.statemachine.programs.codec import Codec
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.values.classes import link_classes
+from konik.statemachine.programs.values.packed import Packable, Packed
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import kind
 
@@ -53,10 +54,33 @@ class Program:
         linked = self.codec.link(describe(annotation or type(python_value), self.class_id))
         return linked.decode(stored(to_value(python_value)), self.meter)
 
+    def packed(self, text):
+        """Returns the value that keeps this text, or None if the type's pattern does not match it."""
+        form = self.codec.forms.of_whole(self.type, text[0] == "[")
+        return form.packed(Packed(form, self.meter, text)) if form is not None and form.matches(text) else None
+
+    def assert_packs_faithfully(self, text):
+        """A text that stays packed is written again unchanged: unopened, wholly opened, and wholly decoded."""
+        if (value := self.packed(text)) is not None:
+            message = VariableValue(json_arr=text) if text[0] == "[" else VariableValue(json_obj=text)
+            assert self.encode(value) == message
+            assert self.encode(unpacked(value)) == message
+            assert self.pass_on(message) == message
+
     def pass_on(self, message):
         message = self.encode(self.decode(message))
         assert self.meter.stack == 0
         return message
+
+
+def unpacked(value):
+    """Opens every part of a value, and makes it forget its text."""
+    if isinstance(value, Packable):
+        content = value.content()
+        for part in content.values() if isinstance(content, dict) else content.as_stored():
+            unpacked(part)
+        value.packed = None
+    return value
 
 
 def stored(message):
@@ -106,7 +130,10 @@ def assert_arrives(annotation, value, *, same_bytes=True):
     if value is not None and definition.HasField("primitive_type"):
         assert kind(sent) == definition.primitive_type
     assert details(from_value(sent, annotation)) == details(value)
-    passed_on = Program(annotation).pass_on(sent)
+    program = Program(annotation)
+    if text := sent.json_obj or sent.json_arr:
+        program.assert_packs_faithfully(text)
+    passed_on = program.pass_on(sent)
     assert details(from_value(passed_on, annotation)) == details(value)
     if same_bytes:
         assert passed_on.SerializeToString(deterministic=True) == sent.SerializeToString(deterministic=True)

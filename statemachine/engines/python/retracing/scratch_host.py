@@ -51,5 +51,9 @@ class ScratchHost(RunHost):
     def is_result(self, thread: int) -> bool:
         return self.has_result
 
+    def task_guid(self, thread: int) -> str:
+        """A scratch heap has its own copies, because the run can drop a task before the heap is installed."""
+        return ""
+
     def now_ms(self) -> int:
         return self.ms

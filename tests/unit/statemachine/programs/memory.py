@@ -41,6 +41,9 @@ class MemoryHost:
     def output(self, thread):
         return self.step_output
 
+    def task_guid(self, thread):
+        return ""
+
     def is_result(self, thread):
         return True
 

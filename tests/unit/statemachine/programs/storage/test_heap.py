@@ -1,7 +1,6 @@
 """The heap keeps values across steps, at a cost that does not depend on the size of a collection."""
 
 import json
-from collections import Counter
 from random import Random
 
 import pytest
@@ -14,6 +13,7 @@ from konik.statemachine.programs.storage import cells
 from tests.unit.statemachine.programs.harness import PythonRun, described
 from tests.unit.statemachine.programs.lowering import lower
 from tests.unit.statemachine.programs.samples import CLASSES, NAMES
+from tests.unit.statemachine.programs.storage.references import check_reference_counts, collect_garbage
 
 CHANGES = """
 a.append(n)
@@ -43,21 +43,6 @@ c -= set(range(n))
 c.add((n, 'k'))
 r = n in b, b.get(str(n)), n in c, len(b), a[-1:], list(reversed(b))[:2]
 """.strip().splitlines()
-
-
-def collect_garbage(run):
-    while run.host.cells[b"h"].split()[3] != b"0":
-        run.step("pass")
-
-
-def check_reference_counts(run):
-    """Every object is counted as often as cells refer to it, and the header has the size of all cells."""
-    collect_garbage(run)
-    stored = {key: cell for key, cell in run.host.cells.items() if b"|" in cell}
-    references = Counter(int(address) for cell in stored.values() for address in cell.partition(b"|")[0].split())
-    addresses = {int.from_bytes(key[1:7]) for key in run.host.cells if key.startswith(b"o")}
-    assert references == {each: int(run.host.cells.get(cells.object_key(each, "c"), 1)) for each in addresses}
-    assert int(run.host.cells[b"h"].split()[1]) == sum(len(key) + len(cell) for key, cell in stored.items())
 
 
 @pytest.mark.parametrize("seed", [*range(2), *(pytest.param(n, marks=pytest.mark.thorough) for n in range(2, 60))])

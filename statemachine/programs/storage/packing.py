@@ -1,0 +1,111 @@
+"""Decides how a commit stores packed values, and loads them again.
+
+A packed value stays text while it is unchanged and nothing else refers to one of its parts. A short one with a single
+holder is stored inside that holder, as `{form: text}`. Any other has a head cell, and a long one also a cell for its
+text. Each session that opens a long value parses all of it, so it is stored as ordinary cells after a few of those.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterable
+from typing import Any, Final
+
+from konik.statemachine.programs.codec import Codec
+from konik.statemachine.programs.codec.forms import ContainerForm
+from konik.statemachine.programs.meter import Meter
+from konik.statemachine.programs.objects import HeapObject, Value
+from konik.statemachine.programs.storage.cells import PACKED, Cells, object_key
+from konik.statemachine.programs.values.packed import Packable, Packed, is_unchanged
+
+SHORT_MAX: Final = 512
+"""The characters of a short text."""
+OPENINGS_MAX: Final = 2
+
+
+class Packing:
+    """The packed values of one heap, between two commits."""
+
+    def __init__(self, cells: Cells, meter: Meter, codec: Codec) -> None:
+        self._cells, self._meter, self._codec = cells, meter, codec
+        self._holders = Counter[HeapObject]()
+        self._texts: dict[int, tuple[str, int]] = {}
+        """For each loaded value with a long text: the name of the text's cell, and its size."""
+        self._forms: dict[str, ContainerForm] = {}
+
+    # Loading
+
+    def load_item(self, item: dict[str, str]) -> Value:
+        ((name, text),) = item.items()
+        form = self._forms.get(name) or self._form(name)
+        return form.packed(Packed(form, self._meter, text))
+
+    def load_head(self, address: int, head: list[Any]) -> Value:
+        """A head is `[PACKED, null, form, openings, text]`, or has the name and size of the text's cell instead."""
+        _, _, name, openings, text = head
+        if isinstance(text, list):
+            cell, _ = self._texts[address] = text[0], text[1]
+            packed = Packed(form := self._form(name), self._meter, lambda: self._cells.read_text(cell))
+        else:
+            packed = Packed(form := self._form(name), self._meter, text)
+        packed.openings = openings
+        return form.packed(packed)
+
+    def _form(self, name: str) -> ContainerForm:
+        digest, forms = name.partition(" ")[0], self._codec.forms
+        if digest != forms.digest:
+            table = self._cells.read_class_table(digest)
+            self._meter.count(len(table))
+            forms = self._codec.foreign_forms(table)
+        form = self._forms[name] = forms.named(name)
+        return form
+
+    # Storing
+
+    def keep_classes(self) -> None:
+        """Stores the class table, without which another module could not read this one's texts."""
+        self._cells.write_class_table(self._codec.forms.digest, self._codec.forms.class_table)
+
+    def count_holders(
+        self, values: Iterable[Value], loaded: list[Value], parts: Callable[[HeapObject], Iterable[Value]]
+    ) -> None:
+        """Counts the references to each unstored object: from `values`, from `loaded`, and from what those reach."""
+        holders = self._holders
+        while True:
+            for value in values:
+                if isinstance(value, HeapObject) and value.address <= 0:
+                    holders[value] += 1
+                    if holders[value] == 1:
+                        loaded.append(value)
+            if not loaded:
+                return
+            values = parts(loaded.pop())
+
+    def share(self, values: Iterable[Value]) -> None:
+        """Keeps the values out of their holder's cell."""
+        self._holders.update(value for value in values if isinstance(value, HeapObject))
+
+    def _is_private(self, value: HeapObject) -> bool:
+        return value.address == 0 and self._holders[value] == 1
+
+    def item(self, value: Value) -> dict[str, str] | None:
+        """Returns the item that stands for the value inside its holder, or None if it needs an address."""
+        if not (self._is_private(value) and is_unchanged(value, self._is_private)):
+            return None
+        packed = value.packed
+        return {packed.form.name: packed.text} if len(packed.text) <= SHORT_MAX else None
+
+    def store_head(self, value: Packable) -> bool:
+        """Stores a value that has an address as text. Returns False if it needs ordinary cells instead."""
+        packed, address = value.packed, value.address
+        cell = self._texts.get(address)
+        if packed is not None and is_unchanged(value, self._is_private):
+            is_long = cell is not None or len(packed.text) > SHORT_MAX
+            openings = packed.openings + (is_long and packed.content is not None)
+            if openings <= OPENINGS_MAX:
+                if is_long and cell is None:
+                    cell = self._cells.write_text(address, packed.text, packed.lender)
+                head = [PACKED, None, packed.form.name, openings, cell or packed.text]
+                self._cells.write(object_key(address), head, [], self._cells.is_new(address))
+                return True
+        if cell is not None:
+            self._cells.delete_text(*cell)
+        return False
