@@ -99,6 +99,7 @@ def test_the_wheel_with_its_server_runs_the_short_suite(wheel: Path, tmp_path: P
     assert_it_serves(programs / "konik", tmp_path)
 
 
+@pytest.mark.thorough
 def test_the_wheel_alone_is_a_client_that_says_how_to_get_a_server(wheel: Path, tmp_path: Path) -> None:
     programs = installed(wheel, tmp_path / "environment")
     assert not required("konik") & {"lmdb", "pysyncobj", "uvloop"}

@@ -33,6 +33,7 @@ def test_who_has_the_certificate_of_a_development_cluster_comes_in(tmp_path: Pat
             cluster.terminate()
 
 
+@pytest.mark.thorough
 def test_a_published_client_comes_in_with_what_konik_init_has_written(tmp_path: Path) -> None:
     with Machines(tmp_path) as machines:
         machines.start()

@@ -86,6 +86,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield cluster.bootstrap()
 
 
+@pytest.mark.thorough
 def test_nodes_find_each_other_and_commit_while_crowds_stand_at_every_port(cluster: Cluster, crowd: Crowd) -> None:
     first, second, third = cluster.leader(), *cluster.followers()
     for node in (first, second):
