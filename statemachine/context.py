@@ -5,6 +5,7 @@ transaction succeeds. If it fails, none of its changes reach the state.
 """
 
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 from google.protobuf.message import Message
@@ -159,9 +160,14 @@ class Reader:
         """Raises PERMISSION_DENIED unless the caller also has this permission, for an object besides the subject."""
         access.authorise(self.txn, self.tenant, self.principal, permission, lambda: name)
 
-    def as_context(self) -> "Context":
-        """Returns a context over the same state for code that needs one. It must not be committed."""
-        return Context(self.txn, self.plans, self.tenant, self.principal, self.now_ms, 0, 0, self.release)
+    @contextmanager
+    def as_context(self) -> Iterator["Context"]:
+        """Provides a context over the same state for code that needs one. It must not be committed."""
+        context = Context(self.txn, self.plans, self.tenant, self.principal, self.now_ms, 0, 0, self.release)
+        try:
+            yield context
+        finally:
+            context.derived.clear()
 
     def load(self, table: Table[M], key: bytes) -> M | None:
         """Returns the object under `key`, or None."""

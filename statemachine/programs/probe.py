@@ -12,7 +12,7 @@ from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import LimitExceeded
 from konik.statemachine.programs.module import Module
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.runtime import Frame, Slot
+from konik.statemachine.programs.runtime import Frame, Runtime, Slot
 from konik.statemachine.programs.session import Rebinding, Session
 from konik.statemachine.programs.storage.heap import UNBOUND
 from konik.statemachine.programs.values.iteration import items_of
@@ -44,26 +44,36 @@ class _WatchedSlot(Slot):
             self._on_assigned(self)
 
 
+class _Watcher:
+    """It is apart from its session, which must be in no reference cycle."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self._runtime = runtime
+        self.places: dict[str, str] = {}
+        self.assignments = Counter[str]()
+        self.pinned: dict[tuple[str, int], Value] = {}
+
+    def on_assigned(self, slot: Slot) -> None:
+        self.places[slot.name] = self._runtime.place
+        self.assignments[slot.name] += 1
+        slot.value = self.pinned.get((slot.name, self.assignments[slot.name]), slot.value)
+
+
 class ProbingSession(Session):
     """Watches the assignments to some names of thread 0."""
 
     def __init__(self, module: Module, host: Host, watched: Iterable[str] = ()) -> None:
         super().__init__(module, host)
-        self.places: dict[str, str] = {}
+        self._watched, self._watcher = tuple(watched), _Watcher(self._runtime)
+        self.places = self._watcher.places
         """The source location of each watched name's latest assignment."""
-        self.assignments = Counter[str]()
+        self.assignments = self._watcher.assignments
         """How often each watched name was assigned since `count_again`."""
-        self._watched = tuple(watched)
-        self._pinned: dict[tuple[str, int], Value] = {}
+        self._pinned = self._watcher.pinned
         self._watch()
 
     def _watch(self) -> None:
-        self._runtime.slots = {(0, name): _WatchedSlot(name, self._on_assigned) for name in self._watched}
-
-    def _on_assigned(self, slot: Slot) -> None:
-        self.places[slot.name] = self._runtime.place
-        self.assignments[slot.name] += 1
-        slot.value = self._pinned.get((slot.name, self.assignments[slot.name]), slot.value)
+        self._runtime.slots = {(0, name): _WatchedSlot(name, self._watcher.on_assigned) for name in self._watched}
 
     def count_again(self) -> None:
         self.assignments.clear()

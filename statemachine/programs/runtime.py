@@ -127,6 +127,13 @@ class Runtime(Meter):
         self.slots, self.visible_slots, self._heap = {}, {}, None
         self.has_packed_values = False
 
+    def close(self) -> None:
+        """Breaks the reference cycles, which would keep the whole transaction in memory until a full collection."""
+        if self._heap is not None:
+            self._heap.close()
+        self.slots, self.visible_slots, self._heap = {}, {}, None
+        self.frame = self.host = None  # type: ignore[assignment]
+
     def identity(self, value: HeapObject) -> int:
         return self.heap.reserve_address(value)
 

@@ -57,6 +57,9 @@ class Session:
         self.meter: Meter = self._runtime
         self.logs: list[LogLine] = self._runtime.logs
 
+    def __del__(self) -> None:
+        self._runtime.close()
+
     def run(self, program: Program, thread: int, places: Sequence[str] = ()) -> int:
         """Returns the number of the edge by which the program leaves its node. Raises ProgramFailed."""
 
@@ -230,6 +233,8 @@ class Session:
                 continue  # The declared type is only a hint.
             except LimitExceeded:
                 break
+            finally:
+                runtime.close()
         return None
 
 

@@ -50,8 +50,9 @@ def list_variables(reader: Reader, request: ListVariablesRequest) -> VariableLis
 
 @query("GetVariablesAtStep", NodeRunId, (ACL_WORKFLOW, READ), "wf_run_id")
 def get_variables_at_step(reader: Reader, request: NodeRunId) -> StepVariables:
-    run = wf_runs.require(reader.as_context(), request.wf_run_id)
-    return visible(engine_of(run.plan).variables_at(reader, request))
+    with reader.as_context() as context:
+        run = wf_runs.require(context, request.wf_run_id)
+        return visible(engine_of(run.plan).variables_at(reader, request))
 
 
 @query("SearchVariable", SearchVariableRequest, (ACL_WORKFLOW, READ), "wf_spec_name")

@@ -101,12 +101,14 @@ class PythonEngine(Engine):
         return result
 
     def preview(self, reader: Reader, id: WfRunId, plan: Plan, request: RepairAction.Migrate) -> RepairResult:
-        run = wf_runs.require(reader.as_context(), id)
-        return workspace.in_query(run, request, plan, partial(moves.preview, run, plan, request))
+        with reader.as_context() as context:
+            run = wf_runs.require(context, id)
+            return workspace.in_query(run, request, plan, partial(moves.preview, run, plan, request))
 
     def variables_at(self, reader: Reader, id: NodeRunId) -> StepVariables:
-        run = wf_runs.require(reader.as_context(), id.wf_run_id)
-        return workspace.in_query(run, id, None, partial(inspection.variables_at, run, id))
+        with reader.as_context() as context:
+            run = wf_runs.require(context, id.wf_run_id)
+            return workspace.in_query(run, id, None, partial(inspection.variables_at, run, id))
 
     def evaluate(self, run: Run, thread: int, assignment: VariableAssignment) -> VariableValue:
         with evaluator(run, thread) as programs:

@@ -223,7 +223,13 @@ class Heap:
         while self._unwritten:
             self._store(self._unwritten.pop())
         self.cells.finish()
+        self.close()
+
+    def close(self) -> None:
+        """Forgets the loaded values, whose references lead back to the heap."""
         self._loaded.clear()
+        self._unwritten.clear()
+        self._packing = None
 
     def _items(self, values: Iterable[Value], references: list[int]) -> list[Any]:
         return [value if type(value) in _JSON_SCALARS else self._item(value, references) for value in values]
