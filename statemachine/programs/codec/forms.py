@@ -6,6 +6,7 @@ text, and every value of a type without a form, is decoded whole when it arrives
 
 import json
 import re
+from abc import abstractmethod
 from collections.abc import Callable, Mapping
 from functools import cached_property, partial
 from hashlib import blake2b
@@ -125,8 +126,9 @@ class ContainerForm(PartForm):
         value.address, value.packed = 0, packed
         return value
 
+    @abstractmethod
     def open(self, value: Any, packed: Packed) -> None:
-        raise NotImplementedError
+        """See `packed.Form`."""
 
 
 def _lazily(meter: Meter, count: int, item: Callable[[int], Value]) -> PagedList:

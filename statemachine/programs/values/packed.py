@@ -6,6 +6,7 @@ record's field has to say that the text is outdated: a `PagedList` records its o
 """
 
 import json
+from abc import abstractmethod
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
@@ -84,9 +85,9 @@ class Packable(HeapObject):
             return packed
         return packed if self.content() is packed.content and not packed.content.changed else None
 
+    @abstractmethod
     def content(self) -> Any:
         """Returns the container of the value's parts."""
-        raise NotImplementedError
 
     if not TYPE_CHECKING:  # The type checker would accept every attribute.
 
