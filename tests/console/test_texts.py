@@ -127,7 +127,7 @@ def try_out(page: Page, action: str, put: Put) -> None:
     page.get_by_role("button", name=action, exact=True).first.click()
     dialog = page.get_by_role("dialog")
     expect(dialog).to_be_visible()
-    for field in dialog.locator("input, textarea").all():
+    for field in dialog.locator("input:not([type=checkbox]), textarea").all():
         if field.is_visible():
             field.fill(put("typed"))
     for choice in dialog.locator("select:invalid").all():
