@@ -1,6 +1,6 @@
 """The forms of packed values: for a type, the pattern of its JSON and the way to open that by one level.
 
-A text that matches the pattern is one that the type reads without an error, and would write again unchanged. Any other
+If a text matches the pattern, the type can decode it, and encoding the result gives the same text. Any other
 text, and every value of a type without a form, is decoded whole when it arrives.
 """
 

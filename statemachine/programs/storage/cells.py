@@ -22,7 +22,7 @@ _COUNT: Final = "c"
 PACKED: Final = "packed"
 """The class in the head of a value that is stored as text. See `packing.py`."""
 _LENT: Final = b"-"
-"""Stands in the cell of a text that is a task's stored result."""
+"""The content of a text's cell if the heap refers to a task's result instead of copying it."""
 
 NAMES: Final = b"n"
 """The prefix of the cells of names."""

@@ -60,7 +60,7 @@ class Program:
         return form.packed(Packed(form, self.meter, text)) if form is not None and form.matches(text) else None
 
     def assert_packs_faithfully(self, text):
-        """A text that stays packed is written again unchanged: unopened, wholly opened, and wholly decoded."""
+        """Encoding gives the same text, whether the value is unopened, fully opened or decoded at once."""
         if (value := self.packed(text)) is not None:
             message = VariableValue(json_arr=text) if text[0] == "[" else VariableValue(json_obj=text)
             assert self.encode(value) == message
