@@ -23,9 +23,11 @@ from konik.bench.scenarios import latency as latency_bench
 from konik.bench.scenarios import migration as migration_bench
 from konik.bench.scenarios import neighbours as neighbours_bench
 from konik.bench.scenarios import overhead as overhead_bench
+from konik.bench.scenarios import saga as saga_bench
 from konik.bench.scenarios import search as search_bench
 from konik.bench.scenarios import throughput as throughput_bench
 from konik.bench.workers import Protocol
+from konik.bench.workloads import LINES_MAX, Style, Workload
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.errors import in_one_line
 
@@ -34,8 +36,9 @@ Shown = TypeVar("Shown", Report, Results)
 app = typer.Typer(
     no_args_is_help=True,
     add_completion=False,
-    help="Measure throughput, latency, fail-over, scaling with partitions, single features, searches, mass disconnects "
-    "of workers, isolation between tenants, migrations, instructions per task, and the SDK's CPU overhead."
+    help="Measure throughput, latency, a saga, fail-over, scaling with partitions, single features, searches, "
+    "mass disconnects of workers, isolation between tenants, migrations, instructions per task, and the SDK's "
+    "CPU overhead."
     "\n\n"
     "A benchmark uses a running cluster on this machine (--servers), or starts its own (--nodes).",
 )
@@ -53,6 +56,15 @@ Directory = Annotated[
 WorkerProtocol = Annotated[
     Protocol,
     typer.Option("--protocol", help="The worker's protocol: that of Konik's SDK, or that of LittleHorse's clients."),
+]
+WorkflowStyle = Annotated[
+    Style, typer.Option("--workflow", help="A `@workflow` function, or a workflow from the builder.")
+]
+Lines = Annotated[
+    int,
+    typer.Option(
+        "--lines", min=0, max=LINES_MAX, help="Lines of the order that each task gets and returns; 0 for a number."
+    ),
 ]
 Json = Annotated[
     Path | None, typer.Option("--json", metavar="FILE", help="Also write the report to this file as JSON.")
@@ -83,11 +95,13 @@ def throughput(
     polls: Annotated[int, typer.Option(min=1, help="Tasks that the worker asks each node for at once.")] = 128,
     protocol: WorkerProtocol = Protocol.KONIK,
     seconds: Annotated[float, duration(least_s=1, help="How long to measure, after a warm-up of 5 s.")] = 30.0,
-    seconds_max: Annotated[float, duration(help="How long to wait for a checkpoint on every node.")] = 300.0,
+    seconds_max: Annotated[float, duration(help="How long to wait for a checkpoint on every node.")] = 600.0,
+    workflow: WorkflowStyle = Workload.style,
+    lines: Lines = Workload.lines,
     json: Json = None,
 ) -> None:
     """Measure tasks per second, and the servers' CPU time per task, with many workflows in flight."""
-    settings = throughput_bench.Settings(protocol, in_flight, polls, seconds, seconds_max)
+    settings = throughput_bench.Settings(protocol, in_flight, polls, seconds, seconds_max, Workload(workflow, lines))
     _run(lambda cluster, bars: throughput_bench.measure(cluster, settings, bars), servers, nodes, data_dir, json)
 
 
@@ -98,11 +112,30 @@ def latency(
     data_dir: Directory = Path("."),
     runs: Annotated[int, typer.Option(min=1, help="Workflows to run, one after the other.")] = 100,
     protocol: WorkerProtocol = Protocol.KONIK,
+    workflow: WorkflowStyle = Workload.style,
+    lines: Lines = Workload.lines,
     json: Json = None,
 ) -> None:
     """Measure the time from a worker's report to its next task, with one workflow in flight."""
-    settings = latency_bench.Settings(protocol, runs)
+    settings = latency_bench.Settings(protocol, runs, workload=Workload(workflow, lines))
     _run(lambda cluster, bars: latency_bench.measure(cluster, settings, bars), servers, nodes, data_dir, json)
+
+
+@app.command()
+def saga(
+    servers: Servers = "",
+    nodes: Nodes = 3,
+    data_dir: Directory = Path("."),
+    runs: Annotated[int, typer.Option(min=1, help="Orders of five lines each.")] = 1000,
+    in_flight: Annotated[int, typer.Option(min=1, help="Orders in flight.")] = saga_bench.Settings.in_flight,
+    json: Json = None,
+) -> None:
+    """Run an order saga through the SDK, and measure the CPU time of the servers, the worker and the client.
+
+    The saga has a loop over the order's lines, an event for the payment, and compensations for every tenth order.
+    """
+    settings = saga_bench.Settings(runs, in_flight)
+    _run(lambda cluster, bars: saga_bench.measure(cluster, settings, bars), servers, nodes, data_dir, json)
 
 
 @app.command()
@@ -284,13 +317,15 @@ def overhead(
 def instructions(
     data_dir: Directory = Path("."),
     runs: Annotated[int, typer.Option(min=1, help="Workflows of ten tasks to run.")] = 150,
+    workflow: WorkflowStyle = Workload.style,
+    lines: Lines = Workload.lines,
     json: Json = None,
 ) -> None:
     """Count the instructions that a node executes per task. Unlike times, they hardly depend on the processor.
 
     It starts its own node under valgrind, which must be installed and makes the node about forty times slower.
     """
-    settings = instructions_bench.Settings(runs)
+    settings = instructions_bench.Settings(runs, Workload(workflow, lines))
 
     async def measured(console: Console) -> Report:
         with progress(console) as bars:

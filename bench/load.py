@@ -102,16 +102,21 @@ def ten_steps(wf: ThreadBuilder) -> None:
 
 async def define(client: Client, *workflows: Workflow) -> None:
     """Registers the task and the workflows."""
-    number = TypeDefinition(primitive_type=VariableType.INT)
-    await client.put_task_def(
-        PutTaskDefRequest(
-            name=TASK,
-            input_vars=[VariableDef(name="number", type_def=number)],
-            return_type=ReturnType(return_type=number),
-        )
-    )
+    await define_task(client, TASK, "number", VariableType.INT)
     for workflow in workflows:
         await workflow.register(client)
+
+
+async def define_task(client: Client, name: str, parameter: str, kind: VariableType) -> None:
+    """Registers a task that takes and returns a value of that type."""
+    declared = TypeDefinition(primitive_type=kind)
+    await client.put_task_def(
+        PutTaskDefRequest(
+            name=name,
+            input_vars=[VariableDef(name=parameter, type_def=declared)],
+            return_type=ReturnType(return_type=declared),
+        )
+    )
 
 
 def run_request(workflow: str, id: str, key: str) -> bytes:

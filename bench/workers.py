@@ -24,7 +24,13 @@ from konik.sdk.transport.connection import SERVICE
 from konik.sdk.worker.streams import WORK
 
 REOPEN_S = 0.1
-WORKER = PollTaskRequest(task_def_id=TaskDefId(name=TASK), client_id="bench-worker")
+
+
+def _poll_for(task: str) -> PollTaskRequest:
+    return PollTaskRequest(task_def_id=TaskDefId(name=task), client_id="bench-worker")
+
+
+WORKER = _poll_for(TASK)
 
 Handle = Callable[[ScheduledTask, str], None]
 Do = Callable[[ScheduledTask, str], ReportTaskRun]
@@ -42,9 +48,9 @@ class ReportRefused(KonikError):
     """A report was not stored, or its stream ended before it was."""
 
 
-async def _hosts(client: Client) -> list[str]:
+async def _hosts(client: Client, poll: PollTaskRequest) -> list[str]:
     """Registers the worker, and returns the node addresses in the reply."""
-    request = RegisterTaskWorkerRequest(task_worker_id=WORKER.client_id, task_def_id=WORKER.task_def_id)
+    request = RegisterTaskWorkerRequest(task_worker_id=poll.client_id, task_def_id=poll.task_def_id)
     answer = await client.register_task_worker(request)
     return [address_of(host.host, host.port) for host in answer.your_hosts]
 
@@ -56,17 +62,17 @@ class PollingWorker:
     stream sooner than LittleHorse's workers do.
     """
 
-    def __init__(self, wire: RawClient, handle: Handle, streams_per_node: int) -> None:
+    def __init__(self, wire: RawClient, handle: Handle, streams_per_node: int, task: str = TASK) -> None:
         self._wire = wire
         self._handle = handle
         self._streams_per_node = streams_per_node
-        self._poll = WORKER.SerializeToString()
+        self._poll = _poll_for(task)
         self._streams: list[asyncio.Task[None]] = []
         self.hosts: list[str] = []
 
     async def start(self, client: Client) -> None:
         """Registers the worker, and opens streams to all nodes."""
-        self.hosts = await _hosts(client)
+        self.hosts = await _hosts(client, self._poll)
         for host, _ in itertools.product(self.hosts, range(self._streams_per_node)):
             self._streams.append(asyncio.create_task(self._keep_polling(host)))
 
@@ -84,9 +90,9 @@ class PollingWorker:
             await asyncio.sleep(REOPEN_S)
 
     async def _poll_until_broken(self, address: str) -> None:
-        call = self._wire.stream(address, SERVICE + "PollTask")
+        call, poll = self._wire.stream(address, SERVICE + "PollTask"), self._poll.SerializeToString()
         while True:
-            await call.write(self._poll)
+            await call.write(poll)
             answer = await call.read()
             if not isinstance(answer, bytes):
                 return
@@ -104,8 +110,9 @@ class StreamingWorker:
     """
 
     def __init__(
-        self, wire: RawClient, background: Background, do: Do, stored: WhenStored, polls_per_node: int
+        self, wire: RawClient, background: Background, do: Do, stored: WhenStored, polls_per_node: int, task: str = TASK
     ) -> None:
+        self._poll = _poll_for(task)
         self._wire, self._background = wire, background
         self._do, self._stored = do, stored
         self._polls_per_node = polls_per_node
@@ -113,7 +120,7 @@ class StreamingWorker:
 
     async def start(self, client: Client) -> None:
         """Registers the worker, and opens a stream to each node."""
-        self.hosts = await _hosts(client)
+        self.hosts = await _hosts(client, self._poll)
         for host in self.hosts:
             self._background.spawn(self._work(host))
 
@@ -122,7 +129,7 @@ class StreamingWorker:
 
     async def _work(self, address: str) -> None:
         call = self._wire.stream(address, WORK)
-        await call.write(WorkRequest(worker=WORKER, polls=self._polls_per_node).SerializeToString())
+        await call.write(WorkRequest(worker=self._poll, polls=self._polls_per_node).SerializeToString())
         numbers, unanswered = itertools.count(1), dict[int, ReportTaskRun]()
         while isinstance(raw := await call.read(), bytes):
             answer = WorkResponse.FromString(raw)
@@ -139,11 +146,17 @@ class StreamingWorker:
 
 
 def reporting_worker(
-    protocol: Protocol, wire: RawClient, background: Background, do: Do, stored: WhenStored, polls_per_node: int
+    protocol: Protocol,
+    wire: RawClient,
+    background: Background,
+    do: Do,
+    stored: WhenStored,
+    polls_per_node: int,
+    task: str = TASK,
 ) -> PollingWorker | StreamingWorker:
     """A worker for either protocol. `do` and `stored` are as for StreamingWorker."""
     if protocol is Protocol.KONIK:
-        return StreamingWorker(wire, background, do, stored, polls_per_node)
+        return StreamingWorker(wire, background, do, stored, polls_per_node, task)
 
     async def call(report: ReportTaskRun, address: str) -> None:
         await wire.call(address, "ReportTask", report.SerializeToString())
@@ -152,4 +165,4 @@ def reporting_worker(
     def handle(task: ScheduledTask, address: str) -> None:
         background.spawn(call(do(task, address), address))
 
-    return PollingWorker(wire, handle, polls_per_node)
+    return PollingWorker(wire, handle, polls_per_node, task)

@@ -15,7 +15,8 @@ from rich.markdown import Markdown
 
 from konik.bench.cluster import own_packages_only
 from konik.bench.comparison import servers, tables
-from konik.bench.comparison.schedule import Settings, Subject, compare
+from konik.bench.comparison.schedule import Settings, compare
+from konik.bench.comparison.servers import Subject
 from konik.bench.report import progress
 from konik.bench.scaling import benchmark as scaling
 from konik.bench.workers import Protocol
@@ -68,8 +69,6 @@ def main(
         reference = servers.running(littlehorse, pids)
         if only_littlehorse and reference is None:
             raise SettingError("--only-littlehorse needs --littlehorse and --pids")
-        if only_littlehorse and write:
-            raise SettingError("the manual has no comparison with LittleHorse: leave out --write")
         name, python = history.NAMES.get(release, release), str(history.release(release).python)
         settings = Settings(name, python, OUTPUT, reference, warm_up_minutes * 60, rounds, seconds, only_littlehorse)
         writes = {Subject.RELEASE: key_writes(python), Subject.CHECKOUT: key_writes(sys.executable)}

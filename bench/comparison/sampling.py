@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from statistics import median
 
 from konik.bench.comparison.servers import Servers
-from konik.bench.load import STEPS, WORKFLOW, Background, RawClient, define, ten_steps
+from konik.bench.load import STEPS, Background, RawClient
 from konik.bench.report import percentiles_ms
 from konik.bench.scenarios import latency, throughput
 from konik.bench.workers import Do, Protocol, WhenStored, reporting_worker
-from konik.sdk.builder import Workflow
+from konik.bench.workloads import Workload
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, RequestError
 
@@ -71,12 +71,12 @@ class Sample:
         return f"{self.cpu_ms_per_task:.2f} ms of CPU per task, {self.tasks_per_s:.0f} tasks/s, {latency}"
 
 
-async def register(servers: Servers) -> None:
+async def register(servers: Servers, workload: Workload) -> None:
     """Registers the benchmark's task and workflow, and waits until they can be used."""
     async with Client(servers.addresses, **servers.caller) as client:
         for attempt in range(1, DEFINE_ATTEMPTS + 1):
             try:
-                await define(client, Workflow(WORKFLOW, ten_steps))
+                await workload.register(client)
                 break
             except RequestError:
                 if attempt == DEFINE_ATTEMPTS:
@@ -85,35 +85,45 @@ async def register(servers: Servers) -> None:
     await asyncio.sleep(DEFINITION_DELAY_S)
 
 
-async def sample(servers: Servers, protocol: Protocol, seconds: float, latency_runs: int) -> Sample:
+async def sample(servers: Servers, protocol: Protocol, workload: Workload, seconds: float, latency_runs: int) -> Sample:
     """Measures latency with one workflow in flight, then CPU per task under full load."""
-    latency_ms = percentiles_ms((await _one_at_a_time(servers, protocol, latency_runs)).next_task_s)
-    [window] = await under_load(servers, protocol, RAMP_UP_S, seconds, lambda windows: True)
-    return Sample(window.cpu_ms_per_task, window.tasks_per_s, latency_ms["p50"], latency_ms["p99"])
+    idle = await latency_ms(servers, protocol, workload, latency_runs)
+    loaded = await window(servers, protocol, workload, seconds, IN_FLIGHT)
+    return Sample(loaded.cpu_ms_per_task, loaded.tasks_per_s, idle["p50"], idle["p99"])
 
 
-async def result_latency(servers: Servers, protocol: Protocol, runs: int) -> ResultLatency:
+async def latency_ms(servers: Servers, protocol: Protocol, workload: Workload, runs: int) -> dict[str, float]:
+    return percentiles_ms((await _one_at_a_time(servers, protocol, workload, runs)).next_task_s)
+
+
+async def window(servers: Servers, protocol: Protocol, workload: Workload, seconds: float, in_flight: int) -> Window:
+    return (await under_load(servers, protocol, workload, in_flight, RAMP_UP_S, seconds, lambda windows: True))[0]
+
+
+async def result_latency(servers: Servers, protocol: Protocol, workload: Workload, runs: int) -> ResultLatency:
     """Measures how soon a caller learns of a run's result. The runs are extra ones, so that no other figure changes."""
     async with Client(servers.addresses, **servers.caller) as client:
-        load = await _one_at_a_time(servers, protocol, runs, client)
+        load = await _one_at_a_time(servers, protocol, workload, runs, client)
     return ResultLatency(percentiles_ms(load.result_s)["p50"], percentiles_ms(load.next_task_s)["p50"])
 
 
 async def under_load(
     servers: Servers,
     protocol: Protocol,
+    workload: Workload,
+    in_flight: int,
     ramp_up_s: float,
     window_s: float,
     is_enough: Callable[[Sequence[Window]], bool],
 ) -> list[Window]:
     """Measures consecutive windows until `is_enough`, then lets all workflows finish. Raises WrongTaskCount."""
     wire, background = RawClient(caller=servers.caller), Background()
-    load = throughput.Load(wire, background, servers.addresses)
+    load = throughput.Load(wire, background, servers.addresses, workload)
     windows: list[Window] = []
-    async with _working(servers, protocol, wire, background, load.do, load.stored, POLLS_PER_NODE):
-        for _ in range(IN_FLIGHT):
+    async with _working(servers, protocol, wire, background, load.do, load.stored, POLLS_PER_NODE, workload.task):
+        for _ in range(in_flight):
             load.start_run()
-            await background.until(asyncio.sleep(ramp_up_s / IN_FLIGHT))
+            await background.until(asyncio.sleep(ramp_up_s / in_flight))
         while not windows or not is_enough(windows):
             started_at, cpu_before, tasks_before = time.monotonic(), servers.cpu_s(), load.tasks
             await background.until(asyncio.sleep(window_s))
@@ -143,11 +153,15 @@ def has_stopped_falling(windows: Sequence[Window]) -> bool:
     return median(cpu[TREND_WINDOWS:]) >= STILL_FALLING * median(cpu[:TREND_WINDOWS])
 
 
-async def _one_at_a_time(servers: Servers, protocol: Protocol, runs: int, caller: Client | None = None) -> latency.Load:
+async def _one_at_a_time(
+    servers: Servers, protocol: Protocol, workload: Workload, runs: int, caller: Client | None = None
+) -> latency.Load:
     """Runs workflows one after the other. `caller` waits for the result of each."""
     wire, background = RawClient(caller=servers.caller), Background()
-    load, addresses, prefix = latency.Load(wire), itertools.cycle(servers.addresses), secrets.token_hex(4)
-    async with _working(servers, protocol, wire, background, load.do, load.stored, polls_per_node=1):
+    load, addresses, prefix = latency.Load(wire, workload), itertools.cycle(servers.addresses), secrets.token_hex(4)
+    async with _working(
+        servers, protocol, wire, background, load.do, load.stored, polls_per_node=1, task=workload.task
+    ):
         for number in range(latency.WARM_UP_RUNS + runs):
             if number == latency.WARM_UP_RUNS:
                 load.forget()
@@ -170,9 +184,10 @@ async def _working(
     do: Do,
     stored: WhenStored,
     polls_per_node: int,
+    task: str,
 ) -> AsyncIterator[None]:
     """Runs a worker. Afterwards it cancels `background` and closes `wire`."""
-    worker = reporting_worker(protocol, wire, background, do, stored, polls_per_node)
+    worker = reporting_worker(protocol, wire, background, do, stored, polls_per_node, task)
     try:
         async with Client(servers.addresses, **servers.caller) as client:
             await worker.start(client)

@@ -10,7 +10,7 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import jwt
 import psutil
@@ -35,6 +35,24 @@ ANONYMOUS: Mapping[str, Any] = {"credentials": None, "token": None}
 AUDIENCE = "konik"
 ALGORITHM, KEY_ID = "RS256", "bench"
 TOKEN_LIFETIME_S = 3600
+
+
+T = TypeVar("T")
+
+
+class Subject(StrEnum):
+    """What a sample is taken of."""
+
+    RELEASE = "release"
+    CHECKOUT = "checkout"
+    CERTIFICATES = "certificates"
+    TOKENS = "tokens"
+    LITTLEHORSE = "LittleHorse"
+
+
+def in_turn(subjects: Sequence[T], round_number: int) -> Sequence[T]:
+    """The order of one round. Every second round is reversed, so that a drifting machine favours no subject."""
+    return subjects[::-1] if round_number % 2 else subjects
 
 
 class Security(StrEnum):

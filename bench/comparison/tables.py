@@ -3,16 +3,19 @@
 import re
 import textwrap
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from operator import attrgetter
 from statistics import median
 
 from konik.bench import machine
 from konik.bench.comparison import sampling
 from konik.bench.comparison.sampling import Sample
-from konik.bench.comparison.schedule import Results, Settings, Subject
+from konik.bench.comparison.schedule import Results, Settings
+from konik.bench.comparison.servers import Subject
+from konik.bench.comparison.sizes import IN_FLIGHT
 from konik.bench.report import Report
 from konik.bench.scaling import results as scaling
+from konik.bench.workloads import Style, Workload
 from konik.sdk.errors import KonikError
 
 # A checkout must be no slower than the release. The margins are the noise between rounds; key writes have none.
@@ -22,6 +25,13 @@ TIME_RATIO_MAX = 1.1
 
 SECURITY_RATIO_MAX = 1.15
 RESULT_RATIO_MAX = 2.0
+
+LITTLEHORSE_RATIOS_MAX = (0.7, 0.7, 0.4, 0.25, 1.0)
+"""For a `@workflow`: the CPU time with each size of value, and the latency."""
+SIZE_NAMES = (
+    *(f"Server CPU per task, {f'{lines:,} lines' if lines else 'a number'}" for lines in IN_FLIGHT),
+    f"From a report to the next task, {Workload.lines} lines",
+)
 
 LINE_LENGTH = 120
 
@@ -68,11 +78,17 @@ class Row:
 
 def missed(results: Results) -> list[str]:
     """The names of the targets that were missed."""
-    if results.failover is None:
-        return []
-    rows = (*_release_rows(results), *_security_rows(results), _result_row(results))
-    errors = _errors(results.failover)
-    return [row.name for row in rows if row.is_missed] + [f"{kind} calls" for kind, count in errors.items() if count]
+    found = [
+        f"{row.name} ({' against '.join(columns)})"
+        for columns, rows in _size_tables(results).items()
+        for row in rows
+        if row.is_missed
+    ]
+    if results.failover is not None:
+        rows = (*_release_rows(results), *_security_rows(results), _result_row(results))
+        found += [row.name for row in rows if row.is_missed]
+        found += [f"{kind} calls" for kind, count in _errors(results.failover).items() if count]
+    return found
 
 
 def for_terminal(results: Results, settings: Settings) -> str:
@@ -85,14 +101,25 @@ def for_terminal(results: Results, settings: Settings) -> str:
             _table(("To `result()`", "To the next task"), [_result_row(results)]),
             _failover(results.failover),
         ]
-    if Subject.LITTLEHORSE in results.samples:
-        rows = [_row(results, each, Subject.LITTLEHORSE, Subject.POLLING) for each in (CPU, THROUGHPUT, P50, P99)]
-        found += [_table(("LittleHorse", "Konik"), rows), _warm_up(results, settings)]
+    if results.saga is not None:
+        found.append(_saga(results.saga))
+    found += [_table(columns, rows) for columns, rows in _size_tables(results).items()]
+    if results.warm_up:
+        found.append(_warm_up(results, settings))
     return "\n\n".join(found)
 
 
 def for_manual(results: Results, settings: Settings) -> dict[str, str]:
     """This checkout's own figures, by the name of their marker in docs/performance.md or README.md."""
+    found = _one_partition_for_manual(results, settings) if results.samples else {}
+    if results.saga is not None:
+        found["saga"] = _saga(results.saga)
+    if results.warm_up:
+        found["sizes"] = _sizes_for_manual(results, settings)
+    return found
+
+
+def _one_partition_for_manual(results: Results, settings: Settings) -> dict[str, str]:
 
     def figure(metric: Metric, subject: Subject = Subject.CHECKOUT) -> str:
         return metric.format.format(median(map(metric.read, results.samples[subject])))
@@ -117,6 +144,27 @@ def for_manual(results: Results, settings: Settings) -> dict[str, str]:
     }
 
 
+def _sizes_for_manual(results: Results, settings: Settings) -> str:
+    python, builder = (_size_rows(results, style, Subject.LITTLEHORSE, Style.BUILDER) for style in Style)
+    lines = [["Measure", "LittleHorse", "Konik, builder", "Konik, `@workflow`", "`@workflow` ÷ LittleHorse (range)"]]
+    for of_python, of_builder in zip(python, builder, strict=True):
+        name, own, littlehorse, ratio = of_python.cells()
+        lines.append([name, littlehorse, of_builder.cells()[1], own, ratio])
+    return "\n\n".join((_conditions(settings), _markdown(lines), _warm_up(results, settings)))
+
+
+def _saga(report: Report) -> str:
+    clients = report.client_cpu_ms_per_task or {}
+    return _markdown(
+        [
+            ["Order saga", "Result"],
+            ["Throughput", f"{report.workflows_per_s:.0f} orders, or {report.tasks_per_s:.0f} tasks, per second"],
+            ["CPU per task, over all three nodes", f"{report.server_cpu_ms_per_task:.2f} ms"],
+            *([f"CPU per task, {name}", f"{ms:.2f} ms"] for name, ms in clients.items()),
+        ]
+    )
+
+
 def partitions_for_manual(results: scaling.Results) -> dict[str, str]:
     """Only ratios to one partition. The load differs from that of `for_manual`, whose figures stand alone."""
 
@@ -139,6 +187,30 @@ def rewritten(page: str, name: str, text: str) -> str:
     if marked is None:
         raise KonikError(f"the page has no section between <!-- benchmark: {name} --> and <!-- end -->")
     return f"{page[: marked.start(1)]}\n{text}\n\n{page[marked.end(1) :]}"
+
+
+def _size_tables(results: Results) -> dict[tuple[str, str], list[Row]]:
+    """The comparisons by size, by the titles of their columns."""
+    subjects, found = {each.subject for each in results.sizes}, {}
+    for style, name in ((Style.PYTHON, "`@workflow`"), (Style.BUILDER, "Builder")):
+        if Subject.RELEASE in subjects:
+            rows = _size_rows(results, style, Subject.RELEASE, style)
+            found[name, "the release"] = [replace(row, ratio_max=TIME_RATIO_MAX) for row in rows]
+        if Subject.LITTLEHORSE in subjects:
+            rows = _size_rows(results, style, Subject.LITTLEHORSE, Style.BUILDER)
+            if style is Style.PYTHON:
+                rows = [replace(row, ratio_max=most) for row, most in zip(rows, LITTLEHORSE_RATIOS_MAX, strict=True)]
+            found[name, "LittleHorse"] = rows
+    return found
+
+
+def _size_rows(results: Results, style: Style, baseline: Subject, baseline_style: Style) -> list[Row]:
+    def figures(subject: Subject, style: Style) -> list[list[float]]:
+        series = [each for each in results.sizes if (each.subject, each.workload.style) == (subject, style)]
+        return [each.cpu_ms_per_task for each in series] + [each.latency_ms for each in series if each.latency_ms]
+
+    columns = SIZE_NAMES, figures(Subject.CHECKOUT, style), figures(baseline, baseline_style)
+    return [Row(name, "{:.1f} ms", values, base) for name, values, base in zip(*columns, strict=True)]
 
 
 def _release_rows(results: Results) -> list[Row]:

@@ -9,12 +9,12 @@ from typing import Final
 
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.bench.cluster import Cluster
-from konik.bench.load import STEPS, WORKFLOW, Background, RawClient, define, ten_steps
+from konik.bench.load import STEPS, Background, RawClient
 from konik.bench.machine import cpu_s
 from konik.bench.scaling.processes import GATEWAY, Process
 from konik.bench.scenarios.throughput import Load
 from konik.bench.workers import Protocol, reporting_worker
-from konik.sdk.builder import Workflow
+from konik.bench.workloads import Workload, step_of
 from konik.sdk.errors import KonikError
 
 UPDATE_S: Final = 0.5
@@ -67,7 +67,7 @@ class StaggeredLoad(Load):
     """
 
     def __init__(self, wire: RawClient, background: Background, hosts: Sequence[str], in_flight: int) -> None:
-        super().__init__(wire, background, hosts)
+        super().__init__(wire, background, hosts, Workload())
         self.wanted = in_flight
         for _ in range(-(-in_flight // STEPS)):
             self.start_run()
@@ -78,7 +78,7 @@ class StaggeredLoad(Load):
 
     def stored(self, report: ReportTaskRun) -> None:
         super().stored(report)
-        if report.output.int == 1 and self.in_flight < self.wanted:
+        if step_of(report.output) == 1 and self.in_flight < self.wanted:
             self.start_run()
 
     async def wait_until(self, holds: Callable[[], bool], show: Callable[[], None]) -> None:
@@ -105,10 +105,10 @@ class StaggeredLoad(Load):
 @asynccontextmanager
 async def saturated(cluster: Cluster, protocol: Protocol, in_flight: int, show: Show) -> AsyncIterator[StaggeredLoad]:
     """Keeps `in_flight` runs in flight during the block, and lets them finish afterwards."""
-    await define(cluster.client, Workflow(WORKFLOW, ten_steps))
+    await Workload().register(cluster.client)
     wire, background = RawClient(), Background()
     load = StaggeredLoad(wire, background, [member.address for member in (await cluster.status()).members], in_flight)
-    worker = reporting_worker(protocol, wire, background, load.do, load.stored, -(-in_flight // 2))
+    worker = reporting_worker(protocol, wire, background, load.do, load.stored, -(-in_flight // 2), Workload().task)
     try:
         await worker.start(cluster.client)
         await load.wait_until(lambda: load.in_flight >= in_flight, lambda: show(f"warming up, {load.in_flight} runs"))

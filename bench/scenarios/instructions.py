@@ -19,11 +19,11 @@ from pathlib import Path
 from rich.progress import Progress
 
 from konik.bench.cluster import Cluster, started
-from konik.bench.load import STEPS, WORKFLOW, Background, RawClient, define, ten_steps
+from konik.bench.load import STEPS, Background, RawClient
 from konik.bench.report import Report
 from konik.bench.scenarios.throughput import Load
 from konik.bench.workers import Protocol, reporting_worker
-from konik.sdk.builder import Workflow
+from konik.bench.workloads import Workload
 from konik.sdk.errors import KonikError
 
 IN_FLIGHT = 32
@@ -48,6 +48,7 @@ class Settings:
     """Instructions are counted over `runs` workflows of ten tasks."""
 
     runs: int
+    workload: Workload = Workload()
 
 
 class _Counts:
@@ -90,13 +91,13 @@ class _Counts:
 class CountedNode:
     """A single node that runs under valgrind."""
 
-    def __init__(self, cluster: Cluster, counts: _Counts, pid: int) -> None:
-        self.cluster, self._counts, self._pid = cluster, counts, pid
+    def __init__(self, cluster: Cluster, counts: _Counts, pid: int, workload: Workload) -> None:
+        self.cluster, self._counts, self._pid, self._workload = cluster, counts, pid, workload
 
     async def millions_per_task(self, runs: int, on_progress: Callable[[int], None] = lambda _: None) -> float:
         """Runs that many workflows and returns the millions of instructions per task. Raises CannotCount."""
         await self._counts.forget(self._pid)
-        await _complete(self.cluster, runs, on_progress)
+        await _complete(self.cluster, self._workload, runs, on_progress)
         return await self._counts.of(self._pid) / (runs * STEPS) / 1e6
 
 
@@ -107,40 +108,42 @@ def require_valgrind() -> None:
 
 
 @asynccontextmanager
-async def counted_node(base: Path, tls: bool = False, python: str = sys.executable) -> AsyncIterator[CountedNode]:
+async def counted_node(
+    base: Path, workload: Workload, tls: bool = False, python: str = sys.executable
+) -> AsyncIterator[CountedNode]:
     """Starts a node in a new directory below `base` and warms it up. Raises CannotCount."""
     require_valgrind()
     with tempfile.TemporaryDirectory() as directory:
         counts = _Counts(Path(directory))
         async with started(1, base, tls, counts.command, START_MAX_S, python) as cluster:
             (node,) = (await cluster.figures()).values()
-            await define(cluster.client, Workflow(WORKFLOW, ten_steps))
-            await _complete(cluster, WARM_UP_RUNS, lambda _: None)
+            await workload.register(cluster.client)
+            await _complete(cluster, workload, WARM_UP_RUNS, lambda _: None)
             await counts.start(node.pid)
-            await _complete(cluster, TRANSLATING_RUNS, lambda _: None)
-            yield CountedNode(cluster, counts, node.pid)
+            await _complete(cluster, workload, TRANSLATING_RUNS, lambda _: None)
+            yield CountedNode(cluster, counts, node.pid, workload)
 
 
 async def measure(base: Path, tls: bool, settings: Settings, progress: Progress) -> Report:
     """Runs the benchmark. Raises CannotCount, or the error of a failed command."""
     bar = progress.add_task("instructions", total=settings.runs, now="starting and warming up a node")
-    async with counted_node(base, tls) as node:
+    async with counted_node(base, settings.workload, tls) as node:
         progress.update(bar, now="counting")
         millions = await node.millions_per_task(settings.runs, lambda runs: progress.update(bar, completed=runs))
         return Report(
             "instructions",
-            vars(settings) | {"steps_per_workflow": STEPS},
+            vars(settings) | settings.workload.settings,
             million_instructions_per_task=millions,
             acknowledged=settings.runs * STEPS,
             file_system=node.cluster.file_system,
         )
 
 
-async def _complete(cluster: Cluster, runs: int, on_progress: Callable[[int], None]) -> None:
+async def _complete(cluster: Cluster, workload: Workload, runs: int, on_progress: Callable[[int], None]) -> None:
     """Runs `runs` workflows concurrently, and periodically reports how many have completed."""
     wire, background = RawClient(), Background()
-    load = Load(wire, background, cluster.client.servers.addresses, runs)
-    worker = reporting_worker(Protocol.KONIK, wire, background, load.do, load.stored, POLLS)
+    load = Load(wire, background, cluster.client.servers.addresses, workload, runs)
+    worker = reporting_worker(Protocol.KONIK, wire, background, load.do, load.stored, POLLS, workload.task)
     try:
         await worker.start(cluster.client)
         for _ in range(IN_FLIGHT):

@@ -20,17 +20,12 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.bench.cluster import Cluster
 from konik.bench.load import (
     STEPS,
-    WORKFLOW,
     Background,
     RawClient,
-    define,
-    run_request,
-    success,
-    ten_steps,
 )
 from konik.bench.report import Report, node_figures, percentiles_ms
 from konik.bench.workers import Protocol, reporting_worker
-from konik.sdk.builder import Workflow
+from konik.bench.workloads import Workload, execute, step_of
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.runs import Run
 
@@ -45,12 +40,14 @@ class Settings:
     protocol: Protocol
     runs: int
     polls: int = 1
+    workload: Workload = Workload()
 
 
 class Load:
     """Runs workflows one after the other, and records the latencies."""
 
-    def __init__(self, wire: RawClient) -> None:
+    def __init__(self, wire: RawClient, workload: Workload) -> None:
+        self._workload = workload
         self._wire = wire
         self._reported_at: float | None = None
         self._completed = asyncio.Event()
@@ -62,13 +59,13 @@ class Load:
         """Runs one workflow, and waits until its last report is stored."""
         self._reported_at = None
         self._completed.clear()
-        await self._wire.call(address, "RunWf", run_request(WORKFLOW, id, id))
+        await self._wire.call(address, "RunWf", self._workload.run_request(id))
         await self._completed.wait()
 
     async def run_to_result(self, id: str, address: str, client: Client) -> None:
         """Runs one workflow, and records the time from its last report until the SDK's `result()` returns."""
         self._reported_at = None
-        await self._wire.call(address, "RunWf", run_request(WORKFLOW, id, id))
+        await self._wire.call(address, "RunWf", self._workload.run_request(id))
         await Run[object](client, WfRunId(id=id), object).result()
         assert self._reported_at is not None, "a run that has completed has had tasks"
         self.result_s.append(time.monotonic() - self._reported_at)
@@ -79,11 +76,11 @@ class Load:
             self.next_task_s.append(time.monotonic() - self._reported_at)
             self.delivered_by[address] += 1
         self._reported_at = time.monotonic()
-        return success(task, task.variables[0].value.int + 1)
+        return execute(task)
 
     def stored(self, report: ReportTaskRun) -> None:
         """Records that the cluster has stored a report."""
-        if report.output.int == STEPS:
+        if step_of(report.output) == STEPS:
             self._completed.set()
 
     def forget(self) -> None:
@@ -95,10 +92,11 @@ class Load:
 
 async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
     """Runs the benchmark. Raises the error of a failed command."""
-    await define(cluster.client, Workflow(WORKFLOW, ten_steps))
+    workload = settings.workload
+    await workload.register(cluster.client)
     wire, background = RawClient(), Background()
-    load = Load(wire)
-    worker = reporting_worker(settings.protocol, wire, background, load.do, load.stored, settings.polls)
+    load = Load(wire, workload)
+    worker = reporting_worker(settings.protocol, wire, background, load.do, load.stored, settings.polls, workload.task)
     try:
         await worker.start(cluster.client)
         bar = progress.add_task("latency", total=settings.runs, now="")
@@ -120,7 +118,7 @@ async def _report(cluster: Cluster, settings: Settings, load: Load, before: Mapp
     names = {member.address: member.node for member in (await cluster.status()).members}
     return Report(
         "latency",
-        vars(settings) | {"steps_per_workflow": STEPS},
+        vars(settings) | settings.workload.settings,
         next_task_ms=percentiles_ms(load.next_task_s),
         next_tasks_by_node={names.get(address, address): count for address, count in load.delivered_by.items()},
         acknowledged=settings.runs * STEPS,

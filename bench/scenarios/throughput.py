@@ -18,19 +18,14 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.bench.cluster import Cluster
 from konik.bench.load import (
     STEPS,
-    WORKFLOW,
     Background,
     RawClient,
-    define,
     run_of,
-    run_request,
-    success,
-    ten_steps,
 )
 from konik.bench.machine import cpu_s
 from konik.bench.report import Report, node_figures, percentiles_ms
 from konik.bench.workers import Protocol, reporting_worker
-from konik.sdk.builder import Workflow
+from konik.bench.workloads import Workload, execute, step_of
 from konik.sdk.errors import KonikError
 
 WARM_UP_S = 5.0
@@ -50,12 +45,16 @@ class Settings:
     polls: int
     seconds: float
     seconds_max: float
+    workload: Workload = Workload()
 
 
 class Load:
     """Keeps workflows in flight and counts completions, either indefinitely or for `runs` workflows."""
 
-    def __init__(self, wire: RawClient, background: Background, hosts: Sequence[str], runs: int | None = None) -> None:
+    def __init__(
+        self, wire: RawClient, background: Background, hosts: Sequence[str], workload: Workload, runs: int | None = None
+    ) -> None:
+        self._workload = workload
         self._wire = wire
         self._background = background
         self._hosts = itertools.cycle(hosts)
@@ -78,21 +77,21 @@ class Load:
         self._numbers = iter(())
 
     async def _run(self, id: str) -> None:
-        await self._wire.call(next(self._hosts), "RunWf", run_request(WORKFLOW, id, id))
+        await self._wire.call(next(self._hosts), "RunWf", self._workload.run_request(id))
 
     def do(self, task: ScheduledTask, _: str) -> ReportTaskRun:
         """Executes a task. The report must be sent at once."""
-        reported_at, output = self._reported.pop(run_of(task), None), task.variables[0].value.int + 1
+        reported_at, report = self._reported.pop(run_of(task), None), execute(task)
         if reported_at is not None:
             self.next_task_s.append(time.monotonic() - reported_at)
-        if output < STEPS:
+        if step_of(report.output) < STEPS:
             self._reported[run_of(task)] = time.monotonic()
-        return success(task, output)
+        return report
 
     def stored(self, report: ReportTaskRun) -> None:
         """Counts a stored report, and starts the next workflow if this one has completed."""
         self.tasks += 1
-        if report.output.int == STEPS:
+        if step_of(report.output) == STEPS:
             self.workflows += 1
             self.start_run()
 
@@ -119,11 +118,12 @@ async def moment(cluster: Cluster) -> Moment:
 
 async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
     """Runs the benchmark. Raises NoCheckpoint, or the error of a failed command."""
-    await define(cluster.client, Workflow(WORKFLOW, ten_steps))
+    workload = settings.workload
+    await workload.register(cluster.client)
     wire, background = RawClient(), Background()
     addresses = [member.address for member in (await cluster.status()).members]
-    load = Load(wire, background, addresses)
-    worker = reporting_worker(settings.protocol, wire, background, load.do, load.stored, settings.polls)
+    load = Load(wire, background, addresses, workload)
+    worker = reporting_worker(settings.protocol, wire, background, load.do, load.stored, settings.polls, workload.task)
     try:
         await worker.start(cluster.client)
         for _ in range(settings.in_flight):
@@ -168,7 +168,7 @@ def _report(cluster: Cluster, settings: Settings, load: Load, before: Moment, af
     by_node = {node: (after.cpu_s[node] - before.cpu_s[node]) * 1000 / load.tasks for node in after.cpu_s}
     return Report(
         "throughput",
-        vars(settings) | {"steps_per_workflow": STEPS},
+        vars(settings) | settings.workload.settings,
         tasks_per_s=load.tasks / passed,
         workflows_per_s=load.workflows / passed,
         server_cpu_ms_per_task=sum(by_node.values()),

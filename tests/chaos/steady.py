@@ -23,10 +23,13 @@ from konik.bench.cluster import Cluster, started
 from konik.bench.report import Report, progress
 from konik.bench.scenarios import throughput
 from konik.bench.workers import Protocol
+from konik.bench.workloads import Style, Workload
 from konik.cluster.config import Config
 
 ROOT = Path(__file__).parents[2]
-LOAD = throughput.Settings(Protocol.KONIK, in_flight=256, polls=128, seconds=0.0, seconds_max=0.0)
+LOAD = throughput.Settings(
+    Protocol.KONIK, in_flight=256, polls=128, seconds=0.0, seconds_max=0.0, workload=Workload(Style.BUILDER, 0)
+)
 CHECKPOINT_SECONDS_MAX = 300.0
 IDLE_SECONDS = 20.0
 

@@ -21,6 +21,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventRequest
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventId, TaskRunId, WfRunId
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.queries_pb2 import (
     ExternalEventList,
     ListTaskRunsRequest,
@@ -44,7 +45,9 @@ from konik.api.pb.worker_pb2 import WorkRequest, WorkResponse
 from konik.bench import load
 from konik.bench.cluster import Cluster
 from konik.bench.scenarios import departure, failover, search
+from konik.bench.workloads import Workload
 from konik.sdk import Client
+from konik.statemachine import version
 
 END_AT_ONCE = {departure.WORKFLOW, search.WORKFLOW, search.UNSEARCHABLE}
 OLDEST = WfRunId(id="oldest")
@@ -84,14 +87,16 @@ class Engine:
     async def run_wf(self, request: RunWfRequest) -> None:
         if self.drops("RunWf") or request.wf_spec_name in END_AT_ONCE:
             return
-        shape = {load.WORKFLOW: (load.STEPS, 0), failover.WORKFLOW: (2, 1)}[request.wf_spec_name]
+        shape = {load.WORKFLOW: (load.STEPS, 0), Workload().workflow: (load.STEPS, 0), failover.WORKFLOW: (2, 1)}[
+            request.wf_spec_name
+        ]
         run = self.runs[request.id] = Run(request.id, *shape)
-        await self._schedule(run, 0)
+        await self._schedule(run, request.variables.get("value", VariableValue(int=0)))
 
-    async def _schedule(self, run: Run, number: int) -> None:
+    async def _schedule(self, run: Run, value: VariableValue) -> None:
         id = TaskRunId(wf_run_id=WfRunId(id=run.id), task_guid=f"0-{len(run.tasks)}")
         run.tasks.append(TaskRun(id=id, attempts=[TaskAttempt(status=TaskStatus.TASK_RUNNING)]))
-        task = ScheduledTask(task_run_id=id, variables=[VarNameAndVal(value=VariableValue(int=number))])
+        task = ScheduledTask(task_run_id=id, variables=[VarNameAndVal(value=value)])
         tasks = [task, task] if self.twice else [task]
         self.twice = False
         await self._offer(*tasks)
@@ -129,7 +134,7 @@ class Engine:
             return
         attempt.status = task.status = TaskStatus.TASK_SUCCESS
         attempt.output.CopyFrom(report.output)
-        await self._advance(run, report.output.int)
+        await self._advance(run, report.output)
 
     async def put_event(self, request: PutExternalEventRequest) -> None:
         run = self.runs.get(request.wf_run_id.id)
@@ -141,13 +146,13 @@ class Engine:
         node_run.external_event.external_event_id.CopyFrom(id)
         run.node_runs.append(node_run)
         if len(run.tasks) == run.event_after and run.tasks[-1].status == TaskStatus.TASK_SUCCESS:
-            await self._advance(run, 0)
+            await self._advance(run, VariableValue(int=0))
 
-    async def _advance(self, run: Run, number: int) -> None:
+    async def _advance(self, run: Run, value: VariableValue) -> None:
         if len(run.tasks) == run.steps:
             run.status = LHStatus.COMPLETED
         elif len(run.tasks) != run.event_after or run.events:
-            await self._schedule(run, number)
+            await self._schedule(run, value)
 
 
 class Node(grpc.GenericRpcHandler):
@@ -225,6 +230,8 @@ class Node(grpc.GenericRpcHandler):
             await engine.put_event(PutExternalEventRequest.FromString(request))
         elif rpc == "Status":
             return self.cluster.status(self)
+        elif rpc == "GetMachineVersion":
+            return MachineVersion(active=version.KNOWN, supported=version.KNOWN)
         elif rpc == "RegisterTaskWorker":
             ports = [int(node.address.split(":")[1]) for node in self.cluster.nodes]
             return RegisterTaskWorkerResponse(your_hosts=[LHHostInfo(host="127.0.0.1", port=port) for port in ports])

@@ -1,17 +1,21 @@
 """The comparison of `make benchmark`: its samples, ratios, targets and tables."""
 
 import os
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from konik.bench.comparison import sampling, servers, tables
 from konik.bench.comparison.sampling import ResultLatency, Sample, Window
-from konik.bench.comparison.schedule import Results, Settings, Subject, in_turn
+from konik.bench.comparison.schedule import Results, Settings
+from konik.bench.comparison.servers import Subject, in_turn
+from konik.bench.comparison.sizes import series_of
 from konik.bench.load import STEPS
 from konik.bench.report import Report
 from konik.bench.scaling import results as scaling
 from konik.bench.workers import Protocol
+from konik.bench.workloads import Style, Workload
 from konik.sdk.errors import KonikError, SettingError
 
 PAGE = Path(__file__).parents[3] / "docs" / "performance.md"
@@ -75,15 +79,31 @@ def test_every_second_round_is_reversed():
     [([9, 5, 4, 3, 3, 3, 3, 3, 3, 3], "had stopped falling"), (range(12, 2, -1), "**not**"), ([3, 3], "**not**")],
 )
 def test_the_table_says_whether_littlehorse_was_warm(warm_up, verdict):
-    found = results({Subject.LITTLEHORSE: cpu(3, 3, 3), Subject.POLLING: cpu(2, 2, 2)}, warm_up=warm_up)
-    section = tables.for_terminal(found, SETTINGS)
-    assert "| Server CPU per task | 3.00 ms | 2.00 ms | 1.50 (1.50–1.50) |" in section
+    section = tables.for_terminal(results(warm_up=warm_up), SETTINGS)
     assert verdict in " ".join(section.split())
 
 
-def test_a_comparison_with_littlehorse_alone_has_no_targets():
-    found = Results({Subject.LITTLEHORSE: cpu(3), Subject.POLLING: cpu(2)}, {}, None, [Window(3, 500)])
-    assert "Target" not in tables.for_terminal(found, SETTINGS) and tables.missed(found) == []
+def by_size(python_ms, builder_ms, **others_ms):
+    series = series_of([Subject.CHECKOUT, *(Subject[name] for name in others_ms)])
+    for each in series:
+        ms = others_ms.get(each.subject.name) or (python_ms if each.workload.style is Style.PYTHON else builder_ms)
+        each.cpu_ms_per_task.append(ms)
+        each.latency_ms.extend([ms] if each.workload.lines == Workload.lines else [])
+    return series
+
+
+def test_each_size_has_its_target_against_littlehorse():
+    found = Results({}, {}, None, [Window(3, 500)], sizes=by_size(5, 20, LITTLEHORSE=10))
+    assert tables.missed(found) == [
+        f"Server CPU per task, {lines} lines (`@workflow` against LittleHorse)" for lines in ("100", "1,000")
+    ]
+    page = tables.rewritten(PAGE.read_text(), "sizes", tables.for_manual(found, SETTINGS)["sizes"])
+    assert "| Server CPU per task, a number | 10.0 ms | 20.0 ms | 5.0 ms | 0.50 (0.50–0.50) |" in page
+
+
+def test_no_size_may_be_slower_than_in_the_release():
+    missed = tables.missed(replace(results(), sizes=by_size(5, 12, RELEASE=10)))
+    assert len(missed) == 5 and all(each.endswith("(Builder against the release)") for each in missed)
 
 
 def test_the_manual_gets_the_checkouts_figures_without_targets():
@@ -142,7 +162,7 @@ def small(miniature, monkeypatch):
 @pytest.mark.asyncio
 @pytest.mark.parametrize("protocol", Protocol)
 async def test_a_sample_leaves_no_workflow_unfinished(small, miniature, protocol):
-    found = await sampling.sample(small, protocol, seconds=0.3, latency_runs=2)
+    found = await sampling.sample(small, protocol, Workload(), seconds=0.3, latency_runs=2)
     assert found.cpu_ms_per_task > 0 and 0 < found.latency_p50_ms <= found.latency_p99_ms
     assert {len(run.tasks) for run in miniature.engine.runs.values()} == {STEPS}
 
@@ -152,4 +172,4 @@ async def test_a_lost_workflow_invalidates_the_sample(small, miniature, monkeypa
     monkeypatch.setattr(sampling, "FINISH_MAX_S", 0.2)
     miniature.engine.forget = {"RunWf"}
     with pytest.raises(sampling.WrongTaskCount):
-        await sampling.under_load(small, Protocol.KONIK, 0.0, 0.2, lambda windows: True)
+        await sampling.under_load(small, Protocol.KONIK, Workload(), 4, 0.0, 0.2, lambda windows: True)

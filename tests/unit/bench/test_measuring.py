@@ -13,6 +13,7 @@ from konik.bench.load import STEPS, WORKFLOW, ten_steps
 from konik.bench.report import Report, progress
 from konik.bench.scenarios import cases, failover, instructions, latency, search, throughput
 from konik.bench.workers import Protocol, ReportRefused
+from konik.bench.workloads import step_of
 from konik.sdk.builder import Workflow
 
 pytestmark = pytest.mark.asyncio
@@ -49,7 +50,9 @@ async def test_throughput_counts_what_was_acknowledged_and_what_it_cost(
     assert report.next_task_ms and 0 < report.next_task_ms["p50"] <= report.next_task_ms["p99"]
     assert report.checkpoints and min(report.checkpoints.values()) >= 1
     completed = [run for run in miniature.engine.runs.values() if run.status == 2]
-    assert all(task.attempts[0].output.int == number + 1 for run in completed for number, task in enumerate(run.tasks))
+    assert all(
+        step_of(task.attempts[0].output) == number + 1 for run in completed for number, task in enumerate(run.tasks)
+    )
 
 
 async def test_instructions_are_counted_by_a_program_that_must_be_there(

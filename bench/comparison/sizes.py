@@ -1,0 +1,59 @@
+"""Compares the cost of a task by the size of its value: `@workflow` and builder, with a release and LittleHorse.
+
+Every subject has the same worker, which uses LittleHorse's protocol.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from rich.progress import Progress
+
+from konik.bench.comparison import sampling
+from konik.bench.comparison.servers import Servers, Subject, in_turn
+from konik.bench.workers import Protocol
+from konik.bench.workloads import Style, Workload
+
+IN_FLIGHT = {0: 256, 5: 256, 100: 128, 1000: 16}
+"""The lines of each order that is measured, with the runs in flight."""
+
+
+@dataclass(frozen=True)
+class Series:
+    """The results of one subject with one workload, by round. Latency is measured only for the default size."""
+
+    subject: Subject
+    workload: Workload
+    cpu_ms_per_task: list[float] = field(default_factory=list)
+    latency_ms: list[float] = field(default_factory=list)
+
+
+def series_of(subjects: list[Subject]) -> list[Series]:
+    """Returns empty series. Those of one size are neighbours, so that they are measured close together."""
+    return [
+        Series(subject, Workload(style, lines))
+        for lines in IN_FLIGHT
+        for subject in subjects
+        for style in Style
+        if subject is not Subject.LITTLEHORSE or style is Style.BUILDER
+    ]
+
+
+async def add_round(
+    series: list[Series], servers: Mapping[Subject, Servers], seconds: float, latency_runs: int, progress: Progress
+) -> None:
+    """Adds one result to each series."""
+    number = len(series[0].cpu_ms_per_task)
+    bar = progress.add_task(f"sizes, round {number + 1}", total=len(series), now="")
+    for each in in_turn(series, number):
+        measured, workload = servers[each.subject], each.workload
+        name = f"{each.subject}, {workload.style}, {workload.lines} lines"
+        progress.update(bar, now=name)
+        await sampling.register(measured, workload)
+        if workload.lines == Workload.lines:
+            latency = await sampling.latency_ms(measured, Protocol.LITTLEHORSE, workload, latency_runs)
+            each.latency_ms.append(latency["p50"])
+        window = await sampling.window(measured, Protocol.LITTLEHORSE, workload, seconds, IN_FLIGHT[workload.lines])
+        each.cpu_ms_per_task.append(window.cpu_ms_per_task)
+        progress.console.print(f"round {number + 1}, {name}: {window.cpu_ms_per_task:.2f} ms", highlight=False)
+        progress.advance(bar)
+    progress.remove_task(bar)
