@@ -31,6 +31,8 @@ STORED_BYTES_PER_UNIT: Final = 16
 WALKED_BYTES_PER_UNIT: Final = 2
 """Of protobuf messages that are visited one by one."""
 
+_NOT_COUNTED: Final = bytes(set(range(256)) - set(b",[{"))
+
 
 class WorkExceeded(Exception):
     """A transaction has exceeded its limit, and is rolled back. It is no Rejection, which a step would catch."""
@@ -53,7 +55,7 @@ def too_much(what: str) -> str:
 
 def json_elements(text: str) -> int:
     """Returns an upper bound of the members and items in JSON, without parsing it."""
-    return text.count(",") + text.count("[") + text.count("{")
+    return len(text.encode(errors="replace").translate(None, _NOT_COUNTED))
 
 
 def of_passing(value: VariableValue) -> int:

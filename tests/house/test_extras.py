@@ -23,7 +23,7 @@ SERVES = {"": ["konik.sdk"], "metrics": ["konik.sdk.worker"], "testing": ["konik
 OPTIONAL = {
     "annotationlib": ("", "testing", "metrics", "server"),  # Part of Python from 3.14 on, and imported only there.
     "attr": ("", "testing", "metrics", "server"),  # Imported only for a user's class that was made with it.
-    "msgspec": ("", "testing", "metrics", "server"),  # Likewise.
+    "msgspec": ("", "metrics"),  # Likewise, outside the state machine.
     "obstore": ("",),  # Backups in a bucket. The command says what to install.
     "prometheus_client": ("", "testing"),  # A worker without it has no metrics.
     "pytest": ("testing",),  # Only pytest loads the plugin.

@@ -5,7 +5,6 @@ one level, and its parts are packed in turn. Operations therefore need not know 
 record's field has to say that the text is outdated: a `PagedList` records its own changes.
 """
 
-import json
 from abc import abstractmethod
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Final, Protocol
@@ -67,7 +66,7 @@ class Packed:
         """It is shared, so do not change it."""
         if self._document is None:
             self.meter.count(10 + len(self.text) // JSON_PER_UNIT)
-            self._document = json.loads(self.text)
+            self._document = json_text.parse_stored(self.text)
         return self._document
 
 

@@ -4,7 +4,8 @@ All JSON is stored in LittleHorse's form, so that equal documents have equal str
 the order of members, writes floats with `double_text`, and escapes characters that are unsafe in HTML and JavaScript.
 Integers and floats stay distinct: 1 and 1.0 are different values.
 
-The standard library's error messages never leave this module, because they differ between Python versions.
+The standard library's parser defines what is accepted. msgspec is faster, and serves the documents for which both give
+the same result. Their error messages never leave this module, because they differ between versions.
 """
 
 import json
@@ -14,6 +15,8 @@ from base64 import b64encode
 from collections.abc import Callable
 from itertools import accumulate
 from typing import Any, Final
+
+import msgspec
 
 from konik.api.pb.enums_pb2 import BYTES, DOUBLE, JSON_ARR, JSON_OBJ
 from konik.api.pb.values_pb2 import VariableValue
@@ -47,6 +50,7 @@ _ALL_DIGITS_ZERO: Final = bytes.maketrans(b"123456789", b"0" * 9)
 _LONG_NUMBER: Final = b"0" * len(str(INT_MAX))
 _SCIENTIFIC: Final = re.compile(r"(?:^|[:,\[])-?(?:[0-9]{8,}+\.|[0-9](?:\.[0-9]++)?e|0\.000)")
 """Finds every float that `repr` and `double_text` write differently, and a few strings."""
+_PEELED_LEVELS_MAX: Final = 8
 _WRITTEN_CHARACTERS_MAX: Final = 26 * JSON_PATH_VISITS_MAX
 """Enough for the longest list of aggregates, so that an infinity in it is reported before its length."""
 
@@ -59,7 +63,9 @@ def parse(text: str) -> Json:
     """
     if not text:
         return None
-    if _depth(text) > JSON_DEPTH_MAX:
+    if (quick := _read_quickly(text)) is not None:
+        return quick[0]
+    if _is_too_deep(text):
         raise ValueError(f"nested more than {JSON_DEPTH_MAX} deep")
     try:
         document: Json = _DECODER.decode(text)
@@ -68,6 +74,11 @@ def parse(text: str) -> Json:
     if _SURROGATE_ESCAPE.search(text):
         _refuse_lone_surrogates(document)
     return document
+
+
+def parse_stored(text: str) -> Any:
+    """Parses JSON that this module has written, without checking it again."""
+    return msgspec.json.decode(text)
 
 
 def write(document: Json) -> str:
@@ -84,42 +95,51 @@ def write_tree(document: Json) -> str:
         text = _encode(document)
     except (ValueError, RecursionError):
         return write(document)
-    return write(document) if _SCIENTIFIC.search(text) else _finished(text)
+    return write(document) if _has_scientific_float(text) else _finished(text)
 
 
 def normalise(text: str) -> str | None:
     """Returns the stored form of JSON, or None for an empty string and `null`. Raises like `parse` and `write`."""
-    if (quick := _normalise_quickly(text)) is not None:
-        return quick
+    if (quick := _read_quickly(text)) is not None:
+        return bounded(_escaped(quick[1]))
     parsed = parse(text)
     return None if parsed is None else write(parsed)
 
 
-def _normalise_quickly(text: str) -> str | None:
-    """Has no Python call for a member or an integer. Returns None for all errors, and for rare forms of JSON."""
-    if text[:1] not in ("{", "[") or "\\u0022" in text or _depth(text) > JSON_DEPTH_MAX:
+def _read_quickly(text: str) -> tuple[Json, str] | None:
+    """Returns the document and its compact text, without a Python call for a member or an integer.
+
+    Returns None for all errors, and for rare forms of JSON.
+    """
+    if text[:1] not in ("{", "[") or ("\\" in text and "\\u0022" in text) or _is_too_deep(text):
         return None
-    has_long_number = _LONG_NUMBER in text.encode().translate(_ALL_DIGITS_ZERO)
     try:
-        written = _encode((_PLAIN_LONG_DECODER if has_long_number else _PLAIN_DECODER).decode(text))
-        if written != text:
-            written.encode()  # Raises for a lone surrogate.
-            if written.count('"') != text.count('"'):  # The decoder has dropped a repeated key.
-                return None
-        return bounded(_escaped(written))
-    except (ValueError, EvaluationError):
+        has_long_number = _LONG_NUMBER in text.encode().translate(_ALL_DIGITS_ZERO)
+        document = (_PLAIN_LONG_DECODER if has_long_number else _PLAIN_DECODER).decode(text)
+        written = msgspec.json.encode(document).decode()  # Raises for a lone surrogate.
+    except (ValueError, msgspec.DecodeError):
         return None
+    has_lost_repeated_key = written != text and written.count('"') != text.count('"')
+    return None if has_lost_repeated_key else (document, written)
+
+
+def _has_scientific_float(text: str) -> bool:
+    """The regular expression takes longer than serialising, so a search for fixed strings comes first."""
+    zeros = text.encode(errors="replace").translate(_ALL_DIGITS_ZERO)
+    is_possible = b"00000000." in zeros or b"0e" in zeros or b"0.000" in zeros
+    return is_possible and _SCIENTIFIC.search(text) is not None
 
 
 def _escaped(text: str) -> str:
     for character, escape in _HTML_ESCAPES.items():
-        text = text.replace(character, escape)
+        if character in text:  # This search is far faster than that of `replace`.
+            text = text.replace(character, escape)
     return text
 
 
 def _finished(text: str) -> str:
     text = bounded(_escaped(text))
-    if _depth(text) > JSON_DEPTH_MAX:
+    if _is_too_deep(text):
         raise EvaluationError(f"JSON nested more than {JSON_DEPTH_MAX} deep")
     return text
 
@@ -237,14 +257,18 @@ def _require_finite(number: float) -> None:
         raise EvaluationError("NaN and infinities cannot be written as JSON")
 
 
-def _depth(text: str) -> int:
-    """Returns the nesting depth of JSON that may be malformed. It is correct at least up to the first error."""
-    if text.count("{") + text.count("[") <= JSON_DEPTH_MAX:
-        return 0
-    if '\\"' not in text:  # Every quote then starts or ends a string, and most strings have no bracket.
+def _is_too_deep(text: str) -> bool:
+    """The JSON may be malformed. The answer is correct at least for the part before the first error."""
+    if len(text) <= JSON_DEPTH_MAX:
+        return False
+    if "\\" not in text or '\\"' not in text:  # Every quote then starts or ends a string, and most have no bracket.
         text = text.encode(errors="replace").translate(None, _NO_STRUCTURE).replace(b'""', b"").decode()
-    brackets = _BETWEEN_BRACKETS.sub("", text) if '"' in text else text
-    return max(accumulate(map(_DEPTH_CHANGE.__getitem__, brackets)), default=0)
+    brackets = outer = _BETWEEN_BRACKETS.sub("", text) if '"' in text else text
+    for peeled in range(0, _PEELED_LEVELS_MAX, 2):  # Most brackets of a long document are in its innermost levels.
+        if peeled + len(outer) <= JSON_DEPTH_MAX:
+            return False
+        outer = outer.replace("{}", "").replace("[]", "")
+    return max(accumulate(map(_DEPTH_CHANGE.__getitem__, brackets))) > JSON_DEPTH_MAX
 
 
 def _integer(digits: str) -> int | float:
@@ -293,7 +317,7 @@ def _refuse_lone_surrogates(document: Json) -> None:
 _DECODER: Final = json.JSONDecoder(
     parse_int=_integer, parse_float=_fraction, parse_constant=_refuse_constant, object_pairs_hook=_members
 )
-_PLAIN_DECODER: Final = json.JSONDecoder(parse_float=_plain_fraction, parse_constant=_refuse_constant)
+_PLAIN_DECODER: Final = msgspec.json.Decoder(float_hook=_plain_fraction)
 _PLAIN_LONG_DECODER: Final = json.JSONDecoder(
     parse_int=_plain_integer, parse_float=_plain_fraction, parse_constant=_refuse_constant
 )

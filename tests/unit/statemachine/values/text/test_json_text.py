@@ -3,6 +3,7 @@ import math
 import re
 from itertools import accumulate
 from random import Random
+from unittest.mock import patch
 
 import pytest
 from hypothesis import given
@@ -210,20 +211,41 @@ def outcome(work, argument):
         return type(error), str(error)
 
 
-def test_normalising_gives_the_text_or_the_error_of_parsing_and_writing():
-    def slowly(text):
-        return None if (document := json_text.parse(text)) is None else json_text.write(document)
+def slowly(work, text):
+    """The outcome with the standard library's parser and the serialiser in Python."""
+    with patch.object(json_text, "_read_quickly", lambda text: None):
+        return outcome(work, text)
 
+
+def test_the_quick_parser_agrees_on_every_character_and_on_numbers():
+    random = Random(2)
+    characters = [chr(code) for code in (*range(0xD800), *range(0xE000, 0x10000), 0x10FFFF) if chr(code) != '"']
+    floats = [round(10 ** random.uniform(-3, 6.99), random.randrange(3, 20)) for _ in range(5_000)]
+    integers = [sign * 10**digits + step for sign in (1, -1) for digits in range(18) for step in (-1, 0, 1)]
+    for document in (characters, dict.fromkeys(characters), floats, integers, [2**63 - 1, -(2**63), 0.001, -0.0]):
+        for text in (json.dumps(document), json.dumps(document, ensure_ascii=False)):
+            assert json_text._read_quickly(text) is not None
+            assert (stored := json_text.normalise(text)) == slowly(json_text.normalise, text)
+            assert json_text.identical(json_text.parse_stored(stored), document)
+
+
+def test_the_quick_parser_changes_no_result_and_no_error():
     random, deep = Random(1), "[" * (JSON_DEPTH_MAX - 1) + '"]", 1' + "]" * (JSON_DEPTH_MAX - 1)
     for _ in range(6_000):
         text = random.choice(('{"a": [1, 2.5, "x"], "b": {"a": "[y"}}', '[1,{"a":0.5},""]', f"[{deep}, []]"))
         for _ in range(random.randrange(3)):
             start = random.randrange(len(text))
             text = text[:start] + random.choice(PIECES) + text[start + random.randrange(2) :]
-        assert outcome(json_text.normalise, text) == outcome(slowly, text)
+        assert outcome(json_text.normalise, text) == slowly(json_text.normalise, text)
+        assert repr(outcome(json_text.parse, text)) == repr(slowly(json_text.parse, text))
         skeleton = re.sub(r'"(?:[^"\\]|\\.)*"?|[^][{}"]', "", text, flags=re.DOTALL)
         is_too_deep = max(accumulate(1 if each in "[{" else -1 for each in skeleton), default=0) > JSON_DEPTH_MAX
         assert ("nested" in str(outcome(json_text.parse, text))) == is_too_deep
+
+
+@given(DOCUMENTS)
+def test_a_stored_document_is_parsed_like_any_other(document):
+    assert json_text.identical(json_text.parse_stored(json_text.write(document)), document)
 
 
 @given(DOCUMENTS | st.lists(st.floats()))
