@@ -42,10 +42,14 @@ class NodePlan:
     fresh: NodeRun
     fresh_task: TaskRun | None = None
     keeps_output: bool = False
+    program: str = field(init=False)
+    places: Sequence[str] = field(init=False)
+    has_time_limit: bool = field(init=False)
 
-    @property
-    def places(self) -> Sequence[str]:
-        return self.node.places
+    def __post_init__(self) -> None:
+        """Copies the fields that every step reads, because each read of a protobuf field makes a new object."""
+        self.program, self.places = self.node.nop.program, tuple(self.node.places)
+        self.has_time_limit = self.node.HasField("deadline") or self.node.HasField("timeout")
 
 
 @dataclass(slots=True)

@@ -1,8 +1,8 @@
 """Runs the programs of one WfRun within one step, and accounts for their fuel, logs and writes."""
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Iterable, Mapping
+from typing import Self
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import LogLine, NodeRun
@@ -37,26 +37,43 @@ class Evaluator:
         else:
             self._programs, self.host, self._session = scratch
         self.logs: list[LogLine] = []
+        self._blocks = 0
+
+    def __enter__(self) -> Self:
+        self._blocks += 1
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        """The outermost block commits. What a program has written stays written when its node fails."""
+        self._blocks -= 1
+        if not self._blocks:
+            try:
+                if error is None or isinstance(error, failures.NODE_ERRORS):
+                    self._commit()
+            finally:
+                del self._run.context.derived[self._run.prefix + keys.PART_HEAP]
 
     def run(self, node: NodePlan, keeps_compensations: bool = False) -> str:
         """Runs a program node and returns the name of the next node."""
-        nop = node.node.nop
         link = self._programs.without_handover if keeps_compensations else self._programs.statements
-        masked = nop.masked or self._run.wf_run.masked
         try:
             self._session.meter.spend(limits.FUEL_PER_PROGRAM)
-            edge = self._session.run(link(nop.program), self._thread, node.places)
+            edge = self._session.run(link(node.program), self._thread, node.places)
         except LimitExceeded as error:
             raise NodeFailed(failures.limit_exceeded(str(error))) from None
         except ProgramFailed as error:
-            raise _raised(self._run, error, masked=masked) from None
+            raise _raised(self._run, error, masked=self._masks(node)) from None
         finally:
-            self._take_logs(masked=masked)
+            if self._session.logs:
+                self._take_logs(masked=self._masks(node))
         if edge >= len(node.edges):
             raise NodeFailed(
                 failures.technical("INTERNAL_ERROR", f"Program {node.name} ended, but has no outgoing edge")
             )
         return node.edges[edge].sink
+
+    def _masks(self, node: NodePlan) -> bool:
+        return node.node.nop.masked or self._run.wf_run.masked
 
     def run_preamble(self, preamble: Preamble) -> None:
         """Computes the arguments of the step at which a migrated run continues."""
@@ -76,7 +93,8 @@ class Evaluator:
         except ProgramFailed as error:
             raise _raised(self._run, error, masked=self._run.masks(assignment)) from None
         finally:
-            self._take_logs(masked=self._run.masks(assignment))
+            if self._session.logs:
+                self._take_logs(masked=self._run.masks(assignment))
         if value.ByteSize() > limits.VALUE_BYTES_MAX:
             raise NodeFailed(
                 failures.limit_exceeded(f"a value exceeded the size limit of {limits.VALUE_BYTES_MAX:,} bytes")
@@ -126,7 +144,7 @@ class Evaluator:
                 self.logs.append(LogLine(level=WARNING, text="Further log lines before the next step were dropped"))
         self._session.logs.clear()
 
-    def commit(self) -> None:
+    def _commit(self) -> None:
         """Writes the heap and the Variables, charges the fuel, and wakes the conditions that the writes concern."""
         run, changes = self._run, self._session.commit()
         run.context.fuel += self._session.meter.used + limits.FUEL_PER_WRITE * len(self.host.written)
@@ -147,24 +165,10 @@ def _raised(run: Run, error: ProgramFailed, *, masked: bool) -> NodeFailed:
     return NodeFailed(failure)
 
 
-@contextmanager
-def evaluator(run: Run, thread: int) -> Iterator[Evaluator]:
-    """Provides the run's current evaluator, or a new one that is committed on exit.
-
-    What a program has written stays written when its node fails.
-    """
+def evaluator(run: Run, thread: int) -> Evaluator:
+    """Returns the run's current evaluator, or a new one. Use it in a `with` block."""
     key = run.prefix + keys.PART_HEAP
     current: Evaluator | None = run.context.derived.get(key)
-    if current is not None:
-        yield current
-        return
-    current = run.context.derived[key] = Evaluator(run, thread)
-    try:
-        yield current
-    except failures.NODE_ERRORS:
-        current.commit()
-        raise
-    else:
-        current.commit()
-    finally:
-        del run.context.derived[key]
+    if current is None:
+        current = run.context.derived[key] = Evaluator(run, thread)
+    return current

@@ -38,8 +38,11 @@ def fail(at: At, failure: Failure) -> Failure:
 
 def due_ms(node_run: NodeRun) -> int | None:
     """Returns when the node runs out of time, or None."""
-    times = (getattr(node_run, field) for field in ("timeout", "deadline") if node_run.HasField(field))
-    return min(map(milliseconds, times), default=None)
+    timeout = milliseconds(node_run.timeout) if node_run.HasField("timeout") else None
+    if not node_run.HasField("deadline"):
+        return timeout
+    deadline = milliseconds(node_run.deadline)
+    return deadline if timeout is None else min(timeout, deadline)
 
 
 def timer_owner(at: At) -> bytes:

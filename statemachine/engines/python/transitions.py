@@ -222,7 +222,8 @@ def admit(at: At) -> None:
     try:
         if (pending := abort.due_at(at)) is not None:
             raise NodeFailed(pending)
-        timeouts.start(at)
+        if at.plan.has_time_limit:
+            timeouts.start(at)
     except NodeFailed as error:
         if at.plan.kind != "wait_for_child_wf" and not at.node_run.start_multiple_threads.HasField("group"):
             raise

@@ -5,7 +5,6 @@ holder is stored inside that holder, as `{form: text}`. Any other has a head cel
 text. Each session that opens a long value parses all of it, so it is stored as ordinary cells after a few of those.
 """
 
-from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
@@ -26,7 +25,7 @@ class Packing:
 
     def __init__(self, cells: Cells, meter: Meter, codec: Codec) -> None:
         self._cells, self._meter, self._codec = cells, meter, codec
-        self._holders = Counter[HeapObject]()
+        self._holders: dict[HeapObject, int] = {}
         self._texts: dict[int, tuple[str, int]] = {}
         """For each loaded value with a long text: the name of the text's cell, and its size."""
         self._forms: dict[str, ContainerForm] = {}
@@ -72,8 +71,8 @@ class Packing:
         while True:
             for value in values:
                 if isinstance(value, HeapObject) and value.address <= 0:
-                    holders[value] += 1
-                    if holders[value] == 1:
+                    holders[value] = count = holders.get(value, 0) + 1
+                    if count == 1:
                         loaded.append(value)
             if not loaded:
                 return
@@ -81,10 +80,12 @@ class Packing:
 
     def share(self, values: Iterable[Value]) -> None:
         """Keeps the values out of their holder's cell."""
-        self._holders.update(value for value in values if isinstance(value, HeapObject))
+        for value in values:
+            if isinstance(value, HeapObject):
+                self._holders[value] = self._holders.get(value, 0) + 1
 
     def _is_private(self, value: HeapObject) -> bool:
-        return value.address == 0 and self._holders[value] == 1
+        return value.address == 0 and self._holders.get(value) == 1
 
     def item(self, value: Value) -> dict[str, str] | None:
         """Returns the item that stands for the value inside its holder, or None if it needs an address."""

@@ -113,7 +113,7 @@ def handlers(run: Run) -> list[int]:
 
 def holding(run: Run) -> list[int]:
     """Returns the numbers of the running handlers that hold the other threads."""
-    reasons = run.threads[0].halt_reasons
+    reasons = run.threads[0].halt_reasons[:]  # A list is faster to iterate.
     return [reason.interrupted.interrupt_thread_id for reason in reasons if reason.HasField("interrupted")]
 
 

@@ -67,7 +67,7 @@ def catch_up(run: Run, thread: ThreadRun) -> ThreadRun | None:
 
 def _is_paused(run: Run, thread: ThreadRun | None) -> bool:
     while thread is not None:
-        if any(not reason.HasField("interrupted") for reason in thread.halt_reasons):
+        if thread.halt_reasons and any(not reason.HasField("interrupted") for reason in thread.halt_reasons):
             return True
         thread = run.parent(thread)
     return False
