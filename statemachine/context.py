@@ -6,7 +6,7 @@ transaction succeeds. If it fails, none of its changes reach the state.
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar
 
 from google.protobuf.message import Message
 
@@ -90,6 +90,8 @@ class Plans:
         self.get = self._cached.get
         self.unfinished: dict[bytes, tuple[Any, Any]] = {}
         """What queries have computed for their next call, oldest first. Commands never read it."""
+        self.computations: dict[bytes, Any] = {}
+        """Programs that are between two slices, oldest first. See `engines/python/slices.py`."""
 
     def put(self, key: bytes, definition: T) -> T:
         if len(self._cached) >= limits.DEFINITIONS_KEPT_MAX:
@@ -292,6 +294,16 @@ class Context(Reader):
         # A step that has spent more than a slice keeps the blame, so that the repetition is cheap.
         if self.work + self._work_due <= 2 * limits.WORK_PER_PHASE_MAX:
             self.step = self._steps
+
+    def pass_stopping_point(self) -> bool:
+        """Counts a point at which a WfRun could wait. Returns whether it must, because of `stop_earlier`."""
+        self._steps += 1
+        return self._steps == self.failing_step
+
+    def stop_earlier(self) -> NoReturn:
+        """Makes the machine roll the transaction back, without its fuel, and repeat it to the last stopping point."""
+        self.step, self.fuel = self._steps, 0
+        raise work.WorkExceeded
 
     def enter(self, tenant: str) -> None:
         """Switches to another tenant. Objects saved so far are flushed first, so they are indexed in their own."""

@@ -144,6 +144,8 @@ BULK_MIGRATIONS: Final = Change(3)
 """A bulk job migrates the WfRuns of a WfSpec by retracing."""
 INCIDENT_REPAIRS: Final = Change(3)
 """A bulk job migrates or rewinds the WfRuns of an incident, or sets their variables."""
+SLICED_PROGRAMS: Final = Change(3)
+"""While tenants share a partition, a long computation is spread over several log entries."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

@@ -4,7 +4,7 @@ Every number in this file is replicated behaviour: changing one needs a new lang
 """
 
 import decimal
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
@@ -53,7 +53,17 @@ class LimitExceeded(Exception):
 class Meter:
     """Counts the fuel and the stack of a session. Work is charged before it is done."""
 
-    __slots__ = ("decimal_context", "fuel", "granted", "has_hashed_records", "has_packed_values", "language", "stack")
+    __slots__ = (
+        "decimal_context",
+        "fuel",
+        "granted",
+        "has_hashed_records",
+        "has_packed_values",
+        "language",
+        "stack",
+        "withheld",
+        "_on_slice_end",
+    )
 
     def __init__(self, fuel: int = FUEL_MAX, language: int = version.KNOWN) -> None:
         self.language = language
@@ -61,7 +71,9 @@ class Meter:
         self.decimal_context: decimal.Context | None = None
         """That of the running program's module, unless it is the default."""
         self.fuel = fuel
-        """What is left. Negative once the fuel has run out."""
+        """What is left, apart from `withheld`."""
+        self.withheld = 0
+        self._on_slice_end: Callable[[], object] | None = None
         self.granted = fuel
         self.stack = 0
         self.has_hashed_records = False
@@ -70,17 +82,27 @@ class Meter:
         """Whether a commit has to look for them."""
 
     @property
+    def left(self) -> int:
+        """Negative once the fuel has run out."""
+        return self.fuel + self.withheld
+
+    @property
     def used(self) -> int:
         """The fuel that was spent since the meter was created, across refills."""
-        return self.granted - self.fuel
+        return self.granted - self.fuel - self.withheld
 
     def refill(self, fuel: int = FUEL_MAX) -> None:
-        self.granted, self.fuel = self.used + fuel, fuel
+        self.granted, self.fuel, self.withheld = self.used + fuel, fuel, 0
+
+    def withhold(self, fuel: int, on_slice_end: Callable[[], object] | None = None) -> None:
+        """Makes `spend` call `on_slice_end` for as long as less than this is left. Programs cannot notice it."""
+        self.fuel += self.withheld - fuel
+        self.withheld, self._on_slice_end = fuel, on_slice_end
 
     @contextmanager
     def reserve(self, fuel: int) -> Iterator[None]:
         """Lends fuel, so that the code inside has at least this much."""
-        loan = max(fuel - self.fuel, 0)
+        loan = max(fuel - self.left, 0)
         self.fuel += loan
         try:
             yield
@@ -90,8 +112,14 @@ class Meter:
     def spend(self, cost: int) -> None:
         self.fuel -= cost
         if self.fuel < 0:
+            self._on_empty(cost)
+
+    def _on_empty(self, cost: int) -> None:
+        while self.fuel < 0 <= self.left and self._on_slice_end is not None:
+            self._on_slice_end()
+        if self.left < 0:
             # The work is not done, so a huge request does not count in full.
-            self.fuel = min(self.fuel + cost, 0) - 1
+            self.fuel, self.withheld = min(self.left + cost, 0) - 1, 0
             raise LimitExceeded(f"the code between two steps exceeded the fuel limit of {FUEL_MAX:,} units")
 
     def overdraw(self, cost: int) -> None:

@@ -46,7 +46,18 @@ _COUNTED: Final[dict[tuple[LHStatus, LHStatus], str]] = {
 class Run:
     """A WfRun with the lookups that advancing it needs repeatedly. A transaction has at most one Run for each WfRun."""
 
-    __slots__ = ("_latest", "affects_others", "context", "is_mixed", "migration", "plan", "prefix", "threads", "wf_run")
+    __slots__ = (
+        "_latest",
+        "affects_others",
+        "allowance",
+        "context",
+        "is_mixed",
+        "migration",
+        "plan",
+        "prefix",
+        "threads",
+        "wf_run",
+    )
 
     def __init__(self, context: Context, prefix: bytes, wf_run: WfRun, plan: Plan) -> None:
         self.context = context
@@ -59,6 +70,8 @@ class Run:
         """Whether its threads run several versions of the WfSpec, or a migration is in progress."""
         self.affects_others = False
         """Whether the current pass has done something that other threads may be waiting for."""
+        self.allowance = 0
+        """The fuel after which a session of the moving thread pauses, or 0. See `engines/python/slices.py`."""
         self._latest: tuple[NodeRun | None, bytes] = None, b""
         """The NodeRun that was last found or saved, with its key. It is usually the next one to be saved."""
         context.derived[prefix] = self

@@ -8,7 +8,7 @@ from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.sdk.client.deployment.registration import register_workflows
-from konik.statemachine import limits
+from konik.statemachine import budget, limits
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import slots
@@ -165,7 +165,14 @@ class SmallBatches(OnePartition):
         "WOKEN_PER_TRANSACTION_MAX": 1,
         "FORWARDED_PER_TRANSACTION_MAX": 1,
         "DELETED_PER_TRANSACTION_MAX": 4,
+        "FUEL_PER_SLICE": 250,
     }
+
+    def _start(self):
+        """Computations are sliced only while the partition counts as shared."""
+        engine = Engine()
+        engine.view.put(budget._ACTIVITY_KEY, keys.long(limits.TIME_MS_MAX) + engine.tenant.encode())
+        return [engine]
 
 
 class TwoPartitions(OnePartition):

@@ -27,13 +27,27 @@ def has_fuel(context: Context) -> bool:
 
 def defer(run: Run, number: int) -> None:
     """Appends the thread to its tenant's backlog, unless it is already in it."""
-    if wakeups.contains(run, wakeups.DEFERRED, number):
-        return
+    if not wakeups.contains(run, wakeups.DEFERRED, number):
+        _enqueue(run, number, b"")
+        _rest(run.context)
+
+
+def defer_computation(run: Run, number: int) -> None:
+    """Puts a thread first after one of its slices, so that a tenant finishes one computation before the next starts."""
+    if not wakeups.contains(run, wakeups.DEFERRED, number):
+        _enqueue(run, number, keys.long(0))
+    rest_after_slice(run.context)
+
+
+def rest_after_slice(context: Context) -> None:
+    _rest(context, limits.LONG_TURN_WEIGHT * limits.FUEL_PER_SLICE)
+
+
+def _enqueue(run: Run, number: int, rank: bytes) -> None:
     wakeups.add(run, wakeups.DEFERRED, number)
     context, thread = run.context, NodeRunId(wf_run_id=run.wf_run.id, thread_run_number=number)
-    place = _queue(context) + keys.long(context.index) + keys.number(context.next_number())
+    place = _queue(context) + rank + keys.long(context.index) + keys.number(context.next_number())
     context.txn.put(place, thread.SerializeToString(deterministic=True))
-    _rest(context)
 
 
 def weigh_turn(context: Context, fuel: int) -> None:
@@ -48,11 +62,11 @@ def rest_if_overspent(context: Context) -> None:
         _rest(context)
 
 
-def _rest(context: Context) -> None:
+def _rest(context: Context, further_fuel: int = 0) -> None:
     """Starts a rest, unless the tenant is already resting."""
     key = _rest_key(context)
     if context.txn.get(key) is None:
-        spent = context.budget.spent(context.tenant) + context.fuel
+        spent = context.budget.spent(context.tenant) + context.fuel + further_fuel
         until_ms = meta.now_ms(context.txn) + 1 + spent // limits.FUEL_PER_RESTED_MS
         context.txn.put(key, keys.long(until_ms))
         timers.start(context, until_ms, key, Timer(rest_is_over=Empty()))

@@ -13,6 +13,7 @@ from konik.statemachine.engines.python.host import RunHost
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.plan.programs import Programs
+from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import LimitExceeded
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.runs import failures
@@ -36,6 +37,7 @@ class Evaluator:
             self._session = Session(self._programs.module, self.host)
         else:
             self._programs, self.host, self._session = scratch
+        self.meter = self._session.meter
         self.logs: list[LogLine] = []
         self._blocks = 0
 
@@ -53,11 +55,25 @@ class Evaluator:
             finally:
                 del self._run.context.derived[self._run.prefix + keys.PART_HEAP]
 
+    @property
+    def is_nested(self) -> bool:
+        """Whether an outer `with` block may have used it."""
+        return self._blocks > 1
+
+    def with_host(self, host: Host) -> "Evaluator":
+        """Returns a new evaluator for this thread, whose programs see the run through `host`."""
+        return Evaluator(self._run, self._thread, (self._programs, self.host, Session(self._programs.module, host)))
+
+    def adopt(self, other: "Evaluator") -> None:
+        """Takes over the session of an evaluator from `with_host`, which may have begun in an earlier transaction."""
+        other._run = self._run
+        self._session, self.meter, self.logs = other._session, other.meter, other.logs
+
     def run(self, node: NodePlan, keeps_compensations: bool = False) -> str:
         """Runs a program node and returns the name of the next node."""
         link = self._programs.without_handover if keeps_compensations else self._programs.statements
         try:
-            self._session.meter.spend(limits.FUEL_PER_PROGRAM)
+            self.meter.spend(limits.FUEL_PER_PROGRAM)
             edge = self._session.run(link(node.program), self._thread, node.places)
         except LimitExceeded as error:
             raise NodeFailed(failures.limit_exceeded(str(error))) from None
@@ -128,7 +144,7 @@ class Evaluator:
         self._session.leave_to(successor.module)
 
     def refill(self) -> None:
-        self._session.meter.refill()
+        self.meter.refill()
 
     def move_logs_to(self, node_run: NodeRun) -> None:
         if self.logs:
@@ -147,7 +163,7 @@ class Evaluator:
     def _commit(self) -> None:
         """Writes the heap and the Variables, charges the fuel, and wakes the conditions that the writes concern."""
         run, changes = self._run, self._session.commit()
-        run.context.fuel += self._session.meter.used + limits.FUEL_PER_WRITE * len(self.host.written)
+        run.context.fuel += self.meter.used + limits.FUEL_PER_WRITE * len(self.host.written)
         if not self.host.written:
             return
         mirror.update(run, self._session, changes, self._thread)

@@ -22,6 +22,7 @@ from konik.statemachine.engines.python import (
     races,
     rescue,
     restarts,
+    slices,
     stalls,
     threads,
     transitions,
@@ -58,9 +59,9 @@ def wake(run: Run, number: int) -> None:
     context, agenda = run.context, deque([number])
     while agenda:
         number = agenda.popleft()
-        if backlog.has_fuel(context):
+        if slices.may_move(run, number):
             context.fuel = before = context.fuel + limits.FUEL_PER_WAKEUP
-            following = _turn(run, run.thread(number))
+            following = slices.take_turn(run, number, _turn)
             backlog.weigh_turn(context, context.fuel - before)
             agenda.extendleft(reversed([each for each in following if each not in agenda]))
         else:
@@ -70,8 +71,9 @@ def wake(run: Run, number: int) -> None:
     backlog.rest_if_overspent(context)
 
 
-def _turn(run: Run, thread: ThreadRun) -> list[int]:
+def _turn(run: Run, number: int) -> list[int]:
     """Gives one thread its turn. Returns the threads to move next, in order."""
+    thread = run.thread(number)
     if run.wf_run.status in TERMINAL:
         if thread.status not in TERMINAL:
             termination.end_thread(run, thread, run.wf_run.failure)
@@ -157,7 +159,11 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
         if at.plan.kind == "task" and not at.node_run.failures:
             return []
         # A pause or an abort reaches a child workflow through the node that waits for it, so the thread must get there.
-        if at.plan.kind != "run_child_wf" and not backlog.has_fuel(run.context) and not discarding.is_committed(at):
+        if (
+            at.plan.kind != "run_child_wf"
+            and not discarding.is_committed(at)
+            and not slices.may_move(run, thread.number)
+        ):
             return [thread.number]
 
 

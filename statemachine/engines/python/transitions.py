@@ -1,12 +1,13 @@
 """Takes a thread from one step to the next: through a session of programs, or along a failure edge."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from functools import partial
 
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python import backlog, kept, migration, node_runs, pruning, threads, timeouts
+from konik.statemachine.engines.python import kept, migration, node_runs, pruning, slices, threads, timeouts
 from konik.statemachine.engines.python.control import abort, discarding, failure_holds, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.steps import STEPS
@@ -133,7 +134,7 @@ def _continue_at(
             return
         sink = _failure_sink(run, thread, node, failure)
         is_stored = programs.logs or failure_holds.is_wanted(run, thread, node, failure)
-        if sink is None or is_stored or not backlog.has_fuel(run.context):
+        if sink is None or is_stored or not slices.may_move(run, thread.number):
             at = enter(run, thread, node)
             programs.move_logs_to(at.node_run)
             node_runs.fail(at, failure)
@@ -155,20 +156,38 @@ def _session(
     run: Run, thread: ThreadRun, programs: Evaluator, node: NodePlan, clause: str | None
 ) -> tuple[NodePlan, Failure | None]:
     """Runs consecutive programs. Returns the node at which they stop, and its failure if it is one that has failed."""
-    nodes, logger = run.thread_plan(thread).nodes, None
-    while node.kind == "nop" and (clause is None or not _has_left(run, thread, clause, node)):
-        try:
-            following = nodes[programs.run(node, thread.aborted and discarding.is_discarded(run, thread))]
-        except NodeFailed as error:
-            return node, error.failure
-        if logger is None and programs.logs:
-            logger = node
-        node = following
-    if logger is not None:
+    if node.kind != "nop":
+        return node, None
+    guards = None if clause is None else partial(run.plan.programs.clauses[thread.thread_spec_name].guards, clause)
+    is_discarded = thread.aborted and discarding.is_discarded(run, thread)
+    work = partial(_run_programs, run.thread_plan(thread).nodes, node, guards, is_discarded)
+    given = run.plan.programs, thread.thread_spec_name, node.name, clause, is_discarded, run.wf_run.masked
+    node, failure, logger = slices.compute(run, thread.number, programs, work, given)
+    if failure is None and logger is not None:
         at = enter(run, thread, logger)
         programs.move_logs_to(at.node_run)
         node_runs.complete(at)
-    return node, None
+    return node, failure
+
+
+def _run_programs(
+    nodes: Mapping[str, NodePlan],
+    node: NodePlan,
+    guards: Callable[[str], bool] | None,
+    is_discarded: bool,
+    programs: Evaluator,
+) -> tuple[NodePlan, Failure | None, NodePlan | None]:
+    """The part of `_session` that does not use the transaction. It also returns the first node that has logged."""
+    logger = None
+    while node.kind == "nop" and (guards is None or guards(node.name)):
+        try:
+            following = nodes[programs.run(node, is_discarded)]
+        except NodeFailed as error:
+            return node, error.failure, logger
+        if logger is None and programs.logs:
+            logger = node
+        node = following
+    return node, None, logger
 
 
 def enter(run: Run, thread: ThreadRun, node: NodePlan) -> At:

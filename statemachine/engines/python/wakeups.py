@@ -45,6 +45,8 @@ IN_REVIEW: Final = keys.PART_THREAD_SET + b"\x52"
 """Thread 0, while a message is on its way that checks whether the run is stuck. Never woken."""
 UNRAISED: Final = keys.PART_THREAD_SET + b"\x80"
 """Interrupt handlers whose failures thread 0 has yet to raise, in the order in which they failed. Never woken."""
+COMPUTING: Final = keys.PART_THREAD_SET + b"\x0a"
+"""Threads that are between two slices of a computation. The value is their allowance of fuel. Never woken."""
 
 
 def add(run: Run, threads: bytes, number: int) -> None:

@@ -105,6 +105,7 @@ def _timezone(runtime: Runtime, /, offset: timedelta, name: str = ABSENT) -> tim
 
 def _entry_time(runtime: Runtime) -> datetime:
     runtime.spend(_COST)
+    runtime.withhold(0)  # A later slice would belong to an entry with another time.
     return _EPOCH + timedelta(milliseconds=runtime.host.now_ms())
 
 

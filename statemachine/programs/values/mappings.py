@@ -73,7 +73,7 @@ class HashTable(Packable):
         check_size(size + 1)
         meter.spend(ENTRY_COST)
         # Closing the gaps is optional, so it waits for a session that can afford it.
-        if len(self.entries) > 4 * size + 64 and meter.fuel > 4 * ENTRY_COST * size + 8 * len(self.entries):
+        if len(self.entries) > 4 * size + 64 and meter.left > 4 * ENTRY_COST * size + 8 * len(self.entries):
             self._close_gaps(meter)
         self.index[token] = len(self.entries)
         self.entries.append(key)

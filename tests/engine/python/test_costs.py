@@ -52,12 +52,13 @@ def test_an_endless_loop_yields_and_rests_and_can_be_terminated(engine, nodes, m
     assert engine.state() == "EXCEPTION"
 
 
-def test_a_long_computation_is_followed_by_a_longer_rest_only_while_another_tenant_is_active(engine):
+def test_a_long_computation_makes_its_tenant_rest_longer_only_while_another_tenant_is_active(engine):
     def rest_ms(id):
+        started_ms = engine.now_ms
         engine.start(id, "spin")
-        took = engine.machine.next_due_ms() - engine.now_ms
-        engine.wait(took / 1000)
-        return took
+        while not engine.get("GetWfRun", WfRunId(id=id), WfRun).HasField("end_time"):
+            engine.wait_until(engine.machine.next_due_ms())
+        return engine.now_ms - started_ms
 
     engine.call("PutTenant", PutTenantRequest(id="other"))
     engine.register(program(SPIN), name="spin")

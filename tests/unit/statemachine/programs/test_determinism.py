@@ -4,11 +4,13 @@ import ast
 import json
 import os
 import subprocess
+import sys
 import sysconfig
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
+import msgspec
 import pytest
 
 from tests.platforms import interpreters
@@ -44,10 +46,16 @@ def expectation(size):
 
 
 def interpreter(version):
+    """Returns the interpreter, and a folder with its build of msgspec."""
+    is_required = version in os.environ.get("KONIK_REQUIRED_PYTHONS", "").split()
+    give_up = pytest.fail if is_required else pytest.skip
     if (found := interpreters.find(version)) is None:
-        is_required = version in os.environ.get("KONIK_REQUIRED_PYTHONS", "").split()
-        (pytest.fail if is_required else pytest.skip)(f"Python {version} is not installed")
-    return found
+        give_up(f"Python {version} is not installed")
+    folder = Path(sys.prefix, "other-pythons", version)
+    install = [sys.executable, "-m", "uv", "--native-tls", "pip", "install", "--python", found, "--target", folder]
+    if (done := subprocess.run([*install, f"msgspec=={msgspec.__version__}"], capture_output=True)).returncode:
+        give_up(f"msgspec cannot be installed for Python {version}: {done.stderr.decode()}")
+    return found, folder
 
 
 @pytest.mark.parametrize("version", ["3.12", "3.13"])
@@ -64,10 +72,11 @@ def test_other_interpreters_and_hash_seeds_agree(version):
 
 
 def assert_agrees(version, size):
-    python = interpreter(version)
+    python, packages = interpreter(version)
     listed, document, expected = expectation(size)
-    # The evaluator needs only protobuf, whose extension module works with every version.
-    start = f"import runpy, site; site.addsitedir({sysconfig.get_path('purelib')!r}); "
+    # Apart from msgspec, the evaluator needs only protobuf, whose extension module works with every version.
+    start = f"import runpy, site, sys; sys.path.insert(0, {str(packages)!r}); "
+    start += f"site.addsitedir({sysconfig.get_path('purelib')!r}); "
     start += f"runpy.run_module({fingerprint.__name__!r}, run_name='__main__')"
     environment = os.environ | {"PYTHONHASHSEED": version.replace(".", ""), "TZ": "Asia/Kolkata"}
     child = subprocess.run(
