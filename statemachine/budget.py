@@ -7,7 +7,7 @@ for the background phase and one for each command. Work beyond that waits in `en
 from collections.abc import Iterable
 from typing import Final
 
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.entry import Command
 from konik.statemachine.security.access import DEFAULT_TENANT
 from konik.statemachine.storage import keys
@@ -64,6 +64,13 @@ def note_tenants(view: View, commands: Iterable[Command], now_ms: int) -> None:
         view.put(_ACTIVITY_KEY, keys.long(now_ms + limits.SHARED_MS) + min(others).encode())
 
 
-def is_shared(state: Readable, now_ms: int) -> bool:
-    """Returns whether the commands of the last `limits.SHARED_MS` have changed from one tenant to another."""
-    return now_ms < int.from_bytes((state.get(_ACTIVITY_KEY) or _INITIAL)[:_TIME_BYTES], "big")
+def is_shared(state: Readable, tenant: str, now_ms: int) -> bool:
+    """Returns whether the tenant's work may keep another tenant waiting.
+
+    That is so if the commands of the last `limits.SHARED_MS` have changed from one tenant to another. It is also so if
+    the last command was another tenant's, because timers and a backlog cause work without any command.
+    """
+    activity = state.get(_ACTIVITY_KEY) or _INITIAL
+    if activity[_TIME_BYTES:].decode() != tenant and version.SLICED_PROGRAMS.is_active(state):
+        return True
+    return now_ms < int.from_bytes(activity[:_TIME_BYTES], "big")

@@ -259,8 +259,8 @@ An ordinary rest lasts about as long as the work before it, which would leave th
 count once, or a busy tenant's backlog could drain more slowly than its threads arrive.
 """
 
-FUEL_PER_SLICE = 20_000
-"""While tenants share a partition, a computation pauses after each such amount. A slice counts as a long turn."""
+FUEL_PER_SLICE = 15_000
+"""While tenants share a partition, a computation pauses after each such amount."""
 
 COMPUTATIONS_KEPT_MAX = 32
 """The paused computations that a replica keeps in memory, usually one for a tenant. No result depends on it."""

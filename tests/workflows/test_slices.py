@@ -23,7 +23,7 @@ from tests.workflows.generated.comparison import difference
 
 @pytest.fixture(autouse=True)
 def shared(monkeypatch):
-    monkeypatch.setattr(budget, "is_shared", lambda state, now_ms: True)
+    monkeypatch.setattr(budget, "is_shared", lambda *given: True)
 
 
 def empty(machine):
@@ -119,7 +119,7 @@ def test_no_entry_computes_much_more_than_a_slice_and_the_limit_stays_the_same(m
     assert run.read().failure.classes[0] == "LimitExceeded"
     assert not paused_computations(cluster) and not cluster.engine.machine._plans.computations
     sliced = run.variables["count"]
-    monkeypatch.setattr(budget, "is_shared", lambda state, now_ms: False)
+    monkeypatch.setattr(budget, "is_shared", lambda *given: False)
     assert begin(cluster, spinning, "alone").variables["count"] == sliced
 
 

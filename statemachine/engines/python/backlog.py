@@ -32,15 +32,16 @@ def defer(run: Run, number: int) -> None:
         _rest(run.context)
 
 
-def defer_computation(run: Run, number: int) -> None:
+def defer_computation(run: Run, number: int, fuel: int) -> None:
     """Puts a thread first after one of its slices, so that a tenant finishes one computation before the next starts."""
     if not wakeups.contains(run, wakeups.DEFERRED, number):
         _enqueue(run, number, keys.long(0))
-    rest_after_slice(run.context)
+    rest_after_slice(run.context, fuel)
 
 
-def rest_after_slice(context: Context) -> None:
-    _rest(context, limits.LONG_TURN_WEIGHT * limits.FUEL_PER_SLICE)
+def rest_after_slice(context: Context, fuel: int) -> None:
+    """`fuel` is what the computation has spent in all its slices. A slice weighs as much as a turn of that length."""
+    _rest(context, limits.FUEL_PER_SLICE * (limits.LONG_TURN_WEIGHT if fuel >= limits.LONG_TURN_FUEL_MIN else 1))
 
 
 def _enqueue(run: Run, number: int, rank: bytes) -> None:
@@ -52,7 +53,7 @@ def _enqueue(run: Run, number: int, rank: bytes) -> None:
 
 def weigh_turn(context: Context, fuel: int) -> None:
     """Charges a long turn several times over if other tenants had to wait for it. It was charged once already."""
-    if fuel >= limits.LONG_TURN_FUEL_MIN and budget.is_shared(context.txn, meta.now_ms(context.txn)):
+    if fuel >= limits.LONG_TURN_FUEL_MIN and budget.is_shared(context.txn, context.tenant, meta.now_ms(context.txn)):
         context.fuel += (limits.LONG_TURN_WEIGHT - 1) * fuel
 
 

@@ -39,8 +39,9 @@ def may_move(run: Run, number: int) -> bool:
     if not context.pass_stopping_point():
         return True
     key = _allowance_key(run, number)
-    context.txn.put(key, keys.long(_allowance(context.txn.get(key)) + limits.FUEL_PER_SLICE))
-    backlog.defer_computation(run, number)
+    spent = _allowance(context.txn.get(key))
+    context.txn.put(key, keys.long(spent + limits.FUEL_PER_SLICE))
+    backlog.defer_computation(run, number, spent)
     return False
 
 
@@ -73,7 +74,7 @@ def compute(run: Run, number: int, programs: Evaluator, work: Callable[[Evaluato
         run.allowance = 0  # A rollback would lose this work.
         if allowance > limits.FUEL_PER_SLICE:
             context.fuel -= min(allowance - limits.FUEL_PER_SLICE, programs.meter.used)  # The slices were charged.
-            backlog.rest_after_slice(context)
+            backlog.rest_after_slice(context, programs.meter.used)
     return result
 
 
@@ -112,7 +113,8 @@ def _later_attempt(run: Run, number: int, programs: Evaluator, work: Callable[[E
 
 
 def _is_shared(context: Context) -> bool:
-    return version.SLICED_PROGRAMS.is_active(context.txn) and budget.is_shared(context.txn, context.now_ms)
+    txn = context.txn
+    return version.SLICED_PROGRAMS.is_active(txn) and budget.is_shared(txn, context.tenant, context.now_ms)
 
 
 def _allowance_key(run: Run, number: int) -> bytes:

@@ -71,6 +71,15 @@ def test_a_long_computation_makes_its_tenant_rest_longer_only_while_another_tena
     assert rest_ms("alone-again") == alone
 
 
+def test_a_computation_that_a_timer_starts_pauses_for_a_tenant_that_alone_has_sent_commands(engine):
+    engine.call("PutTenant", PutTenantRequest(id="other"))
+    engine.launch(sleep(3600), program(SPIN))
+    engine.tenant = "other"
+    engine.register(program(note("hello")))
+    engine.wait(3600)
+    assert engine.machine.next_due_ms() - engine.now_ms < 50
+
+
 def test_a_resting_tenants_threads_wait_their_turn_and_other_tenants_do_not(engine):
     engine.call("PutTenant", PutTenantRequest(id="other"))
     engine.launch(*LOOPS["events"])
