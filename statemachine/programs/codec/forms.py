@@ -111,9 +111,16 @@ class ContainerForm(PartForm):
         super().__init__(pattern)
         self._kind, self._parts, self.depth = kind, parts, 1 + max([part.depth for part in parts], default=0)
 
+    def matches(self, text: str) -> bool:
+        return (self._with_escapes if "\\" in text else self._without_escapes).fullmatch(text) is not None
+
     @cached_property
-    def matches(self) -> Callable[[str], object]:
-        return re.compile(self.pattern).fullmatch
+    def _with_escapes(self) -> re.Pattern[str]:
+        return re.compile(self.pattern)
+
+    @cached_property
+    def _without_escapes(self) -> re.Pattern[str]:
+        return re.compile(self.pattern.replace(patterns.STRING, patterns.PLAIN_STRING))
 
     def value(self, document: Document, meter: Meter) -> Value:
         return self.packed(Packed(self, meter, None, document))

@@ -13,6 +13,8 @@ from konik.statemachine.programs.codec.wire_type import JSON, LIBRARY, Dialect
 from konik.statemachine.programs.meter import ITEMS_MAX
 
 STRING: Final = r'"[^"\\]*+(?>"|(?:\\.[^"\\]*+)+")'
+PLAIN_STRING: Final = '"[^"]*+"'
+"""A faster STRING for a text that has no backslash."""
 
 ANY_DEPTH_MAX: Final = 8
 """The levels of nesting that the pattern of untyped JSON matches."""
