@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, Union
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.annotations import may_be_none
+from konik.sdk.values.codec.scalars import Integer, Plain
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, type_name, walk
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 from konik.sdk.values.records import MISSING, STRUCTS, Field, field_types, library_of, record_of
@@ -150,7 +151,7 @@ class RecordShape(Shape):
                 raise self.misfit(document)
         if FINAL_KEY in document:
             return self._read_final({key: item for key, item in document.items() if key != FINAL_KEY}, exact)
-        is_other_class = any(document.get(key, value) != value for key, value in self.tag.items())
+        is_other_class = self.tag and any(document.get(key, value) != value for key, value in self.tag.items())
         if is_other_class or (exact and self.distance(document) != (0, 0)):
             raise ValueConversionError(f"{self.name} is expected, and this dict has other fields")
         return self._build(document, exact)
@@ -182,19 +183,44 @@ class RecordShape(Shape):
         except ValueConversionError as error:
             raise ValueConversionError(f"{self.name}.{slot.field.name}: {error}") from None
 
+    @cached_property
+    def _arguments(self) -> list[tuple[str, str, Slot, type | None]] | None:
+        """For each field: its key, its keyword, its slot, and the class of documents that need no conversion.
+
+        None unless the constructor takes every field.
+        """
+        if not self.is_sendable or not all(slot.field.is_given for slot in self.slots.values()):
+            return None
+        return [
+            (key, slot.field.argument, slot, slot.shape.kind if type(slot.shape) in (Plain, Integer) else None)
+            for key, slot in self.slots.items()
+        ]
+
     def _build(self, document: Mapping[str, Document], exact: bool) -> Any:
+        if self._arguments is None or not self.slots.keys() <= document.keys():
+            return self._build_from_some(document, exact)
+        arguments = {}
+        for key, keyword, slot, kind in self._arguments:
+            item = document[key]
+            arguments[keyword] = item if type(item) is kind else self._read_field(slot, item, exact)
+        return self._construct(arguments)
+
+    def _build_from_some(self, document: Mapping[str, Document], exact: bool) -> Any:
         values = {slot.field.name: self._read_field(slot, item, exact) for slot, item in self._given(document)}
         fields = record_of(self.kind).fields
         if missing := [field.written for name, field in fields.items() if field.is_required and name not in values]:
             raise ValueConversionError(f"{self.name} cannot be made without {', '.join(map(repr, missing))}")
-        try:
-            made = self.kind(**{fields[name].argument: item for name, item in values.items() if fields[name].is_given})
-        except (TypeError, ValueError) as error:
-            raise ValueConversionError(f"{self.name} refuses its fields: {error}") from error
+        made = self._construct({fields[name].argument: item for name, item in values.items() if fields[name].is_given})
         for name, item in values.items():
             if not fields[name].is_given:
                 _assign(made, name, item)
         return made
+
+    def _construct(self, arguments: Mapping[str, Any]) -> Any:
+        try:
+            return self.kind(**arguments)
+        except (TypeError, ValueError) as error:
+            raise ValueConversionError(f"{self.name} refuses its fields: {error}") from error
 
     def describe(self, describer: Describer) -> TypeJson:
         options: dict[str, Any] = {}
