@@ -172,11 +172,16 @@ docs: setup ## Write docs/reference from the code, and build the site: build/sit
 	$(V)/python scripts/reference.py
 	$(V)/sphinx-build -q -W --keep-going -c docs . build/site
 
-comparison: ## Write the table in docs/comparison.md; needs a server (LHC_API_PORT) and Temporal's program (TEMPORAL)
+comparison-setup: ## Install the systems that Konik is compared with into .venv-comparison
 	test -x .venv-comparison/bin/python || $(PYTHON) -m venv .venv-comparison
 	.venv-comparison/bin/pip install -q --disable-pip-version-check -e '.[server,testing]' \
 		dbos littlehorse-client==1.3.0 mypy pytest temporalio types-protobuf
+
+comparison: comparison-setup ## Write the table in docs/comparison.md; needs a server (LHC_API_PORT) and Temporal's program (TEMPORAL)
 	.venv-comparison/bin/python scripts/comparison.py
+
+benchmark-dbos: comparison-setup ## Compare speed with DBOS; POSTGRES is the folder with initdb; WRITE=--write updates docs/performance.md
+	.venv-comparison/bin/python -m scripts.benchmark_dbos "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)
 
 clean: ## Remove build output
 	rm -rf .venv .venv-comparison .mypy .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .thorough build dist *.egg-info

@@ -139,8 +139,8 @@ def _one_partition_for_manual(results: Results, settings: Settings) -> dict[str,
         *([each, figure(CPU, each), figure(P50, each)] for each in (Subject.CERTIFICATES, Subject.TOKENS)),
     ]
     return {
-        "one partition": "\n\n".join((_conditions(settings), _markdown(headline + details), _markdown(secured))),
-        "headline": _markdown(headline),
+        "one partition": "\n\n".join((_conditions(settings), markdown(headline + details), markdown(secured))),
+        "headline": markdown(headline),
     }
 
 
@@ -150,12 +150,12 @@ def _sizes_for_manual(results: Results, settings: Settings) -> str:
     for of_python, of_builder in zip(python, builder, strict=True):
         name, own, littlehorse, ratio = of_python.cells()
         lines.append([name, littlehorse, of_builder.cells()[1], own, ratio])
-    return "\n\n".join((_conditions(settings), _markdown(lines), _warm_up(results, settings)))
+    return "\n\n".join((_conditions(settings), markdown(lines), _warm_up(results, settings)))
 
 
 def _saga(report: Report) -> str:
     clients = report.client_cpu_ms_per_task or {}
-    return _markdown(
+    return markdown(
         [
             ["Order saga", "Result"],
             ["Throughput", f"{report.workflows_per_s:.0f} orders, or {report.tasks_per_s:.0f} tasks, per second"],
@@ -178,7 +178,7 @@ def partitions_for_manual(results: scaling.Results) -> dict[str, str]:
         ratios("Server CPU per task", attrgetter("cpu_ms_per_task")),
         ratios("From a report to the next task, median", attrgetter("latency_ms")),
     ]
-    return {"partitions": f"{_wrapped(machine.conditions(results.file_system))}\n\n{_markdown(rows)}"}
+    return {"partitions": f"{_wrapped(machine.conditions(results.file_system))}\n\n{markdown(rows)}"}
 
 
 def rewritten(page: str, name: str, text: str) -> str:
@@ -271,10 +271,10 @@ def _table(columns: tuple[str, str], rows: Sequence[Row]) -> str:
     if any(row.ratio_max for row in rows):
         for line, target in zip(lines, ("Target", *(row.target() for row in rows)), strict=True):
             line.append(target)
-    return _markdown(lines)
+    return markdown(lines)
 
 
-def _markdown(lines: Sequence[Sequence[str]]) -> str:
+def markdown(lines: Sequence[Sequence[str]]) -> str:
     head, *body = lines
     return "\n".join(f"| {' | '.join(line)} |" for line in (head, ["---"] * len(head), *body))
 
