@@ -182,6 +182,8 @@ RESTARTS: Final = Change(3)
 """An EXIT node can restart its run, and a RUN_CHILD_WF node can start the child's current version."""
 PACKED_VALUES: Final = Change(3)
 """A JSON value that arrives stays text until a program looks inside. See `programs/values/packed.py`."""
+EXPLAINED_REPORTS: Final = Change(3)
+"""The error for a report that is too large says what the limit applies to."""
 DUMPED_TUPLES: Final = Change(3)
 """`model_dump` gives a plain tuple for a named tuple."""
 

@@ -363,6 +363,14 @@ def test_an_oversized_report_of_any_kind_ends_the_attempt_instead_of_the_command
     assert "RESOURCE_EXHAUSTED" in task_run(cluster, "0-1").attempts[0].error.message
 
 
+def test_a_result_that_does_not_fit_beside_the_inputs_names_the_limit(cluster):
+    cluster.put_task_def("echo", "text:STR", returns="STR")
+    cluster.put_workflow(lambda thread: thread.execute("echo", "x" * 600_000))
+    cluster.start()
+    cluster.report(cluster.poll("echo"), output=value("x" * 600_000))
+    assert "inputs and its result may have 1047000 bytes" in task_run(cluster, "0-1").attempts[0].error.message
+
+
 def test_inputs_that_leave_no_room_for_a_worker_fail_the_node_and_harm_no_other_task(cluster: Cluster) -> None:
     """A TaskRun grows by who takes it: one that could not would be refused to every worker, with all that are asked for
     beside it."""
