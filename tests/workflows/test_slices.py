@@ -1,15 +1,18 @@
 """A long computation runs in slices while tenants share a partition. Only its timing changes."""
 
+import logging
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from random import Random
 
 import pytest
 
+from konik.api.pb.event_requests_pb2 import PutExternalEventRequest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Aborted, task, workflow
+from konik.sdk import Aborted, Event, interrupt, sleep, task, workflow
 from konik.statemachine import budget, limits, version
 from konik.statemachine.engines.python import wakeups
 from konik.statemachine.machine import Machine
@@ -87,12 +90,12 @@ COUNT = 20_000
 TOTAL = sum(range(COUNT))
 
 
-def begin(cluster, flow, id="run"):
+def begin(cluster, flow, id="run", **arguments):
     """Starts a run, and applies no further entry."""
-    request = flow.request(COUNT)
+    request = flow.request(COUNT, **arguments)
     request.id = id
     cluster.engine.call("RunWf", request, WfRun)
-    return Run(cluster.engine, WfRunId(id=id), int)
+    return Run(cluster.engine, WfRunId(id=id), object)
 
 
 def next_entry(cluster):
@@ -169,6 +172,68 @@ def test_a_run_can_be_stopped_between_two_slices_and_leaves_nothing(method, kind
     cluster.skip(timedelta(minutes=1))
     assert run.status == status and cluster.calls == []
     assert not paused_computations(cluster) and not cluster.engine.machine._plans.computations
+
+
+nudged = Event("nudged", str)
+
+
+@workflow
+def transfer(count: int, logs: bool = False) -> list[int]:
+    left, right = 10, 0
+    sums: list[int] = []
+
+    @interrupt(nudged)
+    def note(text: str) -> None:
+        sums.append(left + right)
+
+    sleep(timedelta(milliseconds=10))
+    left -= 5
+    if logs:
+        logging.info("halfway")
+    try:
+        if count > 0:
+            raise ValueError("halfway")
+        report(1)
+    except ValueError:
+        pass
+    if sum(each for each in range(count)) > 0:
+        right += 5
+    sleep(timedelta(seconds=5))
+    return sums
+
+
+def nudge(cluster):
+    request = PutExternalEventRequest(wf_run_id=WfRunId(id="run"), content=VariableValue(str="now"))
+    request.external_event_def_id.name = "nudged"
+    cluster.engine.call("PutExternalEvent", request)
+
+
+@pytest.mark.parametrize("logs", [False, True])
+def test_a_handler_does_not_see_half_of_the_code_between_two_steps(logs):
+    cluster = Cluster(transfer)
+    run = begin(cluster, transfer, logs=logs)
+    while not paused_computations(cluster):
+        next_entry(cluster)
+    nudge(cluster)
+    cluster.skip(timedelta(minutes=1))
+    assert run.result == [10]
+
+
+def test_interrupts_do_not_starve_a_computation():
+    cluster = Cluster(transfer)
+    run = begin(cluster, transfer)
+    while not paused_computations(cluster):
+        next_entry(cluster)
+    for _ in range(3):
+        nudge(cluster)
+        next_entry(cluster)
+    assert run.variables["right"] == 5 and not paused_computations(cluster)
+
+
+def test_a_slice_counts_towards_the_fuel_of_its_entry():
+    cluster = Cluster(spinning)
+    begin(cluster, spinning)
+    assert cluster.engine.machine._budget._total >= limits.FUEL_PER_SLICE
 
 
 def test_a_computation_that_has_read_the_clock_finishes_in_its_entry():

@@ -41,7 +41,8 @@ def defer_computation(run: Run, number: int, fuel: int) -> None:
 
 def rest_after_slice(context: Context, fuel: int) -> None:
     """`fuel` is what the computation has spent in all its slices. A slice weighs as much as a turn of that length."""
-    _rest(context, limits.FUEL_PER_SLICE * (limits.LONG_TURN_WEIGHT if fuel >= limits.LONG_TURN_FUEL_MIN else 1))
+    context.fuel += limits.FUEL_PER_SLICE
+    _rest(context, limits.FUEL_PER_SLICE * (limits.LONG_TURN_WEIGHT - 1) if fuel >= limits.LONG_TURN_FUEL_MIN else 0)
 
 
 def _enqueue(run: Run, number: int, rank: bytes) -> None:

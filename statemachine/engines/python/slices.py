@@ -22,7 +22,7 @@ from konik.statemachine.engines.python import backlog, wakeups
 from konik.statemachine.engines.python.evaluation import Evaluator
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import FUEL_MAX
-from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import canonical
 
@@ -46,14 +46,23 @@ def may_move(run: Run, number: int) -> bool:
 
 
 def take_turn(run: Run, number: int, turn: Callable[[Run, int], T]) -> T:
-    """Calls `turn` with the thread's allowance. That ends with the turn, unless `may_move` has increased it."""
+    """Calls `turn` with the thread's allowance. That ends when the thread has moved, unless `may_move` increases it.
+
+    If a handler or a pause keeps the thread where it is, its next attempt is not sliced. Otherwise each handler could
+    make the computation start over.
+    """
     context, key = run.context, _allowance_key(run, number)
     stored = context.txn.get(key)
     run.allowance = 0 if context.failing_step else _allowance(stored)
+    position = None if stored is None else run.thread(number).current_node_position
     result = turn(run, number)
     run.allowance = 0
     if stored is not None and context.txn.get(key) == stored:
-        context.txn.delete(key)
+        thread = run.active_thread(number)
+        if thread is None or thread.status in TERMINAL or thread.current_node_position != position:
+            context.txn.delete(key)
+        else:
+            context.txn.put(key, keys.long(0))
         _discard(context, key)
     return result
 
@@ -107,8 +116,9 @@ def _later_attempt(run: Run, number: int, programs: Evaluator, work: Callable[[E
         return cast(T, result)
     _discard(context, key)
     kept[key] = computation
-    while len(kept) > limits.COMPUTATIONS_KEPT_MAX:
-        _discard(context, next(iter(kept)))
+    if len(kept) > limits.COMPUTATIONS_KEPT_MAX:
+        # Tenants take turns, so the oldest computation is the one that is needed next.
+        _discard(context, list(kept)[context.index % len(kept)])
     context.stop_earlier()
 
 

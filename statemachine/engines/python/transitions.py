@@ -7,7 +7,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python import kept, migration, node_runs, pruning, slices, threads, timeouts
+from konik.statemachine.engines.python import backlog, kept, migration, node_runs, pruning, slices, threads, timeouts
 from konik.statemachine.engines.python.control import abort, discarding, failure_holds, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.steps import STEPS
@@ -134,7 +134,7 @@ def _continue_at(
             return
         sink = _failure_sink(run, thread, node, failure)
         is_stored = programs.logs or failure_holds.is_wanted(run, thread, node, failure)
-        if sink is None or is_stored or not slices.may_move(run, thread.number):
+        if sink is None or is_stored or not backlog.has_fuel(run.context):
             at = enter(run, thread, node)
             programs.move_logs_to(at.node_run)
             node_runs.fail(at, failure)
