@@ -330,8 +330,9 @@ class TimeOut(Stimulus):
 
     def apply(self, ledger, cluster):
         started_ms = min(each.started_ms for each in ledger.open_attempts)
-        cluster.advance(started_ms + int(library.NEVER.total_seconds() * 1000))
-        over = [each for each in ledger.open_attempts if each.started_ms == started_ms]
+        # The ledger sees an attempt after settling, which can take milliseconds. It cannot tell such starts apart.
+        over = [each for each in ledger.open_attempts if each.started_ms < started_ms + 500]
+        cluster.advance(max(each.started_ms for each in over) + int(library.NEVER.total_seconds() * 1000))
         ended = {"has_succeeded": False, "ended_ms": cluster.now_ms, "is_late": True}
         return ledger._replace(
             attempts=tuple(each._replace(**ended) if each in over else each for each in ledger.attempts)

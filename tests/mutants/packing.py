@@ -9,8 +9,8 @@ MUTANTS = (
     Mutant(
         "a value with two holders has its own cell",
         PACKAGE + "storage.packing",
-        "self._holders[value] == 1\n\n",
-        "self._holders[value] >= 1\n\n",
+        "self._holders.get(value) == 1\n\n",
+        "self._holders.get(value, 0) >= 1\n\n",
         RANDOM_CHANGES,
     ),
     Mutant(

@@ -146,8 +146,10 @@ async def test_a_stream_is_opened_again_when_its_node_is_back_and_the_others_go_
         streams[1].opened.clear()
         await nodes[1].start()
         await asyncio.wait_for(streams[1].opened.wait(), PATIENCE_S)
-        streams[0].put("frees a slot", 1)
-        await asyncio.wait_for(streams[1].polled.wait(), PATIENCE_S)
+        async with asyncio.timeout(PATIENCE_S):
+            while not streams[1].polled.is_set():  # The worker learns a little later that the stream is open.
+                streams[0].put("frees a slot", 1)
+                await streams[0].next()
         streams[1].put("after", 1)
         assert (await streams[1].next()).task_run_id.task_guid == "after"
 
