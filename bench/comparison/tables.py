@@ -158,7 +158,7 @@ def _saga(report: Report) -> str:
     return markdown(
         [
             ["Order saga", "Result"],
-            ["Throughput", f"{report.workflows_per_s:.0f} orders, or {report.tasks_per_s:.0f} tasks, per second"],
+            ["Completed", f"{report.workflows_per_s:.0f} orders, or {report.tasks_per_s:.0f} tasks, per second"],
             ["CPU per task, over all three nodes", f"{report.server_cpu_ms_per_task:.2f} ms"],
             *([f"CPU per task, {name}", f"{ms:.2f} ms"] for name, ms in clients.items()),
         ]
