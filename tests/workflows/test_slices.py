@@ -122,6 +122,7 @@ def test_no_entry_computes_much_more_than_a_slice_and_the_limit_stays_the_same(m
     assert run.read().failure.classes[0] == "LimitExceeded"
     assert not paused_computations(cluster) and not cluster.engine.machine._plans.computations
     sliced = run.variables["count"]
+    cluster.skip(timedelta(minutes=1))  # The tenant rests after the last slice.
     monkeypatch.setattr(budget, "is_shared", lambda *given: False)
     assert begin(cluster, spinning, "alone").variables["count"] == sliced
 
@@ -213,6 +214,37 @@ def test_a_handler_does_not_see_half_of_the_code_between_two_steps(logs):
     cluster = Cluster(transfer)
     run = begin(cluster, transfer, logs=logs)
     while not paused_computations(cluster):
+        next_entry(cluster)
+    nudge(cluster)
+    cluster.skip(timedelta(minutes=1))
+    assert run.result == [10]
+
+
+@workflow
+def late_transfer(count: int) -> list[int]:
+    left, right = 10, 0
+    sums: list[int] = []
+
+    @interrupt(nudged)
+    def note(text: str) -> None:
+        sums.append(left + right)
+
+    left -= 5
+    try:
+        if sum(each for each in range(count // 4)) > 0:
+            raise ValueError("halfway")
+        report(1)
+    except ValueError:
+        right += 5
+    sleep(timedelta(seconds=5))
+    return sums
+
+
+def test_the_rest_after_the_last_slice_does_not_stop_at_a_caught_failure():
+    cluster = Cluster(late_transfer)
+    run = begin(cluster, late_transfer)
+    assert paused_computations(cluster)
+    while paused_computations(cluster):
         next_entry(cluster)
     nudge(cluster)
     cluster.skip(timedelta(minutes=1))

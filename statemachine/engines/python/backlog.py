@@ -11,7 +11,7 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Timer
-from konik.statemachine import budget, limits, messages, meta
+from konik.statemachine import budget, limits, messages, meta, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python import wakeups
 from konik.statemachine.runs import wf_runs
@@ -23,6 +23,16 @@ from konik.statemachine.timing import timers
 def has_fuel(context: Context) -> bool:
     """Returns whether the tenant may move a thread now."""
     return context.budget.allows(context.tenant, context.fuel) and context.txn.get(_rest_key(context)) is None
+
+
+def may_catch(context: Context) -> bool:
+    """Like `has_fuel`, for a thread whose program has failed.
+
+    That is no step, so a handler would see half of the code's writes. The rest after a slice must not stop it there.
+    """
+    if version.SLICED_PROGRAMS.is_active(context.txn):
+        return context.budget.allows(context.tenant, context.fuel)
+    return has_fuel(context)
 
 
 def defer(run: Run, number: int) -> None:

@@ -161,8 +161,7 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
         # A pause or an abort reaches a child workflow through the node that waits for it, so the thread must get there.
         if at.plan.kind == "run_child_wf" or discarding.is_committed(at):
             continue
-        # A failed program is no step, so a slice must not end there: a handler would see half of the code's writes.
-        if not (backlog.has_fuel(run.context) if at.plan.kind == "nop" else slices.may_move(run, thread.number)):
+        if not (backlog.may_catch(run.context) if at.plan.kind == "nop" else slices.may_move(run, thread.number)):
             return [thread.number]
 
 

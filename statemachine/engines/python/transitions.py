@@ -134,7 +134,7 @@ def _continue_at(
             return
         sink = _failure_sink(run, thread, node, failure)
         is_stored = programs.logs or failure_holds.is_wanted(run, thread, node, failure)
-        if sink is None or is_stored or not backlog.has_fuel(run.context):
+        if sink is None or is_stored or not backlog.may_catch(run.context):
             at = enter(run, thread, node)
             programs.move_logs_to(at.node_run)
             node_runs.fail(at, failure)
