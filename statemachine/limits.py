@@ -262,6 +262,9 @@ count once, or a busy tenant's backlog could drain more slowly than its threads 
 FUEL_PER_SLICE = 15_000
 """While tenants share a partition, a computation pauses after each such amount."""
 
+STOPS_IN_A_ROW_MAX = 8
+"""The rests between two steps after which a thread lets others move. It must be less than STEPS_KEPT_MIN."""
+
 COMPUTATIONS_KEPT_MAX = 32
 """The paused computations that a replica keeps in memory, usually one for a tenant. No result depends on it."""
 

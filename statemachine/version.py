@@ -146,6 +146,8 @@ INCIDENT_REPAIRS: Final = Change(3)
 """A bulk job migrates or rewinds the WfRuns of an incident, or sets their variables."""
 SLICED_PROGRAMS: Final = Change(3)
 """While tenants share a partition, a long computation is spread over several log entries."""
+WHOLE_COMPUTATIONS: Final = Change(3)
+"""A thread whose tenant must rest at a caught failure reaches its next step before another thread moves."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

@@ -9,6 +9,7 @@ import pytest
 
 from konik.api.pb.event_requests_pb2 import PutExternalEventRequest
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -276,3 +277,65 @@ def test_version_2_computes_in_one_entry(monkeypatch):
     monkeypatch.setattr(version, "SLICED_PROGRAMS", version.Change(version.KNOWN + 1))
     assert begin(cluster := Cluster(spinning), spinning).variables["count"] > 2 * COUNT
     assert not paused_computations(cluster)
+
+
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_code_that_exceeds_the_share_and_then_catches_a_failure_finishes_before_a_handler(is_shared, monkeypatch):
+    monkeypatch.setattr(budget, "is_shared", lambda *given: is_shared)
+    monkeypatch.setattr(limits, "FUEL_PER_SHARE", 5_000)
+    cluster = Cluster(late_transfer)
+    run = begin(cluster, late_transfer)
+    while paused_computations(cluster):
+        next_entry(cluster)
+    nudge(cluster)
+    cluster.skip(timedelta(minutes=1))
+    assert run.result == [10]
+
+
+@workflow
+def polling(count: int) -> int:
+    texts: list[str] = []
+
+    @interrupt(nudged)
+    def note(text: str) -> None:
+        texts.append(text)
+
+    while True:
+        try:
+            if not texts:
+                raise ValueError("not yet")
+            return report(len(texts))
+        except ValueError:
+            pass
+
+
+def test_a_handler_still_reaches_an_endless_loop_of_caught_failures(monkeypatch):
+    monkeypatch.setattr(limits, "FUEL_PER_SHARE", 5_000)
+    cluster = Cluster(polling)
+    run = begin(cluster, polling)
+    nudge(cluster)
+    cluster.skip(timedelta(seconds=1))
+    assert run.result == 1
+
+
+def test_a_pause_between_two_slices_changes_only_the_timing():
+    cluster = Cluster(summing)
+    run = begin(cluster, summing)
+    next_entry(cluster)
+    cluster.pause(run)
+    cluster.skip(timedelta(minutes=1))
+    assert run.status == "HALTED" and cluster.calls == [] and not cluster.engine.machine._plans.computations
+    cluster.resume(run)
+    cluster.skip(timedelta(minutes=1))
+    assert run.result == TOTAL and not paused_computations(cluster)
+
+
+def test_a_run_that_is_deleted_between_two_slices_passes_nothing_to_the_next_with_its_id():
+    cluster = Cluster(summing)
+    run = begin(cluster, summing)
+    next_entry(cluster)
+    cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=run.id))
+    run = begin(cluster, summing, factor=2)
+    cluster.skip(timedelta(minutes=1))
+    assert run.result == 2 * TOTAL
+    assert not paused_computations(cluster) and not cluster.engine.machine._plans.computations

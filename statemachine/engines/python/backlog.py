@@ -42,11 +42,11 @@ def defer(run: Run, number: int) -> None:
         _rest(run.context)
 
 
-def defer_computation(run: Run, number: int, fuel: int) -> None:
-    """Puts a thread first after one of its slices, so that a tenant finishes one computation before the next starts."""
+def defer_first(run: Run, number: int) -> None:
+    """Like `defer`, but puts the thread first, so that it finishes its computation before another thread moves."""
     if not wakeups.contains(run, wakeups.DEFERRED, number):
         _enqueue(run, number, keys.long(0))
-    rest_after_slice(run.context, fuel)
+        _rest(run.context)
 
 
 def rest_after_slice(context: Context, fuel: int) -> None:

@@ -89,6 +89,9 @@ def _turn(run: Run, number: int) -> list[int]:
         interrupts.on_start(run)
         if run.wf_run.pending_interrupts:  # Handlers need the variables that the code before the first step assigns.
             return [*_move(run, thread), 0]
+    if run.wf_run.pending_interrupts and thread.number == 0 and not is_paused and not interrupts.holding(run):
+        if transitions.is_between_steps(node_type.current_node(run, thread)):
+            return [*_move(run, thread), 0]
     handlers = interrupts.start_handlers(run) if thread.number == 0 and not is_paused else []
     if handlers:
         deadline.on_handler_start(run)
@@ -162,6 +165,8 @@ def _move(run: Run, thread: ThreadRun) -> list[int]:
         if at.plan.kind == "run_child_wf" or discarding.is_committed(at):
             continue
         if not (backlog.may_catch(run.context) if at.plan.kind == "nop" else slices.may_move(run, thread.number)):
+            if transitions.is_between_steps(at):
+                backlog.defer_first(run, thread.number)
             return [thread.number]
 
 

@@ -41,7 +41,8 @@ def may_move(run: Run, number: int) -> bool:
     key = _allowance_key(run, number)
     spent = _allowance(context.txn.get(key))
     context.txn.put(key, keys.long(spent + limits.FUEL_PER_SLICE))
-    backlog.defer_computation(run, number, spent)
+    backlog.rest_after_slice(context, spent)
+    backlog.defer_first(run, number)
     return False
 
 

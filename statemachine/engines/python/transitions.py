@@ -6,7 +6,7 @@ from functools import partial
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python import backlog, kept, migration, node_runs, pruning, slices, threads, timeouts
 from konik.statemachine.engines.python.control import abort, discarding, failure_holds, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator, evaluator
@@ -43,6 +43,23 @@ def recover(at: At) -> bool:
         return False
     catch(at, sink)
     return True
+
+
+def is_between_steps(at: At) -> bool:
+    """Returns whether the thread stands at a program whose failure it will catch. Other threads must wait for that.
+
+    They would see half of the code's writes. After many such stops in a row, the code is taken for an endless loop.
+    """
+    run, thread, node_run = at.run, at.thread, at.node_run
+    if at.plan.kind != "nop" or not node_run.failures or node_run.turn or run.wf_run.HasField("rewind"):
+        return False
+    if not version.WHOLE_COMPUTATIONS.is_active(run.context.txn) or failure_holds.is_held(at):
+        return False
+    for position in range(node_run.id.position - 1, node_run.id.position - limits.STOPS_IN_A_ROW_MAX, -1):
+        earlier = run.find_node_run(thread.number, position)
+        if not position or earlier is None or not earlier.HasField("entrypoint"):  # That is also a program's type.
+            return _failure_sink(run, thread, at.plan, node_run.failures[-1]) is not None
+    return False
 
 
 def catch(at: At, sink: str) -> None:
