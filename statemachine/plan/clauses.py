@@ -58,8 +58,9 @@ class Clauses:
     @cached_property
     def unwinding(self) -> list[FailureEdge]:
         """The edge to the thread's compensations, if it has any. Its `only_if` is their stack."""
-        exits = (self._nodes[name] for name in sorted(self._nodes) if self._nodes[name].HasField("exit"))
-        return [edge for node in exits for edge in node.failure_edges if edge.only_if][:1]
+        nodes = [self._nodes[name] for name in sorted(self._nodes)]
+        exits = [node for node in nodes if node.HasField("exit")]  # Code that never returns has none.
+        return [edge for node in (*exits, *nodes) for edge in node.failure_edges if edge.only_if][:1]
 
     @cached_property
     def outside_cleanup(self) -> frozenset[str]:

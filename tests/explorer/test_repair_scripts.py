@@ -15,6 +15,9 @@ SCRIPTS = {
     ),
     "rewind-of-a-rescue": "[Repairable(), Task()], [Start(), Fail(0), Rescue(), Rewind(1, False), Succeed(0)]",
     "rewind-before-an-undo": "[Repairable(), Task(), Undo(), Wait()], [Start(), Rewind(0, False), Succeed(0)]",
+    "rewind-of-code-that-never-returns": (
+        "[Repairable(), Task(), Undo(), Wait(), Raise()], [Start(), Succeed(0), Rewind(0, True)]"
+    ),
     "failed-compensation": (
         "[Repairable(), Undo(), Task(), Undo(), Wait()],"
         " [Start(), Succeed(0), Rewind(0, False), Rewind(0, True), Fail(0), Rescue(), Abort()]"
