@@ -73,6 +73,20 @@ OVERVIEW = [
         {"{{tenant}}/{{task_def}}": f"topk(10, {total('tenant, task_def', now('tasks_waiting'))})"},
         "Rises when workers are too few, too slow, or gone.",
     ),
+    Panel(
+        "Calls and blocks that wait for a limit",
+        "none",
+        {"{{tenant}}/{{limit}}": f"topk(10, {total('tenant, limit', now('limit_waiters'))})"},
+        "More workers do not help here. `konik limit show` lists the holders.",
+    ),
+    Panel(
+        "Longest wait for a worker or a limit",
+        "s",
+        {
+            "{{tenant}}/{{" + of + "}}": f"time() - min by (tenant, {of}) ({now(f'oldest_{name}_timestamp_seconds')})"
+            for of, name in (("task_def", "waiting_task"), ("limit", "limit_waiter"))
+        },
+    ),
     Panel("Calls per second", "ops", {"{{method}}": f"topk(10, sum by (method) ({rate('rpcs_total')}))"}),
     Panel(
         "Calls per second that were refused or failed",

@@ -48,6 +48,7 @@ from konik.sdk.errors import (
     WorkflowSyntaxError,
 )
 from konik.sdk.ids import task_run_id_text, wf_run_id, wf_run_id_text
+from konik.sdk.language.limits import Limit, Permit, Rate
 from konik.sdk.language.primitives import (
     Aborted,
     Event,
@@ -68,6 +69,7 @@ from konik.sdk.language.primitives import (
     undo,
     wait_until,
 )
+from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.task_context import TaskContext, task_context
 from konik.sdk.language.tasks import Task, task
 from konik.sdk.language.workflows import WorkflowFunction, workflow
@@ -90,6 +92,7 @@ if TYPE_CHECKING:
     from konik.sdk.client.async_client import Client
     from konik.sdk.client.environment import from_environment
     from konik.sdk.client.incidents import Incident, Resolution, StepCount
+    from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
     from konik.sdk.client.sync_client import SyncClient, SyncRun, SyncSchedule
     from konik.sdk.clock import Clock, SystemClock
     from konik.sdk.worker.worker import Worker
@@ -118,18 +121,24 @@ __all__ = [
     "KonikError",
     "LHErrorType",
     "LHStatus",
+    "Limit",
+    "LimitKeyStatus",
+    "LimitStatus",
     "MigrationGroup",
     "MigrationReport",
     "NotFound",
     "OutcomeUnknown",
     "PermissionDenied",
+    "Permit",
     "Published",
+    "Rate",
     "Reminder",
     "Repeated",
     "Request",
     "RequestError",
     "Resolution",
     "ResourceExhausted",
+    "RetryAfter",
     "Run",
     "RunFailed",
     "SCHEDULED_TIME",
@@ -195,6 +204,8 @@ _LAZY = {
     "Client": "client.async_client",
     "Clock": "clock",
     "Incident": "client.incidents",
+    "LimitKeyStatus": "client.limits",
+    "LimitStatus": "client.limits",
     "Resolution": "client.incidents",
     "StepCount": "client.incidents",
     "SyncClient": "client.sync_client",

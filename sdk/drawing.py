@@ -125,6 +125,8 @@ def _inputs(node: Node) -> str:
         case "user_task":
             given = (name for name in ("user_id", "user_group", "notes") if node.user_task.HasField(name))
             return f"({', '.join(f'{name}={expression(getattr(node.user_task, name))}' for name in given)})"
+        case "acquire":
+            return f"({', '.join(expression(each.key) for each in node.acquire.permits if each.HasField('key'))})"
         case "throw_event":
             return f"({expression(node.throw_event.content)})"
         case "wait_for_condition":

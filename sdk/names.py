@@ -1,11 +1,24 @@
 """Converts Python names to the names of definitions in the cluster."""
 
 import re
+import sys
+from collections.abc import Callable
+
+PREFIX = "KONIK_PREFIX"
 
 
 def dashed(name: str) -> str:
     """Converts `OutOfStock`, `out_of_stock` or `_out_of_stock` to `out-of-stock`."""
     return re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "-", name).replace("_", "-").strip("-").lower()
+
+
+def prefixed(function: Callable[..., object], name: str) -> str:
+    """Puts the `KONIK_PREFIX` of the function's module, or else of the nearest package above it, before the name."""
+    module = function.__module__ or ""
+    prefix = getattr(function, "__globals__", {}).get(PREFIX) if module not in sys.modules else None
+    while module and prefix is None:
+        prefix, module = getattr(sys.modules.get(module), "__dict__", {}).get(PREFIX), module.rpartition(".")[0]
+    return f"{prefix}-{name}" if prefix else name
 
 
 def is_a_name(text: str) -> bool:
@@ -33,6 +46,8 @@ def step_label(node_name: str) -> str:
         return f"start {label.removeprefix('run-')}"
     if kind == "THROW_EVENT":
         return f"publish {label.removeprefix('throw-')}"
+    if kind == "ACQUIRE":
+        return f"limit {label}"
     if kind == "EXIT" and label == "restart":
         return label
     return _STEP_KINDS.get(kind) or label or node_name

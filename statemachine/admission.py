@@ -70,6 +70,9 @@ _FIELDS_BY_LIMIT: Final = {
         TimeZone.name TimeZone.version RunWfRequest.trace_parent
         RegisterTaskWorkerRequest.task_worker_id PollTaskRequest.client_id PollTaskRequest.task_worker_version
         RepairAction.Assign.variables[] RepairAction.Assign.typed[]
+        PutLimitRequest.name OverrideLimitRequest.name OverrideLimitRequest.key DeleteLimitRequest.name
+        ListLimitsRequest.name ListLimitKeysRequest.name LimitId.name LimitId.key PermitRequest.limit
+        RetryDelay.closes_limit PollTaskRequest.queue GetLimitKeyRequest.permit
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
@@ -105,7 +108,8 @@ _FIELDS_BY_LIMIT: Final = {
         SearchUserTaskRunRequest.bookmark SearchVariableRequest.bookmark SearchWfMetricWindowRequest.bookmark
         SearchWfRunRequest.bookmark SearchWfSpecRequest.bookmark SearchWorkflowEventDefRequest.bookmark
         SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
-        PreviewMigrationRequest.bookmark
+        PreviewMigrationRequest.bookmark ListLimitsRequest.bookmark ListLimitKeysRequest.bookmark
+        ListClaimsRequest.bookmark
     """,
     # First the data, and then the references.
     STORED_BYTES_MAX: """
@@ -150,7 +154,7 @@ _FIELDS_BY_LIMIT: Final = {
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
-        RepairAction.Assign.typed
+        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks
     """,
     LIST_ITEMS_MAX: """
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys

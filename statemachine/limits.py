@@ -374,6 +374,31 @@ HANDLERS_KEPT_MIN = 2 * INTERRUPT_HANDLERS_MAX
 DROPPED_PER_TRANSACTION_MAX = 100
 """Old NodeRuns, threads and checkpoints that one transaction drops."""
 
+# --- Permits --------------------------------------------------------------------------------------------------------
+
+PERMITS_PER_REQUEST_MAX = 8
+"""The limits of one task, or of one block."""
+BLOCKS_NESTED_MAX = 8
+
+PERMIT_TEXT_BYTES_MAX = 500
+"""The key of a limit, a share, or the name of a queue."""
+PERMIT_COST_MAX = 10**9
+"""Also the count and the burst of a rate. A float holds such numbers of tokens to a millionth."""
+PERMIT_WEIGHT_MAX = 1_000
+
+RATE_PERIOD_MS_MAX = RETRY_AFTER_MS_MAX = 366 * 24 * 3_600_000
+
+GRANTED_PER_TRANSACTION_MAX = 100
+SWEPT_PER_TRANSACTION_MAX = 100
+
+PERMITS_LISTED_MAX = 100
+"""The holders, and the waiters, that a query returns for one key."""
+WAITERS_COUNTED_MAX = 10_000
+"""The waiters that a query counts before a permit."""
+
+RECOVERY_TERMS_MIN = 500_000
+"""A term that is this much later than the one before marks a recovery or a restore, which skip a million."""
+
 # --- Deduplication --------------------------------------------------------------------------------------------------
 
 CLIENT_ID_AGE_MS_MAX = 600_000

@@ -57,6 +57,7 @@ from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.release import THIS, Release
 from konik.statemachine.requests import Requests
 from konik.statemachine.runs import dispatch
+from konik.statemachine.runs.permits import sweeps
 from konik.statemachine.runs.tasks import queue
 from konik.statemachine.security import access, audit
 from konik.statemachine.security.subject import name_of
@@ -162,10 +163,14 @@ class Machine:
         """Applies entry `index`, the first of a new leader's term, which drops all tickets of earlier terms."""
         if raft_term <= self.term:
             raise AssertionError(f"term {raft_term} begins after term {self.term}")
+        is_recovered = raft_term - self.term >= limits.RECOVERY_TERMS_MIN
         self._view.put(meta.TERM_KEY, keys.long(raft_term))
         progress = _Progress(index, self.time_ms)
         context = self._context("", "", progress.time_ms, index, progress.used)
         self._transact_or_recover(progress, context, lambda context, _: queue.drop_all(context), None, None)
+        if is_recovered:
+            context = self._context("", "", progress.time_ms, index, progress.used)
+            self._transact_or_recover(progress, context, lambda context, _: sweeps.on_recovered(context), None, None)
 
     def apply(self, index: int, entry: Batch) -> Iterator[TransactionOutput]:
         """Applies one entry, and yields between its transactions.

@@ -80,7 +80,7 @@ _ADDED_IN_2: Final = {
 _ADDED_IN_3: Final = {
     "InterruptDef": "concurrent",
     "PutCorrelatedEventRequest": "guid",
-    "Node": "shielded_if",
+    "Node": "shielded_if acquire blocks",
     "ThreadSpec": "deadline",
     "ClassOrigins": "paths namesakes incomplete",
     "LHTaskError": "origins",
@@ -100,6 +100,18 @@ _ADDED_IN_3: Final = {
     "RepairAction.Assign": "variables typed",
     "RepairAction.Rewind": "position step compensate",
     "ResolveIncidentRequest": "repair",
+    "AcquireNode": "permits",
+    "DeleteLimitRequest": "name force",
+    "ExternalEventNode": "gives_way",
+    "LimitRate": "count period_ms burst",
+    "LimitSettings": "concurrent rate",
+    "OverrideLimitRequest": "name key settings reset",
+    "PermitRequest": "limit key cost priority share weight",
+    "PutLimitRequest": "name settings unless_known",
+    "ReportTaskRun": "retry_after",
+    "RetryDelay": "delay_ms closes_limit",
+    "TaskNode": "permits queue",
+    "Ticket": "queue",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

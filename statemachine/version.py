@@ -148,6 +148,8 @@ SLICED_PROGRAMS: Final = Change(3)
 """While tenants share a partition, a long computation is spread over several log entries."""
 WHOLE_COMPUTATIONS: Final = Change(3)
 """A thread whose tenant must rest at a caught failure reaches its next step before another thread moves."""
+PERMITS: Final = Change(3)
+"""Tasks and blocks can be under limits on concurrency and rate."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

@@ -238,7 +238,7 @@ class Engine:
         return self.delivered(before)
 
     def offer(self, *task_defs: str, raft_term: int | None = None, **more: Any) -> None:
-        """Submits one ticket for each TaskDef. `more` may set node, nonce, worker, stream, version and revision."""
+        """Submits one ticket for each TaskDef. `more` may set node, nonce, worker, stream, version, revision, queue."""
         offer = OfferTickets(node=more.get("node", NODE), nonce=more.get("nonce", NONCE))
         offer.term = meta.term(self.view) if raft_term is None else raft_term
         for task_def in task_defs:
@@ -249,6 +249,7 @@ class Engine:
                 worker_id=more.get("worker", "worker"),
                 worker_version=more.get("version"),
                 task_def_revision=more.get("revision", 0),
+                queue=more.get("queue", ""),
                 stream=more.get("stream", 1),
                 number=self.tickets,
             )

@@ -26,6 +26,8 @@ from konik.sdk.worker import attempts
 from konik.sdk.worker.attempts import Cancellation
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import TASK_QUEUE, TASK_RUNS, task_run_key
 from konik.testing.engine import Engine, Refused
 from konik.testing.releases import Releases
 
@@ -94,17 +96,30 @@ class InProcessWorker:
             is_settled = self._settle()
             self._pass_on_cancellations()
         while (scheduled := self._next_delivery()) is not None:
+            queue = engine.deliveries[self._done - 1].task_run.queue
             self.on_delivery(scheduled)
             with engine.lock:
-                engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
+                if not queue:
+                    engine.offer(scheduled.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX)
                 is_settled = is_settled and self._settle()
         return is_settled
 
     def _next_delivery(self) -> ScheduledTask | None:
         with self._engine.lock:
+            self._poll_named_queues()
             scheduled = self._engine.delivered(self._done)
             self._done += scheduled is not None
             return scheduled
+
+    def _poll_named_queues(self) -> None:
+        """The kit's worker serves every queue. It takes one waiting attempt if it has nothing else to do."""
+        engine, queued = self._engine, keys.TASK_QUEUE + keys.text(self._engine.tenant)
+        for _, raw in engine.view.scan(queued, keys.after(queued)) if len(engine.deliveries) == self._done else ():
+            key = task_run_key(engine.tenant, TASK_QUEUE.parse(raw).task_run_id)
+            task_run = TASK_RUNS.parse(engine.view.pairs[key])
+            if task_run.queue and task_run.task_def_id.name in self.tasks:
+                engine.offer(task_run.task_def_id.name, revision=TASK_DEF_REVISIONS_MAX, queue=task_run.queue)
+                return
 
     def _settle(self) -> bool:
         """Continues the computations that the engine has deferred, without advancing the clock."""

@@ -16,7 +16,16 @@ from google.protobuf.descriptor_pool import DescriptorPool
 from grpc_health.v1 import health_pb2
 from grpc_reflection.v1alpha import reflection, reflection_pb2
 
-from konik.api.pb import cluster_pb2, overview_pb2, runs_pb2, schedule_control_pb2, service_pb2, splits_pb2, worker_pb2
+from konik.api.pb import (
+    cluster_pb2,
+    limits_pb2,
+    overview_pb2,
+    runs_pb2,
+    schedule_control_pb2,
+    service_pb2,
+    splits_pb2,
+    worker_pb2,
+)
 
 # The contract's package in our proto files, and the one that clients write into their method paths.
 OWN_PACKAGE: Final = "konik.v1"
@@ -25,6 +34,7 @@ WIRE_PACKAGE: Final = "littlehorse"
 # Services that are published under their own package names.
 ADDITIONS: Final = (
     cluster_pb2.DESCRIPTOR,
+    limits_pb2.DESCRIPTOR,
     overview_pb2.DESCRIPTOR,
     runs_pb2.DESCRIPTOR,
     schedule_control_pb2.DESCRIPTOR,

@@ -25,6 +25,7 @@ class Step(_message.Message):
         CHILD_WORKFLOW: _ClassVar[Step.Kind]
         BRANCHES: _ClassVar[Step.Kind]
         PUBLISH: _ClassVar[Step.Kind]
+        LIMIT: _ClassVar[Step.Kind]
     CODE: Step.Kind
     TASK: Step.Kind
     EVENT: Step.Kind
@@ -34,6 +35,7 @@ class Step(_message.Message):
     CHILD_WORKFLOW: Step.Kind
     BRANCHES: Step.Kind
     PUBLISH: Step.Kind
+    LIMIT: Step.Kind
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     PLACE_FIELD_NUMBER: _ClassVar[int]

@@ -8,6 +8,7 @@ from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
+from konik.api.pb import permits_pb2 as _permits_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
 from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import schedules_pb2 as _schedules_pb2
@@ -21,7 +22,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Ticket(_message.Message):
-    __slots__ = ("tenant", "task_def", "worker_id", "worker_version", "stream", "number", "task_def_revision")
+    __slots__ = ("tenant", "task_def", "worker_id", "worker_version", "stream", "number", "task_def_revision", "queue")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_FIELD_NUMBER: _ClassVar[int]
     WORKER_ID_FIELD_NUMBER: _ClassVar[int]
@@ -29,6 +30,7 @@ class Ticket(_message.Message):
     STREAM_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_REVISION_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
     tenant: str
     task_def: str
     worker_id: str
@@ -36,7 +38,8 @@ class Ticket(_message.Message):
     stream: int
     number: int
     task_def_revision: int
-    def __init__(self, tenant: _Optional[str] = ..., task_def: _Optional[str] = ..., worker_id: _Optional[str] = ..., worker_version: _Optional[str] = ..., stream: _Optional[int] = ..., number: _Optional[int] = ..., task_def_revision: _Optional[int] = ...) -> None: ...
+    queue: str
+    def __init__(self, tenant: _Optional[str] = ..., task_def: _Optional[str] = ..., worker_id: _Optional[str] = ..., worker_version: _Optional[str] = ..., stream: _Optional[int] = ..., number: _Optional[int] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ...) -> None: ...
 
 class TicketRef(_message.Message):
     __slots__ = ("stream", "number")
@@ -532,7 +535,7 @@ class IndexFilling(_message.Message):
     def __init__(self, index: _Optional[bytes] = ..., begin: _Optional[bytes] = ...) -> None: ...
 
 class Timer(_message.Message):
-    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "subject_created_ms")
+    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "subject_created_ms")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     SLEEP_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
@@ -557,6 +560,8 @@ class Timer(_message.Message):
     INCIDENT_FILLING_FIELD_NUMBER: _ClassVar[int]
     WF_RUN_DEADLINE_FIELD_NUMBER: _ClassVar[int]
     FAILURE_HOLD_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_KEY_FIELD_NUMBER: _ClassVar[int]
+    PERMIT_REVIEW_FIELD_NUMBER: _ClassVar[int]
     SUBJECT_CREATED_MS_FIELD_NUMBER: _ClassVar[int]
     tenant: str
     sleep: _ids_pb2.NodeRunId
@@ -582,5 +587,45 @@ class Timer(_message.Message):
     incident_filling: IncidentFilling
     wf_run_deadline: _ids_pb2.WfRunId
     failure_hold: _ids_pb2.NodeRunId
+    limit_key: _permits_pb2.LimitId
+    permit_review: _empty_pb2.Empty
     subject_created_ms: int
-    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., subject_created_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., subject_created_ms: _Optional[int] = ...) -> None: ...
+
+class PermitGrant(_message.Message):
+    __slots__ = ("permit",)
+    PERMIT_FIELD_NUMBER: _ClassVar[int]
+    permit: _permits_pb2.Permit
+    def __init__(self, permit: _Optional[_Union[_permits_pb2.Permit, _Mapping]] = ...) -> None: ...
+
+class PermitUpdate(_message.Message):
+    __slots__ = ("limit", "id", "has_started", "is_release", "closes_until_ms")
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    HAS_STARTED_FIELD_NUMBER: _ClassVar[int]
+    IS_RELEASE_FIELD_NUMBER: _ClassVar[int]
+    CLOSES_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    limit: _permits_pb2.LimitId
+    id: str
+    has_started: bool
+    is_release: bool
+    closes_until_ms: int
+    def __init__(self, limit: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., id: _Optional[str] = ..., has_started: bool = ..., is_release: bool = ..., closes_until_ms: _Optional[int] = ...) -> None: ...
+
+class LimitSweep(_message.Message):
+    __slots__ = ("start", "stop", "reviews")
+    START_FIELD_NUMBER: _ClassVar[int]
+    STOP_FIELD_NUMBER: _ClassVar[int]
+    REVIEWS_FIELD_NUMBER: _ClassVar[int]
+    start: bytes
+    stop: bytes
+    reviews: bool
+    def __init__(self, start: _Optional[bytes] = ..., stop: _Optional[bytes] = ..., reviews: bool = ...) -> None: ...
+
+class PermitReview(_message.Message):
+    __slots__ = ("limit", "start")
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    limit: _permits_pb2.LimitId
+    start: bytes
+    def __init__(self, limit: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., start: _Optional[bytes] = ...) -> None: ...

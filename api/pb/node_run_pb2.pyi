@@ -14,7 +14,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class NodeRun(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "failure_handler_ids", "status", "arrival_time", "end_time", "thread_spec_name", "node_name", "error_message", "failures", "task", "external_event", "entrypoint", "exit", "start_thread", "wait_for_threads", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "logs", "timeout", "deadline", "cancellation", "turn", "has_turn", "sequence", "repairs", "children_aborted", "keeps_result", "abandoned", "continuation", "recomputed_from", "hold")
+    __slots__ = ("id", "wf_spec_id", "failure_handler_ids", "status", "arrival_time", "end_time", "thread_spec_name", "node_name", "error_message", "failures", "task", "external_event", "entrypoint", "exit", "start_thread", "wait_for_threads", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "acquire", "logs", "timeout", "deadline", "cancellation", "turn", "has_turn", "sequence", "repairs", "children_aborted", "keeps_result", "abandoned", "continuation", "recomputed_from", "hold")
     ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     FAILURE_HANDLER_IDS_FIELD_NUMBER: _ClassVar[int]
@@ -38,6 +38,7 @@ class NodeRun(_message.Message):
     WAIT_FOR_CONDITION_FIELD_NUMBER: _ClassVar[int]
     RUN_CHILD_WF_FIELD_NUMBER: _ClassVar[int]
     WAIT_FOR_CHILD_WF_FIELD_NUMBER: _ClassVar[int]
+    ACQUIRE_FIELD_NUMBER: _ClassVar[int]
     LOGS_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_FIELD_NUMBER: _ClassVar[int]
     DEADLINE_FIELD_NUMBER: _ClassVar[int]
@@ -75,6 +76,7 @@ class NodeRun(_message.Message):
     wait_for_condition: WaitForConditionRun
     run_child_wf: RunChildWfNodeRun
     wait_for_child_wf: WaitForChildWfNodeRun
+    acquire: AcquireRun
     logs: _containers.RepeatedCompositeFieldContainer[LogLine]
     timeout: _timestamp_pb2.Timestamp
     deadline: _timestamp_pb2.Timestamp
@@ -89,7 +91,7 @@ class NodeRun(_message.Message):
     continuation: Continuation
     recomputed_from: _containers.RepeatedScalarFieldContainer[str]
     hold: FailureHold
-    def __init__(self, id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., failure_handler_ids: _Optional[_Iterable[int]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., arrival_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., error_message: _Optional[str] = ..., failures: _Optional[_Iterable[_Union[Failure, _Mapping]]] = ..., task: _Optional[_Union[TaskNodeRun, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNodeRun, _Mapping]] = ..., entrypoint: _Optional[_Union[EntrypointRun, _Mapping]] = ..., exit: _Optional[_Union[ExitRun, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadRun, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsRun, _Mapping]] = ..., sleep: _Optional[_Union[SleepNodeRun, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNodeRun, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsRun, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNodeRun, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionRun, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNodeRun, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNodeRun, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[LogLine, _Mapping]]] = ..., timeout: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cancellation: _Optional[_Union[Failure, _Mapping]] = ..., turn: _Optional[bytes] = ..., has_turn: bool = ..., sequence: _Optional[int] = ..., repairs: _Optional[_Iterable[_Union[Repair, _Mapping]]] = ..., children_aborted: bool = ..., keeps_result: bool = ..., abandoned: _Optional[_Union[Abandonment, _Mapping]] = ..., continuation: _Optional[_Union[Continuation, _Mapping]] = ..., recomputed_from: _Optional[_Iterable[str]] = ..., hold: _Optional[_Union[FailureHold, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., failure_handler_ids: _Optional[_Iterable[int]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., arrival_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., error_message: _Optional[str] = ..., failures: _Optional[_Iterable[_Union[Failure, _Mapping]]] = ..., task: _Optional[_Union[TaskNodeRun, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNodeRun, _Mapping]] = ..., entrypoint: _Optional[_Union[EntrypointRun, _Mapping]] = ..., exit: _Optional[_Union[ExitRun, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadRun, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsRun, _Mapping]] = ..., sleep: _Optional[_Union[SleepNodeRun, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNodeRun, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsRun, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNodeRun, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionRun, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNodeRun, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNodeRun, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRun, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[LogLine, _Mapping]]] = ..., timeout: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cancellation: _Optional[_Union[Failure, _Mapping]] = ..., turn: _Optional[bytes] = ..., has_turn: bool = ..., sequence: _Optional[int] = ..., repairs: _Optional[_Iterable[_Union[Repair, _Mapping]]] = ..., children_aborted: bool = ..., keeps_result: bool = ..., abandoned: _Optional[_Union[Abandonment, _Mapping]] = ..., continuation: _Optional[_Union[Continuation, _Mapping]] = ..., recomputed_from: _Optional[_Iterable[str]] = ..., hold: _Optional[_Union[FailureHold, _Mapping]] = ...) -> None: ...
 
 class FailureHold(_message.Message):
     __slots__ = ("until", "outcome")
@@ -161,18 +163,30 @@ class Abandonment(_message.Message):
     def __init__(self, resumes_at: _Optional[int] = ..., sequence: _Optional[int] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., assignments: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class Continuation(_message.Message):
-    __slots__ = ("replaces_from", "node_name", "failure", "computed_at", "changed")
+    __slots__ = ("replaces_from", "node_name", "failure", "computed_at", "changed", "awaits_permits", "repeats")
     REPLACES_FROM_FIELD_NUMBER: _ClassVar[int]
     NODE_NAME_FIELD_NUMBER: _ClassVar[int]
     FAILURE_FIELD_NUMBER: _ClassVar[int]
     COMPUTED_AT_FIELD_NUMBER: _ClassVar[int]
     CHANGED_FIELD_NUMBER: _ClassVar[int]
+    AWAITS_PERMITS_FIELD_NUMBER: _ClassVar[int]
+    REPEATS_FIELD_NUMBER: _ClassVar[int]
     replaces_from: int
     node_name: str
     failure: Failure
     computed_at: int
     changed: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, replaces_from: _Optional[int] = ..., node_name: _Optional[str] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., computed_at: _Optional[int] = ..., changed: _Optional[_Iterable[str]] = ...) -> None: ...
+    awaits_permits: bool
+    repeats: bool
+    def __init__(self, replaces_from: _Optional[int] = ..., node_name: _Optional[str] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., computed_at: _Optional[int] = ..., changed: _Optional[_Iterable[str]] = ..., awaits_permits: bool = ..., repeats: bool = ...) -> None: ...
+
+class AcquireRun(_message.Message):
+    __slots__ = ("limits", "is_granted")
+    LIMITS_FIELD_NUMBER: _ClassVar[int]
+    IS_GRANTED_FIELD_NUMBER: _ClassVar[int]
+    limits: _containers.RepeatedScalarFieldContainer[str]
+    is_granted: bool
+    def __init__(self, limits: _Optional[_Iterable[str]] = ..., is_granted: bool = ...) -> None: ...
 
 class LogLine(_message.Message):
     __slots__ = ("level", "text", "place")

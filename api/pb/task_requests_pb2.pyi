@@ -49,16 +49,18 @@ class LHHostInfo(_message.Message):
     def __init__(self, host: _Optional[str] = ..., port: _Optional[int] = ...) -> None: ...
 
 class PollTaskRequest(_message.Message):
-    __slots__ = ("task_def_id", "client_id", "task_worker_version", "task_def_revision")
+    __slots__ = ("task_def_id", "client_id", "task_worker_version", "task_def_revision", "queue")
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     CLIENT_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_WORKER_VERSION_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_REVISION_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
     task_def_id: _ids_pb2.TaskDefId
     client_id: str
     task_worker_version: str
     task_def_revision: int
-    def __init__(self, task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., client_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., task_def_revision: _Optional[int] = ...) -> None: ...
+    queue: str
+    def __init__(self, task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., client_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ...) -> None: ...
 
 class PutCheckpointRequest(_message.Message):
     __slots__ = ("task_run_id", "task_attempt", "value", "logs")
@@ -111,7 +113,7 @@ class PollTaskResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[ScheduledTask, _Mapping]] = ...) -> None: ...
 
 class ReportTaskRun(_message.Message):
-    __slots__ = ("task_run_id", "time", "status", "log_output", "attempt_number", "output", "error", "exception", "total_checkpoints")
+    __slots__ = ("task_run_id", "time", "status", "log_output", "attempt_number", "output", "error", "exception", "total_checkpoints", "retry_after")
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -121,6 +123,7 @@ class ReportTaskRun(_message.Message):
     ERROR_FIELD_NUMBER: _ClassVar[int]
     EXCEPTION_FIELD_NUMBER: _ClassVar[int]
     TOTAL_CHECKPOINTS_FIELD_NUMBER: _ClassVar[int]
+    RETRY_AFTER_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
     time: _timestamp_pb2.Timestamp
     status: _enums_pb2.TaskStatus
@@ -130,7 +133,16 @@ class ReportTaskRun(_message.Message):
     error: _task_run_pb2.LHTaskError
     exception: _task_run_pb2.LHTaskException
     total_checkpoints: int
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., attempt_number: _Optional[int] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[_task_run_pb2.LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[_task_run_pb2.LHTaskException, _Mapping]] = ..., total_checkpoints: _Optional[int] = ...) -> None: ...
+    retry_after: RetryDelay
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., attempt_number: _Optional[int] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[_task_run_pb2.LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[_task_run_pb2.LHTaskException, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., retry_after: _Optional[_Union[RetryDelay, _Mapping]] = ...) -> None: ...
+
+class RetryDelay(_message.Message):
+    __slots__ = ("delay_ms", "closes_limit")
+    DELAY_MS_FIELD_NUMBER: _ClassVar[int]
+    CLOSES_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    delay_ms: int
+    closes_limit: str
+    def __init__(self, delay_ms: _Optional[int] = ..., closes_limit: _Optional[str] = ...) -> None: ...
 
 class TaskWorkerMetadata(_message.Message):
     __slots__ = ("task_worker_id", "latest_heartbeat", "hosts")

@@ -4,6 +4,7 @@ from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import expressions_pb2 as _expressions_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
+from konik.api.pb import permits_pb2 as _permits_pb2
 from konik.api.pb import user_task_pb2 as _user_task_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
@@ -15,7 +16,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class TaskRun(_message.Message):
-    __slots__ = ("id", "task_def_id", "attempts", "input_variables", "source", "scheduled_at", "status", "timeout_seconds", "total_attempts", "exponential_backoff", "total_checkpoints", "uncounted_attempts", "cancelled", "unlimited_retries", "non_retryable", "is_failed_compensation", "task_def_revision", "masked")
+    __slots__ = ("id", "task_def_id", "attempts", "input_variables", "source", "scheduled_at", "status", "timeout_seconds", "total_attempts", "exponential_backoff", "total_checkpoints", "uncounted_attempts", "cancelled", "unlimited_retries", "non_retryable", "is_failed_compensation", "task_def_revision", "masked", "permits", "queue", "is_queue_masked")
     ID_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
@@ -34,6 +35,9 @@ class TaskRun(_message.Message):
     IS_FAILED_COMPENSATION_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_REVISION_FIELD_NUMBER: _ClassVar[int]
     MASKED_FIELD_NUMBER: _ClassVar[int]
+    PERMITS_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    IS_QUEUE_MASKED_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.TaskRunId
     task_def_id: _ids_pb2.TaskDefId
     attempts: _containers.RepeatedCompositeFieldContainer[TaskAttempt]
@@ -52,7 +56,10 @@ class TaskRun(_message.Message):
     is_failed_compensation: bool
     task_def_revision: int
     masked: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempts: _Optional[_Iterable[_Union[TaskAttempt, _Mapping]]] = ..., input_variables: _Optional[_Iterable[_Union[VarNameAndVal, _Mapping]]] = ..., source: _Optional[_Union[TaskRunSource, _Mapping]] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., timeout_seconds: _Optional[int] = ..., total_attempts: _Optional[int] = ..., exponential_backoff: _Optional[_Union[_expressions_pb2.ExponentialBackoffRetryPolicy, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., uncounted_attempts: _Optional[int] = ..., cancelled: bool = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., is_failed_compensation: bool = ..., task_def_revision: _Optional[int] = ..., masked: bool = ...) -> None: ...
+    permits: _containers.RepeatedCompositeFieldContainer[_permits_pb2.Permit]
+    queue: str
+    is_queue_masked: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempts: _Optional[_Iterable[_Union[TaskAttempt, _Mapping]]] = ..., input_variables: _Optional[_Iterable[_Union[VarNameAndVal, _Mapping]]] = ..., source: _Optional[_Union[TaskRunSource, _Mapping]] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., timeout_seconds: _Optional[int] = ..., total_attempts: _Optional[int] = ..., exponential_backoff: _Optional[_Union[_expressions_pb2.ExponentialBackoffRetryPolicy, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., uncounted_attempts: _Optional[int] = ..., cancelled: bool = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., is_failed_compensation: bool = ..., task_def_revision: _Optional[int] = ..., masked: bool = ..., permits: _Optional[_Iterable[_Union[_permits_pb2.Permit, _Mapping]]] = ..., queue: _Optional[str] = ..., is_queue_masked: bool = ...) -> None: ...
 
 class VarNameAndVal(_message.Message):
     __slots__ = ("var_name", "value", "masked")
@@ -65,7 +72,7 @@ class VarNameAndVal(_message.Message):
     def __init__(self, var_name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: bool = ...) -> None: ...
 
 class TaskAttempt(_message.Message):
-    __slots__ = ("log_output", "schedule_time", "start_time", "end_time", "task_worker_id", "task_worker_version", "status", "output", "error", "exception", "masked_value", "paused", "due_time")
+    __slots__ = ("log_output", "schedule_time", "start_time", "end_time", "task_worker_id", "task_worker_version", "status", "output", "error", "exception", "masked_value", "paused", "due_time", "awaits_permit", "delay_ms")
     LOG_OUTPUT_FIELD_NUMBER: _ClassVar[int]
     SCHEDULE_TIME_FIELD_NUMBER: _ClassVar[int]
     START_TIME_FIELD_NUMBER: _ClassVar[int]
@@ -79,6 +86,8 @@ class TaskAttempt(_message.Message):
     MASKED_VALUE_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     DUE_TIME_FIELD_NUMBER: _ClassVar[int]
+    AWAITS_PERMIT_FIELD_NUMBER: _ClassVar[int]
+    DELAY_MS_FIELD_NUMBER: _ClassVar[int]
     log_output: _values_pb2.VariableValue
     schedule_time: _timestamp_pb2.Timestamp
     start_time: _timestamp_pb2.Timestamp
@@ -92,7 +101,9 @@ class TaskAttempt(_message.Message):
     masked_value: bool
     paused: bool
     due_time: _timestamp_pb2.Timestamp
-    def __init__(self, log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., schedule_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_worker_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[LHTaskException, _Mapping]] = ..., masked_value: bool = ..., paused: bool = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    awaits_permit: bool
+    delay_ms: int
+    def __init__(self, log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., schedule_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_worker_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[LHTaskException, _Mapping]] = ..., masked_value: bool = ..., paused: bool = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., awaits_permit: bool = ..., delay_ms: _Optional[int] = ...) -> None: ...
 
 class TaskRunSource(_message.Message):
     __slots__ = ("task_node", "user_task_trigger", "wf_spec_id", "trace_parent")

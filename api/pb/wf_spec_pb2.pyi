@@ -313,16 +313,18 @@ class WaitForThreadsNode(_message.Message):
     def __init__(self, threads: _Optional[_Union[WaitForThreadsNode.ThreadsToWaitFor, _Mapping]] = ..., thread_list: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., per_thread_failure_handlers: _Optional[_Iterable[_Union[FailureHandlerDef, _Mapping]]] = ..., strategy: _Optional[_Union[WaitForThreadsStrategy, str]] = ...) -> None: ...
 
 class ExternalEventNode(_message.Message):
-    __slots__ = ("external_event_def_id", "timeout_seconds", "correlation_key", "mask_correlation_key")
+    __slots__ = ("external_event_def_id", "timeout_seconds", "correlation_key", "mask_correlation_key", "gives_way")
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_SECONDS_FIELD_NUMBER: _ClassVar[int]
     CORRELATION_KEY_FIELD_NUMBER: _ClassVar[int]
     MASK_CORRELATION_KEY_FIELD_NUMBER: _ClassVar[int]
+    GIVES_WAY_FIELD_NUMBER: _ClassVar[int]
     external_event_def_id: _ids_pb2.ExternalEventDefId
     timeout_seconds: _expressions_pb2.VariableAssignment
     correlation_key: _expressions_pb2.VariableAssignment
     mask_correlation_key: bool
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., timeout_seconds: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., mask_correlation_key: bool = ...) -> None: ...
+    gives_way: bool
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., timeout_seconds: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., mask_correlation_key: bool = ..., gives_way: bool = ...) -> None: ...
 
 class EntrypointNode(_message.Message):
     __slots__ = ()
@@ -362,7 +364,7 @@ class FailureDef(_message.Message):
     def __init__(self, failure_name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
 
 class Node(_message.Message):
-    __slots__ = ("outgoing_edges", "failure_handlers", "entrypoint", "exit", "task", "external_event", "start_thread", "wait_for_threads", "nop", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "places", "failure_edges", "timeout", "deadline", "shielded", "compensates", "shielded_if", "source")
+    __slots__ = ("outgoing_edges", "failure_handlers", "entrypoint", "exit", "task", "external_event", "start_thread", "wait_for_threads", "nop", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "acquire", "places", "failure_edges", "timeout", "deadline", "shielded", "compensates", "shielded_if", "source", "blocks")
     OUTGOING_EDGES_FIELD_NUMBER: _ClassVar[int]
     FAILURE_HANDLERS_FIELD_NUMBER: _ClassVar[int]
     ENTRYPOINT_FIELD_NUMBER: _ClassVar[int]
@@ -379,6 +381,7 @@ class Node(_message.Message):
     WAIT_FOR_CONDITION_FIELD_NUMBER: _ClassVar[int]
     RUN_CHILD_WF_FIELD_NUMBER: _ClassVar[int]
     WAIT_FOR_CHILD_WF_FIELD_NUMBER: _ClassVar[int]
+    ACQUIRE_FIELD_NUMBER: _ClassVar[int]
     PLACES_FIELD_NUMBER: _ClassVar[int]
     FAILURE_EDGES_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_FIELD_NUMBER: _ClassVar[int]
@@ -387,6 +390,7 @@ class Node(_message.Message):
     COMPENSATES_FIELD_NUMBER: _ClassVar[int]
     SHIELDED_IF_FIELD_NUMBER: _ClassVar[int]
     SOURCE_FIELD_NUMBER: _ClassVar[int]
+    BLOCKS_FIELD_NUMBER: _ClassVar[int]
     outgoing_edges: _containers.RepeatedCompositeFieldContainer[Edge]
     failure_handlers: _containers.RepeatedCompositeFieldContainer[FailureHandlerDef]
     entrypoint: EntrypointNode
@@ -403,6 +407,7 @@ class Node(_message.Message):
     wait_for_condition: WaitForConditionNode
     run_child_wf: RunChildWfNode
     wait_for_child_wf: WaitForChildWfNode
+    acquire: AcquireNode
     places: _containers.RepeatedScalarFieldContainer[str]
     failure_edges: _containers.RepeatedCompositeFieldContainer[FailureEdge]
     timeout: _expressions_pb2.VariableAssignment
@@ -411,7 +416,14 @@ class Node(_message.Message):
     compensates: bool
     shielded_if: _expressions_pb2.VariableAssignment
     source: str
-    def __init__(self, outgoing_edges: _Optional[_Iterable[_Union[Edge, _Mapping]]] = ..., failure_handlers: _Optional[_Iterable[_Union[FailureHandlerDef, _Mapping]]] = ..., entrypoint: _Optional[_Union[EntrypointNode, _Mapping]] = ..., exit: _Optional[_Union[ExitNode, _Mapping]] = ..., task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNode, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadNode, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsNode, _Mapping]] = ..., nop: _Optional[_Union[NopNode, _Mapping]] = ..., sleep: _Optional[_Union[SleepNode, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNode, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsNode, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNode, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionNode, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNode, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNode, _Mapping]] = ..., places: _Optional[_Iterable[str]] = ..., failure_edges: _Optional[_Iterable[_Union[FailureEdge, _Mapping]]] = ..., timeout: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., deadline: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shielded: bool = ..., compensates: bool = ..., shielded_if: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., source: _Optional[str] = ...) -> None: ...
+    blocks: _containers.RepeatedCompositeFieldContainer[AcquireNode]
+    def __init__(self, outgoing_edges: _Optional[_Iterable[_Union[Edge, _Mapping]]] = ..., failure_handlers: _Optional[_Iterable[_Union[FailureHandlerDef, _Mapping]]] = ..., entrypoint: _Optional[_Union[EntrypointNode, _Mapping]] = ..., exit: _Optional[_Union[ExitNode, _Mapping]] = ..., task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNode, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadNode, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsNode, _Mapping]] = ..., nop: _Optional[_Union[NopNode, _Mapping]] = ..., sleep: _Optional[_Union[SleepNode, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNode, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsNode, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNode, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionNode, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNode, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNode, _Mapping]] = ..., acquire: _Optional[_Union[AcquireNode, _Mapping]] = ..., places: _Optional[_Iterable[str]] = ..., failure_edges: _Optional[_Iterable[_Union[FailureEdge, _Mapping]]] = ..., timeout: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., deadline: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shielded: bool = ..., compensates: bool = ..., shielded_if: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., source: _Optional[str] = ..., blocks: _Optional[_Iterable[_Union[AcquireNode, _Mapping]]] = ...) -> None: ...
+
+class AcquireNode(_message.Message):
+    __slots__ = ("permits",)
+    PERMITS_FIELD_NUMBER: _ClassVar[int]
+    permits: _containers.RepeatedCompositeFieldContainer[_expressions_pb2.PermitRequest]
+    def __init__(self, permits: _Optional[_Iterable[_Union[_expressions_pb2.PermitRequest, _Mapping]]] = ...) -> None: ...
 
 class FailureEdge(_message.Message):
     __slots__ = ("classes", "sink_node_name", "only_if")

@@ -69,7 +69,7 @@ class TicketHolder(Protocol):
 def ticket_template(tenant: str, request: PollTaskRequest, stream: int) -> Ticket:
     """Returns the ticket for a poll, without its number."""
     ticket = Ticket(tenant=tenant, task_def=request.task_def_id.name, worker_id=request.client_id, stream=stream)
-    ticket.task_def_revision = request.task_def_revision
+    ticket.task_def_revision, ticket.queue = request.task_def_revision, request.queue
     if request.HasField("task_worker_version"):
         ticket.worker_version = request.task_worker_version
     return ticket
@@ -77,7 +77,9 @@ def ticket_template(tenant: str, request: PollTaskRequest, stream: int) -> Ticke
 
 def request_of(ticket: Ticket) -> PollTaskRequest:
     """Returns the poll that the ticket was made for."""
-    request = PollTaskRequest(client_id=ticket.worker_id, task_def_revision=ticket.task_def_revision)
+    request = PollTaskRequest(
+        client_id=ticket.worker_id, task_def_revision=ticket.task_def_revision, queue=ticket.queue
+    )
     request.task_def_id.name = ticket.task_def
     if ticket.HasField("worker_version"):
         request.task_worker_version = ticket.worker_version

@@ -20,6 +20,7 @@ from konik.cluster.store.checkpoint import Checkpointer
 from konik.cluster.store.log_compaction import LogCompactor
 from konik.cluster.store.store import Store
 from konik.statemachine.partitions import definitions, outbox
+from konik.statemachine.queries import backlogs
 from konik.statemachine.splits import plans
 from konik.statemachine.storage import counts
 from konik.statemachine.topology import routing
@@ -117,10 +118,19 @@ class ReplicaMetrics:
         queues, changes = dict[tuple[str, ...], float](), dict[tuple[str, ...], float]()
         for count, tenant, task_def in counts.longest_queues(view, QUEUES_MAX):
             queues[tenant, task_def] = count
+        queued_ms = {of: backlogs.oldest_task_ms(machine.view, *of) for of in queues}
+        limits = backlogs.longest_of_limits(machine.view, QUEUES_MAX)
         for change, count in machine.changes.items():
             changes[(change,)] = count
         return {
             "tasks_waiting": Labelled(("tenant", "task_def"), queues),
+            "oldest_waiting_task_timestamp_seconds": Labelled(
+                ("tenant", "task_def"), {of: ms / 1000 for of, ms in queued_ms.items() if ms is not None}
+            ),
+            "limit_waiters": Labelled(("tenant", "limit"), {(x.tenant, x.limit): x.waiters for x in limits}),
+            "oldest_limit_waiter_timestamp_seconds": Labelled(
+                ("tenant", "limit"), {(x.tenant, x.limit): x.since_ms / 1000 for x in limits}
+            ),
             "status_changes_total": Labelled(("change",), changes),
         }
 

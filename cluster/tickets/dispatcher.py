@@ -21,6 +21,7 @@ from konik.cluster.tickets import protocol
 from konik.cluster.tickets.pool import Demand, Pool
 from konik.cluster.tickets.protocol import HEARTBEAT_SECONDS, SILENT_SECONDS_MAX, Connect, Message
 from konik.cluster.tickets.session import RelayedTask, TicketSession
+from konik.statemachine.runs.tasks.queue import queue_name
 
 RECONNECT_SECONDS: Final = 0.1
 
@@ -190,7 +191,7 @@ class Dispatcher:
         self.remove_demands(list(demands))
 
     def add_demand(self, stream: DispatchedStream, request: PollTaskRequest) -> Demand:
-        key = stream.tenant, request.task_def_id.name, request.task_def_revision
+        key = stream.tenant, queue_name(request.task_def_id.name, request.queue), request.task_def_revision
         pool = self._pools_by_key.get(key)
         if pool is None:
             pool = Pool(self.next_number(), key, self)

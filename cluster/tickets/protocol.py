@@ -11,7 +11,7 @@ Message = tuple[Any, ...]
 
 # From the gateway.
 WATCH: Final = 0
-"""(pool, tenant, task_def, revision): report the number of waiting tasks that such a worker could serve."""
+"""(pool, tenant, queue_name, revision): report the number of waiting tasks that such a worker could serve."""
 UNWATCH: Final = 1
 """(pool)"""
 OPEN: Final = 2

@@ -27,7 +27,7 @@ export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | 
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
 export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FAIL_IF_CLAIMED_BY_OTHER" | "IGNORE_CLAIM";
 export type Split_Phase = "PREPARING" | "STARTING" | "CLEANING" | "DONE" | "ROLLED_BACK";
-export type Step_Kind = "CODE" | "TASK" | "EVENT" | "FORM" | "SLEEP" | "CONDITION" | "CHILD_WORKFLOW" | "BRANCHES" | "PUBLISH";
+export type Step_Kind = "CODE" | "TASK" | "EVENT" | "FORM" | "SLEEP" | "CONDITION" | "CHILD_WORKFLOW" | "BRANCHES" | "PUBLISH" | "LIMIT";
 export type StructDefCompatibilityType = "NO_SCHEMA_UPDATES" | "FULLY_COMPATIBLE_SCHEMA_UPDATES";
 export type TaskStatus = "TASK_SCHEDULED" | "TASK_RUNNING" | "TASK_SUCCESS" | "TASK_FAILED" | "TASK_TIMEOUT" | "TASK_OUTPUT_SERDE_ERROR" | "TASK_INPUT_VAR_SUB_ERROR" | "TASK_EXCEPTION" | "TASK_PENDING";
 export type ThreadType = "ENTRYPOINT" | "CHILD" | "INTERRUPT" | "FAILURE_HANDLER";
@@ -50,6 +50,15 @@ export interface Abandonment {
 export interface AbortWfRunRequest {
   wfRunId?: WfRunId;
   reason?: string;
+}
+
+export interface AcquireNode {
+  permits?: PermitRequest[];
+}
+
+export interface AcquireRun {
+  limits?: string[];
+  isGranted?: boolean;
 }
 
 export interface AddMemberRequest {
@@ -203,6 +212,15 @@ export interface CheckpointId {
   checkpointNumber?: number;
 }
 
+export interface Claim {
+  permits?: Permit[];
+}
+
+export interface ClaimList {
+  results?: Claim[];
+  bookmark?: string;
+}
+
 export interface ClassOrigins {
   paths?: string[];
   namesakes?: string[];
@@ -229,6 +247,8 @@ export interface Continuation {
   failure?: Failure;
   computedAt?: string;
   changed?: string[];
+  awaitsPermits?: boolean;
+  repeats?: boolean;
 }
 
 export interface CorrelatedEvent {
@@ -315,6 +335,11 @@ export interface DeleteCorrelatedEventRequest {
 
 export interface DeleteExternalEventDefRequest {
   id?: ExternalEventDefId;
+  force?: boolean;
+}
+
+export interface DeleteLimitRequest {
+  name?: string;
   force?: boolean;
 }
 
@@ -458,6 +483,7 @@ export interface ExternalEventNode {
   timeoutSeconds?: VariableAssignment;
   correlationKey?: VariableAssignment;
   maskCorrelationKey?: boolean;
+  givesWay?: boolean;
 }
 
 export interface ExternalEventNodeRun {
@@ -558,6 +584,11 @@ export interface GetLatestWfSpecRequest {
   name?: string;
   majorVersion?: number;
   fingerprint?: string;
+}
+
+export interface GetLimitKeyRequest {
+  id?: LimitId;
+  permit?: string;
 }
 
 export interface GroupRun {
@@ -752,6 +783,71 @@ export interface LegacyEdgeCondition {
   right?: VariableAssignment;
 }
 
+export interface LimitDef {
+  name?: string;
+  declared?: LimitSettings;
+  override?: LimitSettings;
+}
+
+export interface LimitId {
+  name?: string;
+  key?: string;
+}
+
+export interface LimitKey {
+  id?: LimitId;
+  holders?: number;
+  waiters?: string;
+  override?: LimitSettings;
+  closedUntil?: string;
+  spent?: number;
+  spentAtMs?: string;
+  reserved?: string;
+  dueMs?: string;
+  masked?: boolean;
+}
+
+export interface LimitKeyDetails {
+  key?: LimitKey;
+  settings?: LimitSettings;
+  holders?: Permit[];
+  waiters?: Permit[];
+  ahead?: number;
+}
+
+export interface LimitKeyList {
+  results?: LimitKey[];
+  bookmark?: string;
+}
+
+export interface LimitList {
+  results?: LimitSummary[];
+  bookmark?: string;
+}
+
+export interface LimitRate {
+  count?: string;
+  periodMs?: string;
+  burst?: string;
+}
+
+export interface LimitSettings {
+  concurrent?: number;
+  rate?: LimitRate;
+}
+
+export interface LimitSummary {
+  limit?: LimitDef;
+  waiters?: string;
+  waitingSince?: string;
+}
+
+export interface ListClaimsRequest {
+  bookmark?: string;
+  limit?: number;
+  wfRunId?: WfRunId;
+}
+
 export interface ListExternalEventsRequest {
   wfRunId?: WfRunId;
   bookmark?: string;
@@ -769,6 +865,18 @@ export interface ListIncidentsRequest {
   bookmark?: string;
   limit?: number;
   wfSpecName?: string;
+}
+
+export interface ListLimitKeysRequest {
+  bookmark?: string;
+  limit?: number;
+  name?: string;
+}
+
+export interface ListLimitsRequest {
+  bookmark?: string;
+  limit?: number;
+  name?: string;
 }
 
 export interface ListNodeRunsRequest {
@@ -960,6 +1068,7 @@ export interface Node {
   waitForCondition?: WaitForConditionNode;
   runChildWf?: RunChildWfNode;
   waitForChildWf?: WaitForChildWfNode;
+  acquire?: AcquireNode;
   places?: string[];
   failureEdges?: FailureEdge[];
   timeout?: VariableAssignment;
@@ -968,6 +1077,7 @@ export interface Node {
   compensates?: boolean;
   shieldedIf?: VariableAssignment;
   source?: string;
+  blocks?: AcquireNode[];
 }
 
 export interface NodeLoad {
@@ -1009,6 +1119,7 @@ export interface NodeRun {
   waitForCondition?: WaitForConditionRun;
   runChildWf?: RunChildWfNodeRun;
   waitForChildWf?: WaitForChildWfNodeRun;
+  acquire?: AcquireRun;
   logs?: LogLine[];
   timeout?: string;
   deadline?: string;
@@ -1079,6 +1190,13 @@ export interface OutputTopicConfig {
   defaultRecordingLevel?: OutputTopicConfig_OutputTopicRecordingLevel;
 }
 
+export interface OverrideLimitRequest {
+  name?: string;
+  key?: string;
+  settings?: LimitSettings;
+  reset?: boolean;
+}
+
 export interface ParentHalted {
   parentThreadId?: number;
 }
@@ -1121,6 +1239,31 @@ export interface Percentiles {
   p50Ms?: string;
   p95Ms?: string;
   p99Ms?: string;
+}
+
+export interface Permit {
+  limit?: LimitId;
+  cost?: string;
+  priority?: number;
+  share?: string;
+  weight?: number;
+  masked?: boolean;
+  id?: string;
+  task?: TaskRunId;
+  thread?: NodeRunId;
+  since?: string;
+  isGranted?: boolean;
+  isMetered?: boolean;
+  hasStarted?: boolean;
+}
+
+export interface PermitRequest {
+  limit?: string;
+  key?: VariableAssignment;
+  cost?: VariableAssignment;
+  priority?: VariableAssignment;
+  share?: VariableAssignment;
+  weight?: VariableAssignment;
 }
 
 export interface PreviewMigrationRequest {
@@ -1180,6 +1323,12 @@ export interface PutExternalEventRequest {
   content?: VariableValue;
   threadRunNumber?: number;
   nodeRunPosition?: number;
+}
+
+export interface PutLimitRequest {
+  name?: string;
+  settings?: LimitSettings;
+  unlessKnown?: boolean;
 }
 
 export interface PutPrincipalRequest {
@@ -1393,6 +1542,7 @@ export interface ReportTaskRun {
   error?: LHTaskError;
   exception?: LHTaskException;
   totalCheckpoints?: number;
+  retryAfter?: RetryDelay;
 }
 
 export interface RescueThreadRunRequest {
@@ -1421,6 +1571,11 @@ export interface ResumeWfRunRequest {
 
 export interface RetryCompensationsRequest {
   wfRunId?: WfRunId;
+}
+
+export interface RetryDelay {
+  delayMs?: string;
+  closesLimit?: string;
 }
 
 export interface ReturnType {
@@ -1885,6 +2040,8 @@ export interface TaskAttempt {
   maskedValue?: boolean;
   paused?: boolean;
   dueTime?: string;
+  awaitsPermit?: boolean;
+  delayMs?: string;
 }
 
 export interface TaskDef {
@@ -1955,6 +2112,8 @@ export interface TaskNode {
   unlimitedRetries?: boolean;
   nonRetryable?: string[];
   taskDefRevision?: number;
+  permits?: PermitRequest[];
+  queue?: VariableAssignment;
 }
 
 export interface TaskNodeReference {
@@ -1995,6 +2154,9 @@ export interface TaskRun {
   isFailedCompensation?: boolean;
   taskDefRevision?: number;
   masked?: boolean;
+  permits?: Permit[];
+  queue?: string;
+  isQueueMasked?: boolean;
 }
 
 export interface TaskRunId {
@@ -2813,6 +2975,13 @@ export interface Methods {
   "littlehorse.LittleHorse/SearchQuota": [SearchQuotaRequest, QuotaIdList];
   "littlehorse.LittleHorse/DeleteQuota": [DeleteQuotaRequest, Record<string, never>];
   "littlehorse.LittleHorse/GetServerVersion": [Record<string, never>, LittleHorseVersion];
+  "konik.v1.Limits/PutLimit": [PutLimitRequest, LimitDef];
+  "konik.v1.Limits/OverrideLimit": [OverrideLimitRequest, Record<string, never>];
+  "konik.v1.Limits/DeleteLimit": [DeleteLimitRequest, Record<string, never>];
+  "konik.v1.Limits/ListLimits": [ListLimitsRequest, LimitList];
+  "konik.v1.Limits/ListLimitKeys": [ListLimitKeysRequest, LimitKeyList];
+  "konik.v1.Limits/GetLimitKey": [GetLimitKeyRequest, LimitKeyDetails];
+  "konik.v1.Limits/ListClaims": [ListClaimsRequest, ClaimList];
   "konik.v1.Overview/ListRuns": [SearchWfRunRequest, RunList];
   "konik.v1.Overview/CountSteps": [CountStepsRequest, StepCountList];
   "konik.v1.Overview/ListIncidents": [ListIncidentsRequest, IncidentList];

@@ -10,6 +10,7 @@ import { Access } from "./pages/access";
 import { Cluster } from "./pages/cluster";
 import { Events } from "./pages/events";
 import { IncidentPage, Incidents } from "./pages/incidents/page";
+import { Limit, Limits } from "./pages/limits";
 import { Run } from "./pages/run/page";
 import { Runs } from "./pages/runs/list";
 import { Schedules } from "./pages/schedules";
@@ -35,6 +36,7 @@ const PAGES: Entry[][] = [
   ],
   [
     { path: "workers", title: "Workers", icon: "workers" },
+    { path: "limits", title: "Limits", icon: "wait" },
     { path: "cluster", title: "Cluster", icon: "cluster" },
     { path: "access", title: "Access", icon: "access" },
   ],
@@ -70,6 +72,7 @@ function Page({ name, rest }: { name: string; rest: string[] }) {
   if (name === "schedules") return first ? <Schedule key={first} id={first} /> : <Schedules />;
   if (name === "access") return <Access />;
   if (name === "workers") return <Workers />;
+  if (name === "limits") return first ? <Limit key={rest.join("/")} name={first} keyName={second} /> : <Limits />;
   if (name === "cluster") return <Cluster />;
   return (
     <main>

@@ -27,6 +27,7 @@ from konik.sdk.cli.commands.deploy import deploy, graph, rollback, undeploy
 from konik.sdk.cli.commands.find import call, count, get, search
 from konik.sdk.cli.commands.incidents import app as incidents
 from konik.sdk.cli.commands.incidents import steps
+from konik.sdk.cli.commands.limit import app as limit
 from konik.sdk.cli.commands.member import app as member
 from konik.sdk.cli.commands.member import leader_app as leader
 from konik.sdk.cli.commands.migrate import migrate
@@ -161,6 +162,7 @@ app.command()(rebalance)
 app.add_typer(backups, name="backups")
 app.add_typer(incidents, name="incidents")
 app.add_typer(leader, name="leader")
+app.add_typer(limit, name="limit")
 app.add_typer(member, name="member")
 app.add_typer(partition, name="partition")
 app.add_typer(schedule, name="schedule")

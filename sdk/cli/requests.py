@@ -17,7 +17,7 @@ from google.protobuf.message_factory import GetMessageClass
 from konik.api.inputs.documents import parse_json
 from konik.api.inputs.quantities import parse_boolean, parse_integer, parse_number, parse_seconds
 from konik.api.inputs.times import parse_time
-from konik.api.pb import runs_pb2, schedule_control_pb2, service_pb2
+from konik.api.pb import limits_pb2, runs_pb2, schedule_control_pb2, service_pb2
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.ids import wf_run_id
@@ -25,7 +25,12 @@ from konik.sdk.values.conversion import to_value
 
 METHODS: dict[str, MethodDescriptor] = {
     method.name: method
-    for file, service in ((service_pb2, "LittleHorse"), (runs_pb2, "Runs"), (schedule_control_pb2, "Schedules"))
+    for file, service in (
+        (service_pb2, "LittleHorse"),
+        (runs_pb2, "Runs"),
+        (schedule_control_pb2, "Schedules"),
+        (limits_pb2, "Limits"),
+    )
     for method in file.DESCRIPTOR.services_by_name[service].methods
 }
 PAGING = ("bookmark", "limit")

@@ -25,10 +25,11 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import incidents, migrations
+from konik.sdk.client import incidents, limits, migrations
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
+from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.repairs import Step
@@ -40,6 +41,7 @@ from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, NotFound, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id
 from konik.sdk.language.forms import complete_form, form_name, open_forms
+from konik.sdk.language.limits import Limit, Rate
 from konik.sdk.options import takes_options
 from konik.sdk.transport.connection import Connection
 from konik.sdk.values.conversion import to_value
@@ -400,6 +402,30 @@ class Client(Connection):
     async def step_counts(self, workflow: "WorkflowFunction[..., Any] | str") -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
         return await incidents.step_counts(self, workflow)
+
+    async def limits(self) -> list[LimitStatus]:
+        """Returns each limit with its settings and its backlog, in the order of their names."""
+        return await limits.statuses(self)
+
+    async def limit(self, limit: Limit | str, key: object = None) -> LimitKeyStatus:
+        """Returns the holders and the waiters of a limit, or of one of its keys. Raises NotFound."""
+        return await limits.key_status(self, limit, key)
+
+    async def set_limit(
+        self,
+        limit: Limit | str,
+        key: object = None,
+        *,
+        concurrent: int | None = None,
+        rate: Rate | None = None,
+        reset: bool = False,
+    ) -> None:
+        """Overrides the settings of a limit, or of one of its keys. `concurrent=0` pauses it. Raises NotFound.
+
+        The override survives deploys, until a call with `reset` removes it. That also opens a key that a task has
+        closed. No permit is revoked.
+        """
+        await limits.override(self, limit, key, concurrent, rate, reset=reset)
 
     async def get_wf_run(self, id: str | UUID | WfRunId) -> WfRun:
         """Returns a run. As a string, a child run's id is `parent_child`. Raises NotFound if it does not exist."""

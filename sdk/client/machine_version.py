@@ -21,6 +21,9 @@ PROGRAMS: Final = 2
 REPAIRS: Final = 3
 """The first version of the state machine that holds failures and repairs runs."""
 
+PERMITS: Final = 3
+"""The first version of the state machine that has limits and named queues."""
+
 LANGUAGE: Final = 3
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

@@ -19,6 +19,7 @@ from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.plans import require_migrate
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
+from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
 from konik.sdk.client.long_polls import Published
 from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.repairs import Step
@@ -28,6 +29,7 @@ from konik.sdk.client.searches import RunFilters
 from konik.sdk.client.starts import WithOptions
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import ClientClosed
+from konik.sdk.language.limits import Limit, Rate
 from konik.sdk.language.primitives import Event, Request, WorkflowEvent
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.options import takes_options
@@ -312,6 +314,29 @@ class SyncClient:
     def step_counts(self, workflow: WorkflowFunction[..., Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
         return self.wait_for(self._client.step_counts(workflow))
+
+    def limits(self) -> list[LimitStatus]:
+        """Returns each limit with its settings and its backlog, in the order of their names."""
+        return self.wait_for(self._client.limits())
+
+    def limit(self, limit: Limit | str, key: object = None) -> LimitKeyStatus:
+        """Returns the holders and the waiters of a limit, or of one of its keys. Raises NotFound."""
+        return self.wait_for(self._client.limit(limit, key))
+
+    def set_limit(
+        self,
+        limit: Limit | str,
+        key: object = None,
+        *,
+        concurrent: int | None = None,
+        rate: Rate | None = None,
+        reset: bool = False,
+    ) -> None:
+        """Overrides the settings of a limit, or of one of its keys. `concurrent=0` pauses it. Raises NotFound.
+
+        The override survives deploys, until a call with `reset` removes it. No permit is revoked.
+        """
+        self.wait_for(self._client.set_limit(limit, key, concurrent=concurrent, rate=rate, reset=reset))
 
 
 class SyncRun(Generic[R]):

@@ -15,6 +15,7 @@ from types import FunctionType, NoneType
 from typing import Any
 
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
+from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
@@ -57,6 +58,7 @@ class Compiled:
     events: list[PutExternalEventDefRequest]
     thrown: list[PutWorkflowEventDefRequest]
     forms: list[PutUserTaskDefRequest]
+    limits: list[PutLimitRequest]
     children: list[Callee]
     exchanged: Mapping[tuple[str, str], Any]
     """The annotation of each value that it exchanges with clients and workers, by its kind and its name."""
@@ -148,6 +150,7 @@ def compile_source(
         events=list(found.events.values()),
         thrown=list(found.thrown.values()),
         forms=list(found.forms.values()),
+        limits=list(found.limits.values()),
         children=list(found.children.values()),
         exchanged=_exchanged(_annotations(source), to),
         places=assembler.places,
@@ -294,6 +297,8 @@ class Assembler:
             hidden = (self._used[thread] | thread.forgotten) - {each.name for each in thread.variables}
             spec.temporaries.extend(sorted(hidden))
         request.thread_specs[threads[0].name].interrupt_defs.extend(self._to.interrupts)
+        if self._to.definitions.limits:
+            self.needs["a Limit"] = 3
         if any(each.concurrent for each in self._to.interrupts):
             self.needs["@interrupt(pauses=False)"] = 3
         types = {each.name: self._to.describe(each.type, parameter_at(self._tree, each.name)) for each in self._inputs}
@@ -364,6 +369,10 @@ class Assembler:
                 node.source = each.place.text[:STATEMENT_CHARACTERS_MAX]
             if node.exit.HasField("restart"):
                 self.needs["restart()"] = 3
+            if node.external_event.gives_way:
+                self.needs["collect()"] = 3
+            if any(call.HasField("queue") for call in (node.task, *(x.task.task for x in node.user_task.actions))):
+                self.needs["queue="] = 3
             if node.run_child_wf.prefers_current:
                 self.needs["options(version='current')"] = 3
             self.has_masks |= node.nop.masked or any(argument.field.masked for argument in each.arguments)

@@ -89,6 +89,14 @@ class Argument:
     is_maskable: bool = False
 
 
+@dataclass(frozen=True)
+class Permit:
+    """What a task or a block asks of a limit. Each option is a literal, or an expression that keeps its value."""
+
+    limit: str
+    options: tuple[tuple[str, Code], ...]
+
+
 @dataclass
 class Step:
     """A node that is not a program: a task, a wait, a child workflow, a group of threads or the exit."""

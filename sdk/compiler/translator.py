@@ -16,8 +16,11 @@ from functools import singledispatch
 from itertools import count
 from typing import Any, NamedTuple
 
+from google.protobuf.internal.containers import RepeatedCompositeFieldContainer
+
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
-from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.expressions_pb2 import PermitRequest, VariableAssignment
+from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import InterruptDef, Node
 from konik.sdk.compiler import catalog, effects, ir
@@ -47,6 +50,7 @@ class Definitions:
     declarations: set[str] = field(default_factory=set)
     """Each external event as one line of Python."""
     forms: dict[str, PutUserTaskDefRequest] = field(default_factory=dict)
+    limits: dict[str, PutLimitRequest] = field(default_factory=dict)
     children: dict[str, Callee] = field(default_factory=dict)
     annotations: list[Any] = field(default_factory=list)
     """The annotations of inputs and event contents, which may need StructDefs."""
@@ -113,6 +117,10 @@ class Context:
     """The exception of the enclosing `except` clause."""
     deadline: Variable | None = None
     """The earliest deadline of the enclosing `timeout` blocks."""
+    blocks: tuple[tuple[ir.Permit, ...], ...] = ()
+    """The permits of the enclosing `with limit:` blocks of this thread, outermost first."""
+    is_racing: bool = False
+    """Whether it is inside an option of `first`."""
     is_shielded: bool = False
     cancellations: tuple[Variable, ...] = ()
     """The exceptions of the enclosing `except` clauses that can catch a cancellation."""
@@ -481,8 +489,25 @@ class Translator:
             step.shielded_if = ir.is_cancellation(*self.context.cancellations)
         if self.context.deadline is not None:
             self.argument(step, node.deadline, self.context.deadline, "datetime")
+        for block in self.context.blocks:
+            self.request_permits(step, node.blocks.add().permits, block)
         self.emit(step)
         return step
+
+    def request_permits(
+        self, step: ir.Step, requests: "RepeatedCompositeFieldContainer[PermitRequest]", permits: Sequence[ir.Permit]
+    ) -> None:
+        for permit in permits:
+            request = requests.add(limit=permit.limit)
+            for name, code in permit.options:
+                self.option(step, getattr(request, name), code, "str" if name in ("key", "share") else "int")
+
+    def option(self, step: ir.Step, field: VariableAssignment, code: Code, type: str) -> None:
+        """Like `argument`, for a `str` or an `int`. A literal needs no program."""
+        if ir.is_literal(code) and code is not None:
+            setattr(field.literal_value, type, code)
+        else:
+            self.argument(step, field, code, type, maskable=True)
 
     def argument(self, step: ir.Step, field: VariableAssignment, code: Code, type: Any, maskable: bool = False) -> None:
         """Fills a field of the step's node. The engine may evaluate `code` again, so it must change nothing."""

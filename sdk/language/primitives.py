@@ -22,6 +22,8 @@ BLOCK_TIMED_OUT: Final = "the block did not finish before its timeout"
 
 QUEUE_MAX: Final = 1_000
 
+UP_TO_ERROR: Final = "up_to must be at least 1"
+
 _MOVE: Final = "Move the call into the workflow"
 
 
@@ -77,6 +79,26 @@ class Event(Generic[T]):
         rehearsal.refuse_in_task("Event.wait()", _MOVE)
         content: T = rehearsal.take_event(self.name, timeout, NotInTime(f"{self.name} did not arrive in time"))
         return content
+
+    def collect(
+        self,
+        key: object,
+        *,
+        up_to: int = 100,
+        quiet: timedelta | None = None,
+        within: timedelta | None = None,
+        timeout: timedelta | None = None,
+    ) -> list[T]:
+        """Waits for a batch of events with this key, and returns their contents in order. The event needs a `queue`.
+
+        The batch ends when it has `up_to` events, when none has come for `quiet`, or `within` after its first event.
+        Without `quiet` and `within`, it has the events that are already there. Later events stay for the next call.
+        Raises TimeoutError if the first event has not come after `timeout`.
+        """
+        if up_to < 1:
+            raise ValueError(UP_TO_ERROR)
+        delay = min((each for each in (quiet, within) if each is not None), default=None)
+        return [self.wait(key, timeout), *rehearsal.take_events(self.name, up_to - 1, delay)]
 
 
 def _is_a_second_or_more(value: object) -> bool:

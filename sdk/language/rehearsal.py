@@ -21,7 +21,7 @@ from uuid import uuid4
 
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
-from konik.sdk.language.retries import RetryPolicy
+from konik.sdk.language.retries import RetryAfter, RetryPolicy
 from konik.sdk.language.task_context import TaskContext, activate
 
 R = TypeVar("R")
@@ -281,6 +281,15 @@ def take_event(name: str, timeout: timedelta | None, late: Exception) -> Any:
     return contents.pop(0)
 
 
+def take_events(name: str, count_max: int, delay: timedelta | None) -> list[Any]:
+    """The contents of the next events of that name. If too few are left, it waits for `delay` or a deadline."""
+    contents, clock = (_rehearsal.get() or Rehearsal()).events.get(name, []), _current().clock
+    taken, contents[:count_max] = contents[:count_max], []
+    if len(taken) < count_max:
+        clock.elapsed_s = max(clock.elapsed_s, min([clock.elapsed_s + _seconds(delay or 0), *clock.deadlines_s]))
+    return taken
+
+
 # Time
 
 
@@ -348,24 +357,29 @@ def as_step(name: str, function: Callable[..., Any], policy: RetryPolicy) -> Cal
 
     @functools.wraps(function)
     def step(*args: Any, **kwargs: Any) -> Any:
+        delayed = list[RetryAfter]()
         for number in itertools.count():
             given, named = copied(args, kwargs)
-            with _attempt(name, number, policy):
+            with _attempt(name, number, policy, delayed):
                 return function(*given, **named)
 
     @functools.wraps(function)
     async def async_step(*args: Any, **kwargs: Any) -> Any:
+        delayed = list[RetryAfter]()
         for number in itertools.count():
             given, named = copied(args, kwargs)
-            with _attempt(name, number, policy):
+            with _attempt(name, number, policy, delayed):
                 return await function(*given, **named)
 
     return async_step if inspect.iscoroutinefunction(function) else step
 
 
 @contextmanager
-def _attempt(name: str, number: int, policy: RetryPolicy) -> Generator[None]:
-    """Runs one attempt, in which other tasks are plain functions. If it is retried, its exception is suppressed."""
+def _attempt(name: str, number: int, policy: RetryPolicy, delayed: list[RetryAfter]) -> Generator[None]:
+    """Runs one attempt, in which other tasks are plain functions. If it is retried, its exception is suppressed.
+
+    `delayed` collects the attempts that have used up no retry.
+    """
     retries = (_rehearsal.get() or Rehearsal()).retries
     # A local run inside a real task otherwise keeps that task's idempotency key, heartbeats and log.
     context = activate(TaskContext(ScheduledTask(attempt_number=number))) if retries else nullcontext()
@@ -375,7 +389,10 @@ def _attempt(name: str, number: int, policy: RetryPolicy) -> Generator[None]:
     except TaskException:
         raise
     except Exception as error:
-        if not retries or not policy.allows_retry(number, error):
+        failed = number - len(delayed)
+        if isinstance(error, RetryAfter):
+            delayed.append(error)
+        elif not retries or not policy.allows_retry(failed, error):
             if isinstance(error, TaskFailed):
                 raise
             raise _task_failed(error) from error
@@ -383,7 +400,8 @@ def _attempt(name: str, number: int, policy: RetryPolicy) -> Generator[None]:
             raise EndlessRetries(
                 f"{name} has failed {ATTEMPTS_MAX:,} times, and a local run retries no more"
             ) from error
-        wait(policy.delay(number, random.Random(f"{name} {number}").random()))
+        drawn = random.Random(f"{name} {number}").random()
+        wait(error.delay if isinstance(error, RetryAfter) else policy.delay(failed, drawn))
 
 
 def _task_failed(error: Exception) -> TaskFailed:

@@ -4,7 +4,7 @@ import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import Any, Literal, Self, cast
+from typing import Any, Literal, Protocol, Self, cast
 
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.sdk.errors import TaskSignatureError
@@ -19,12 +19,39 @@ MAX_DELAY = timedelta(seconds=60)
 _RETRIES_MAX = 2**31 - 2
 _BACKOFF_MAX = timedelta(days=24)
 """The contract has 31 bits for its milliseconds."""
+_RETRY_AFTER_MAX = timedelta(days=366)
 _FACTOR_MAX = 1_000
 _CLASSES_MAX = 32
 
 
 class InvalidOption(TaskSignatureError, ValueError):
     """An option of a task is invalid. The cluster raises ValueError for a computed one, so a local run does too."""
+
+
+class Named(Protocol):
+    """A `Limit`, whose module imports this one."""
+
+    name: str
+
+
+class RetryAfter(Exception):
+    """A task raises it to be attempted again after a delay, without using up a retry: `raise RetryAfter(30)`.
+
+    `delay` is a number of seconds or a timedelta. With `close=crm`, the key of that limit which the call uses grants
+    nothing to anybody until then, as the HTTP status 429 asks.
+    """
+
+    def __init__(self, delay: float | timedelta, *, close: Named | None = None) -> None:
+        seconds = delay.total_seconds() if isinstance(delay, timedelta) else delay
+        if not is_within(seconds, int | float, -math.inf, math.inf):
+            raise TypeError(f"RetryAfter takes a number of seconds or a timedelta, not {delay!r}")
+        if close is not None and not isinstance(getattr(close, "name", None), str):
+            raise TypeError("close takes a Limit without arguments, as in close=crm. The call's own key is closed")
+        self.delay, self.close = timedelta(seconds=min(max(seconds, 0), _RETRY_AFTER_MAX.total_seconds())), close
+        super().__init__(self.delay)
+
+    def __str__(self) -> str:
+        return f"another attempt follows after {self.delay.total_seconds():g} s"
 
 
 @dataclass(frozen=True)
@@ -39,15 +66,15 @@ class RetryPolicy:
     non_retryable: tuple[type[Exception], ...] = ()
 
     def __post_init__(self) -> None:
-        if self.retries not in (None, "unlimited") and not _is_within(self.retries, int, 0, _RETRIES_MAX):
+        if self.retries not in (None, "unlimited") and not is_within(self.retries, int, 0, _RETRIES_MAX):
             raise InvalidOption(f'retries is {self.retries!r}; write an int from 0, or "unlimited"')
-        if self.backoff is not None and not _is_within(self.backoff, timedelta, timedelta(), _BACKOFF_MAX):
+        if self.backoff is not None and not is_within(self.backoff, timedelta, timedelta(), _BACKOFF_MAX):
             raise InvalidOption(f"backoff is {self.backoff!r}; write a timedelta from 0 to {_BACKOFF_MAX.days} days")
-        if self.max_delay is not None and not _is_within(self.max_delay, timedelta, timedelta(), timedelta.max):
+        if self.max_delay is not None and not is_within(self.max_delay, timedelta, timedelta(), timedelta.max):
             raise InvalidOption(f"max_delay is {self.max_delay!r}; write a timedelta that is not negative")
-        if not _is_within(self.backoff_factor, int | float, 1, _FACTOR_MAX):
+        if not is_within(self.backoff_factor, int | float, 1, _FACTOR_MAX):
             raise InvalidOption(f"backoff_factor is {self.backoff_factor!r}; write a number from 1 to {_FACTOR_MAX:,}")
-        if not _is_within(self.jitter, int | float, 0, 1):
+        if not is_within(self.jitter, int | float, 0, 1):
             raise InvalidOption(f"jitter is {self.jitter!r}; write a fraction of the delay, from 0 to 1")
         if self._first_delay > self._longest_delay:
             raise InvalidOption(
@@ -101,7 +128,7 @@ class RetryPolicy:
         return timedelta(seconds=seconds * (1 - self.jitter * drawn))
 
 
-def _is_within(value: Any, kind: Any, least: Any, most: Any) -> bool:
+def is_within(value: Any, kind: Any, least: Any, most: Any) -> bool:
     return isinstance(value, kind) and not isinstance(value, bool) and bool(least <= value <= most)
 
 

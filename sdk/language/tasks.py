@@ -18,9 +18,10 @@ from konik.api.pb.values_pb2 import ReturnType
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language import rehearsal, source_files
+from konik.sdk.language.limits import Limits, Permit, checked_queue, permits_of
 from konik.sdk.language.retries import ExceptionClasses, Retries, RetryPolicy
 from konik.sdk.language.task_context import TaskContext
-from konik.sdk.names import is_a_name
+from konik.sdk.names import is_a_name, prefixed
 from konik.sdk.options import takes_options
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.schema import UnresolvedAnnotation, is_masked, warn_of_problem
@@ -44,6 +45,8 @@ class StepOptions(TypedDict, total=False):
     max_delay: timedelta | None
     jitter: float | None
     non_retryable: ExceptionClasses | None
+    limit: Limits | None
+    queue: str | None
 
 
 @dataclass(frozen=True)
@@ -93,7 +96,7 @@ class Task(Generic[Function]):
         self.function = checked
         if inspect.isfunction(written := inspect.unwrap(getattr(checked, "__func__", checked))):
             source_files.remember(written)  # A registration reads its body, to tell whether it is a stub.
-        self.name = name or self.function.__name__.replace("_", "-").strip("-")
+        self.name = name or prefixed(self.function, self.function.__name__.replace("_", "-").strip("-"))
         if not is_a_name(self.name):
             raise TaskSignatureError(
                 f"{self.name!r} is not a valid task name; use letters, digits and hyphens in name='…'"
@@ -105,6 +108,10 @@ class Task(Generic[Function]):
             raise TaskSignatureError(f"concurrency is {concurrency}; it must be at least 1, or {self.name} never runs")
         self.concurrency = concurrency
         """The most attempts that one worker runs concurrently. None selects the worker's setting."""
+        self.permits: tuple[Permit, ...] = ()
+        """What each attempt asks of its limits."""
+        self.queue: str | None = None
+        """Only workers that serve this queue get the task. None selects the default queue."""
         self.is_async = inspect.iscoroutinefunction(self.function)
         hints = _hints(self.function)
         self.parameters = _parameters(self.function, hints)
@@ -141,11 +148,17 @@ class Task(Generic[Function]):
     def options(self, **options: Unpack[StepOptions]) -> Self:
         """Returns a copy with other options, for one step of a workflow: `charge.options(retries=5)(order)`.
 
-        The options are those of `@task`. In a workflow, only a number of `retries` and the `timeout` may be computed.
+        The options are those of `@task`. In a workflow, a number of `retries`, the `timeout`, the `queue` and the
+        arguments of a `limit` may be computed. A `limit` adds to the task's others, and replaces those with its name.
         """
         other, timeout = copy.copy(self), options.pop("timeout", None)
+        limit, queue = options.pop("limit", None), options.pop("queue", None)
         with _naming(self.name):
             other.retry_policy = self.retry_policy.changed(**options)
+            other.queue = self.queue if queue is None else checked_queue(queue)
+            given = () if limit is None else permits_of(limit)
+        names = {each.limit.name for each in given}
+        other.permits = (*(each for each in self.permits if each.limit.name not in names), *given)
         other.timeout = self.timeout if timeout is None else timeout
         return other
 
@@ -305,6 +318,9 @@ def task(
     `"unlimited"`. The first delay is `backoff` (1 s). Each further one is `backoff_factor` (2) times as long, up to
     `max_delay` (60 s). `jitter` (0) shortens each delay by a random part of that fraction. An exception of a
     `non_retryable` class is raised in the workflow at once.
+
+    Each attempt first waits for its `limit`, which is a `Limit` or a list of them. With a `queue`, only workers that
+    serve that queue get the task.
     """
     if function is not None:
         return Task(function)

@@ -23,7 +23,7 @@ from konik.sdk.errors import WorkflowError
 from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
 from konik.sdk.language.tasks import Task
-from konik.sdk.names import dashed, is_a_name
+from konik.sdk.names import dashed, is_a_name, prefixed
 from konik.sdk.options import takes_options
 from konik.sdk.values.conversion import to_value
 
@@ -75,7 +75,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         if not inspect.isfunction(function) or function.__name__ == "<lambda>":
             raise WorkflowError(f"{function!r} is not a function; write one that calls it, with @workflow above it")
         source_files.remember(function)  # The file may change before the function is compiled.
-        name = name or dashed(function.__name__)
+        name = name or prefixed(function, dashed(function.__name__))
         if not is_a_name(name):
             raise WorkflowError(f"{name!r} is not a valid workflow name; use letters, digits and hyphens in name='…'")
         super().__init__(name, function)

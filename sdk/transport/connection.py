@@ -23,7 +23,7 @@ from google.protobuf.message import Message
 from google.rpc.error_details_pb2 import RetryInfo
 from google.rpc.status_pb2 import Status
 
-from konik.api.pb import overview_pb2, runs_pb2, schedule_control_pb2, splits_pb2
+from konik.api.pb import limits_pb2, overview_pb2, runs_pb2, schedule_control_pb2, splits_pb2
 from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.clock import Clock, SystemClock, seconds
 from konik.sdk.errors import SettingError, TokenError
@@ -39,8 +39,8 @@ if TYPE_CHECKING:
 SERVICE = "/littlehorse.LittleHorse/"
 OWN_PATHS = {
     method.name: f"/{service.full_name}/{method.name}"
-    for file in (overview_pb2.DESCRIPTOR, runs_pb2.DESCRIPTOR, schedule_control_pb2.DESCRIPTOR, splits_pb2.DESCRIPTOR)
-    for service in file.services_by_name.values()
+    for file in (limits_pb2, overview_pb2, runs_pb2, schedule_control_pb2, splits_pb2)
+    for service in file.DESCRIPTOR.services_by_name.values()
     for method in service.methods
 }
 """The paths of the methods that Konik adds to LittleHorse's service, by name."""

@@ -8,6 +8,7 @@ would be mistaken for the worker abandoning the attempt.
 import asyncio
 import inspect
 import logging
+import math
 import time
 import traceback
 from collections.abc import Awaitable
@@ -23,6 +24,7 @@ from konik.sdk.errors import TaskException, ValueConversionError, WorkerError
 from konik.sdk.language.checkpoints import Checkpoints
 from konik.sdk.language.class_paths import origins_of
 from konik.sdk.language.rehearsal import running_task
+from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.task_context import CANCELLED, TaskContext, activate
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import hints_of
@@ -163,6 +165,12 @@ def _failure(task: Runnable, context: TaskContext, stage: Stage, error: BaseExce
         if context.is_cancelled and isinstance(error, asyncio.CancelledError | WorkerError):
             log.info("%s (%s) was cancelled by its workflow", task.name, context.idempotency_key)
             return _error_report(stage, CANCELLED)
+        if isinstance(error, RetryAfter) and stage is FUNCTION:
+            log.info("%s (%s) has backed off: %s", task.name, context.idempotency_key, error)
+            report = _error_report(stage, f"RetryAfter: {error}")
+            report.retry_after.delay_ms = math.ceil(error.delay.total_seconds() * 1000)
+            report.retry_after.closes_limit = "" if error.close is None else error.close.name
+            return report
         if isinstance(error, TaskException):
             try:
                 return _business_exception(error)

@@ -26,7 +26,7 @@ from konik.sdk.worker import attempts
 from konik.sdk.worker.attempts import Cancellation
 from konik.sdk.worker.executors import Loop, Threads
 from konik.sdk.worker.leases import Lease
-from konik.sdk.worker.monitoring import task_metrics
+from konik.sdk.worker.monitoring import TaskMetrics
 from konik.sdk.worker.outages import Outages
 from konik.sdk.worker.routes import Routes
 from konik.sdk.worker.slots import Slots
@@ -69,6 +69,7 @@ class Poller:
         concurrency: int,
         slots: Slots,
         outages: Outages,
+        metrics: TaskMetrics | None,
     ) -> None:
         self.task = task
         self._client = client
@@ -83,7 +84,7 @@ class Poller:
         self._reporting: dict[asyncio.Future[Any], ReportTaskRun] = {}
         self._process = secrets.token_hex(8)
         self._slots = slots
-        self._task_metrics = task_metrics(task.name, lambda: self.running, lambda: self.nodes)
+        self._task_metrics = metrics
         slots.join(self)
 
     @property

@@ -4,7 +4,7 @@ from typing import Protocol
 
 
 class SlotUser(Protocol):
-    """The poller of one task."""
+    """The poller of one task and queue."""
 
     @property
     def polls(self) -> int:
@@ -27,21 +27,28 @@ class Slots:
     Otherwise idle tasks could starve it. An attempt that arrives while all slots are running is handed back.
     """
 
-    def __init__(self, most: int | None) -> None:
-        self._most = most
+    def __init__(self, most: int | None, outer: "Slots | None" = None) -> None:
+        """The slots of one task, which its queues share, are also among the `outer` slots of the whole worker."""
+        self._most, self._outer = most, outer
         self._users: list[SlotUser] = []
 
     def join(self, user: SlotUser) -> None:
         """Adds a task that shares the slots."""
         self._users.append(user)
+        if self._outer is not None:
+            self._outer.join(user)
 
     @property
     def are_taken(self) -> bool:
         """Whether every slot is running an attempt."""
+        if self._outer is not None and self._outer.are_taken:
+            return True
         return self._most is not None and sum(each.running for each in self._users) >= self._most
 
     def room(self, own: SlotUser, wanted: int) -> int:
         """Returns how many of the `wanted` polls a task may send."""
+        if self._outer is not None:
+            wanted = self._outer.room(own, wanted)
         if self._most is None:
             return wanted
         if self.are_taken:
@@ -54,3 +61,5 @@ class Slots:
         if self._most is not None:
             for each in self._users:
                 each.share_slots()
+        if self._outer is not None:
+            self._outer.freed()

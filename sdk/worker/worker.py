@@ -1,9 +1,10 @@
 """`Worker`: polls every node for task attempts, runs them, and reports each to the node that delivered it.
 
-Each task has its own `Poller`, with its own streams and threads, so that one task cannot block another.
+Each task has a `Poller` for each queue, with its own streams and threads, so that one task cannot block another.
 """
 
 import asyncio
+import copy
 import inspect
 import logging
 import os
@@ -22,9 +23,13 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.registration import register_served
+from konik.sdk.client.machine_version import PERMITS, require_version
 from konik.sdk.clock import seconds
 from konik.sdk.errors import DeadlineExceeded, Unavailable, WorkerError
+from konik.sdk.language.limits import DEFAULT_QUEUE, checked_queue
+from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
+from konik.sdk.worker.monitoring import task_metrics
 from konik.sdk.worker.outages import PATIENCE_S, Outages
 from konik.sdk.worker.poller import LAST_REPORTS_S, Poller
 from konik.sdk.worker.signals import SIGNALS
@@ -46,6 +51,9 @@ class Worker:
 
     For each task, at most `concurrency` attempts are running or being polled for. `@task(concurrency=2)` overrides that
     for one task. `concurrency_in_all` limits the running attempts of all tasks together.
+
+    A worker serves each task in the queue that `@task(queue=…)` names, or else in the queue "default". With `queues`,
+    it serves all its tasks in exactly those: `queues=["default", "gpu"]`.
 
     The worker polls every node at the address that the node advertises. If it can reach none of them, as behind a load
     balancer or a forwarded port, it polls the client's own addresses instead.
@@ -75,6 +83,7 @@ class Worker:
         concurrency_in_all: int | None = None,
         port: int | None = None,
         grace_s: float | timedelta = 20.0,
+        queues: Iterable[str] | None = None,
     ) -> None:
         tasks = _checked(
             client, tasks, concurrency if concurrency_in_all is None else min(concurrency, concurrency_in_all)
@@ -89,17 +98,25 @@ class Worker:
         self._port = port
         slots = Slots(concurrency_in_all)
         identity = worker_id or f"{socket.gethostname()}:{os.getpid()}:{secrets.token_hex(4)}"
-        self._pollers = [
-            Poller(
-                client,
-                task,
-                PollTaskRequest(task_def_id=TaskDefId(name=task.name), client_id=identity, task_worker_version=version),
-                task.concurrency or concurrency,
-                slots,
-                self._outages,
+        self._tasks, self._pollers, self._has_queues = tasks, list[Poller](), False
+        named = None if queues is None else _checked_queues(queues)
+        for task in tasks:
+            poll = PollTaskRequest(
+                task_def_id=TaskDefId(name=task.name), client_id=identity, task_worker_version=version
             )
-            for task in tasks
-        ]
+            self._add_pollers(
+                task, poll, named or [task.queue or DEFAULT_QUEUE], task.concurrency or concurrency, slots
+            )
+
+    def _add_pollers(self, task: Task[Any], poll: PollTaskRequest, queues: list[str], most: int, slots: Slots) -> None:
+        own = list[Poller]()
+        metrics = task_metrics(task.name, lambda: sum(x.running for x in own), lambda: min(x.nodes for x in own))
+        shared = slots if len(queues) == 1 else Slots(most, slots)
+        for queue in queues:
+            poll.queue = "" if queue == DEFAULT_QUEUE else queue
+            self._has_queues |= bool(poll.queue)
+            own.append(Poller(self._client, task, copy.deepcopy(poll), most, shared, self._outages, metrics))
+        self._pollers += own
 
     async def register(self) -> None:
         """Registers the TaskDefs, and waits for a server if necessary.
@@ -113,12 +130,14 @@ class Worker:
             self._outages.tries(registering)
             try:
                 await self._client.call("GetServerVersion", Empty(), LittleHorseVersion, timeout_s=PATIENCE_S)
-                revisions = await register_served(self._client, [poller.task for poller in self._pollers])
+                if self._has_queues:
+                    await require_version(self._client, "a named queue", needed=PERMITS)
+                revisions = await register_served(self._client, self._tasks)
             except (Unavailable, DeadlineExceeded) as error:
                 await self._outages.failed(registering, servers, error)
             else:
-                for poller, revision in zip(self._pollers, revisions, strict=True):
-                    poller.set_revision(revision)
+                for poller in self._pollers:
+                    poller.set_revision(revisions[self._tasks.index(poller.task)])
                 self._outages.worked(registering)
                 self._is_registered = True
 
@@ -178,7 +197,10 @@ class Worker:
 
     def polled(self) -> dict[str, list[str]]:
         """Returns, for each task, the nodes at which a poll is waiting. Without one, the task cannot be delivered."""
-        return {poller.task.name: poller.polled() for poller in self._pollers}
+        found: dict[str, list[str]] = {}
+        for poller in self._pollers:
+            found[poller.task.name] = list(dict.fromkeys((*found.get(poller.task.name, ()), *poller.polled())))
+        return found
 
     async def _work(self) -> None:
         await self.register()
@@ -196,7 +218,7 @@ class Worker:
             due = loop.time() + LOOP_CHECK_S
             await asyncio.sleep(LOOP_CHECK_S)
             late_s = loop.time() - due
-        names = " or ".join(poller.task.name for poller in self._pollers if poller.task.is_async)
+        names = " or ".join(task.name for task in self._tasks if task.is_async)
         log.warning(
             "the event loop was blocked for %.1f s, perhaps by %s. An `async def` task must not block; "
             "write a blocking task with `def`, which runs in a thread",
@@ -210,6 +232,16 @@ class Worker:
         finally:
             for poller in self._pollers:
                 poller.cut()
+
+
+def _checked_queues(queues: Iterable[str]) -> list[str]:
+    try:
+        names = [] if isinstance(queues, str) else list(dict.fromkeys(map(checked_queue, queues)))
+    except InvalidOption as error:
+        raise WorkerError(str(error)) from None
+    if not names:
+        raise WorkerError("queues is a list with at least one name: Worker(client, tasks, queues=['gpu'])")
+    return names
 
 
 def _checked(client: object, tasks: object, concurrency: int) -> Sequence[Task[Any]]:

@@ -26,14 +26,14 @@ from konik.api.pb.routing_pb2 import (
 )
 from konik.api.pb.splits_pb2 import Split
 from konik.statemachine import version
-from konik.statemachine.commands.definitions import task_defs, wf_specs
+from konik.statemachine.commands.definitions import limit_defs, task_defs, wf_specs
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import backups, definitions, inbox, outbox
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import Code, Rejection, failed_precondition, invalid
 from konik.statemachine.splits import phases, plans
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import DEFINITIONS, TASK_DEFS, WF_SPECS
+from konik.statemachine.storage.tables import DEFINITIONS, LIMIT_DEFS, TASK_DEFS, WF_SPECS
 from konik.statemachine.topology import routing
 
 
@@ -132,6 +132,9 @@ def _change(context: Context, change: DefinitionChange) -> None:
     if change.HasField("value"):
         if table is WF_SPECS:
             wf_specs.store(context, WF_SPECS.parse(change.value))
+        elif table is LIMIT_DEFS:
+            limit = LIMIT_DEFS.parse(change.value)
+            limit_defs.store(context, limit.name, limit)
         else:
             context.save(table, change.key, table.parse(change.value))
     elif (deleted := context.load(table, change.key)) is not None:
@@ -139,6 +142,8 @@ def _change(context: Context, change: DefinitionChange) -> None:
             wf_specs.retire(context, deleted)
         elif table is TASK_DEFS:
             task_defs.remove(context, deleted.id.name)
+        elif table is LIMIT_DEFS:
+            limit_defs.store(context, deleted.name, None)
         else:
             context.remove(table, change.key)
 

@@ -6,6 +6,7 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.enums_pb2 import (
     TASK_EXCEPTION,
+    TASK_FAILED,
     TASK_OUTPUT_SERDE_ERROR,
     TASK_PENDING,
     TASK_RUNNING,
@@ -19,7 +20,7 @@ from konik.api.pb.enums_pb2 import (
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.internal_pb2 import AttemptRef
 from konik.api.pb.security_pb2 import ACL_TASK, RUN
-from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun
+from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun, RetryDelay
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskAttempt
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
@@ -27,7 +28,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.tasks import attempts, history, revisions, task_runs
+from konik.statemachine.runs.tasks import attempts, closures, history, revisions, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
@@ -64,8 +65,20 @@ def report_task(context: Context, request: ReportTaskRun) -> Empty:
         return Empty()
     status = _status(request)
     if task.is_running(request.attempt_number):
-        _finish(task, _record(task, request, status), _ended_ms(context, request))
+        status = _record(task, request, status)
+        delay_ms = (
+            _back_off(task, request.retry_after) if status == TASK_FAILED and request.HasField("retry_after") else None
+        )
+        _finish(task, status, _ended_ms(context, request), delay_ms)
     return Empty()
+
+
+def _back_off(task: Task, asked: RetryDelay) -> int:
+    """Returns the delay. The key is closed before the attempt releases it, so that no waiter comes between."""
+    delay_ms = min(asked.delay_ms, limits.RETRY_AFTER_MS_MAX)
+    if asked.closes_limit:
+        closures.close(task, asked.closes_limit, min(task.context.now_ms + delay_ms, limits.TIME_MS_MAX))
+    return delay_ms
 
 
 def _on_heartbeat(task: Task | None, number: int) -> None:
@@ -166,8 +179,8 @@ def _unusable(attempt: TaskAttempt, type: LHErrorType, message: str) -> TaskStat
     return TASK_OUTPUT_SERDE_ERROR
 
 
-def _finish(task: Task, status: TaskStatus, ended_ms: int) -> None:
-    attempts.end(task, status, ended_ms)
+def _finish(task: Task, status: TaskStatus, ended_ms: int, delay_ms: int | None = None) -> None:
+    attempts.end(task, status, ended_ms, delay_ms)
     task.save()
     source = task.task_run.source
     if task.task_run.status not in OPEN and source.HasField("task_node"):

@@ -12,6 +12,7 @@ from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, ExternalEventId, NodeRunId, TaskRunId, WfRunId
 from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest
+from konik.api.pb.permits_pb2 import LimitId, Permit
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.statemachine import messages
@@ -40,6 +41,10 @@ def _new_run(tenant: str, request: RunWfRequest) -> int:
     return slots.of_wf_run(tenant, WfRunId(id=request.id, parent_wf_run_id=parent))
 
 
+def _permit_owner(tenant: str, permit: Permit) -> int:
+    return slots.of_wf_run(tenant, (permit.task if permit.HasField("task") else permit.thread).wf_run_id)
+
+
 _HOMES: Final[dict[type[Message], Home | None]] = {
     WfRunId: slots.of_wf_run,
     NodeRunId: _run("wf_run_id"),
@@ -60,6 +65,11 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.WakeThreads: _run("wf_run_id"),
     WaitClosed: _run("node_run_id.wf_run_id"),
     internal.ScheduledRunRequest: _at("run", _new_run),
+    internal.PermitGrant: _at("permit", _permit_owner),
+    LimitId: slots.of_limit,
+    Permit: _at("limit", slots.of_limit),
+    internal.PermitUpdate: _at("limit", slots.of_limit),
+    internal.PermitReview: _at("limit", slots.of_limit),
     CorrelatedEventId: slots.of_correlation,
     internal.CorrelationWait: _awaited_key,
     WaitClosing: _at("wait", _awaited_key),
@@ -70,6 +80,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.IncidentOutcome: lambda tenant, outcome: slots.of_bulk_jobs(tenant),
     RunWfRequest: None,  # Only version 1 sends it, which has one partition.
     internal.BulkBatch: None,
+    internal.LimitSweep: None,
     internal.MigrationStart: None,
     Empty: None,
 }

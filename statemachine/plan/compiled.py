@@ -138,6 +138,8 @@ class Plan:
         for thread in self.threads.values():
             self.variables.update(thread.variables)
         self.has_conditions = any("wait_for_condition" in thread.kinds for thread in self.threads.values())
+        self.has_blocks = any("acquire" in thread.kinds for thread in self.threads.values())
+        """Whether it has blocks under a limit."""
         self.concurrent_handlers = frozenset(
             each.handler_spec_name for each in self.entrypoint.spec.interrupt_defs if each.concurrent
         )

@@ -16,7 +16,7 @@ _UNNAMED: Final = {
 class Label(NamedTuple):
     kind: str
     name: str
-    """That of the task, event, form or child workflow, or else the word that the workflow's code has for the step."""
+    """That of the task, event, form, limit or child workflow, or else the word that the code has for the step."""
     compensates: bool
 
 
@@ -33,6 +33,8 @@ def label(node: Node) -> Label:
             name = node.throw_event.event_def_id.name
         case "run_child_wf":
             name = node.run_child_wf.wf_spec_name
+        case "acquire":
+            name = "+".join(sorted({each.limit for each in node.acquire.permits}))
         case "start_multiple_threads" if node.start_multiple_threads.group.first:
             name = "first"
         case _:

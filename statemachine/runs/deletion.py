@@ -15,12 +15,14 @@ from konik.statemachine.entry import KeyChanged
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import correlation, guids
 from konik.statemachine.runs.incidents import compensations, records
+from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import attempts
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.wf_runs import TERMINAL, Run, report_to_schedule, wake_parent, wake_thread
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
+    CLAIMS,
     INCIDENT_MEMBERSHIPS,
     NODE_RUNS,
     PARTS,
@@ -181,6 +183,7 @@ def _wake_waiter(context: Context, key: bytes, node_run_id: NodeRunId) -> None:
 
 
 _CLEANUPS: dict[Table[Any], Callable[[Context, bytes, Any], None]] = {
+    CLAIMS: claims.on_deleted,
     INCIDENT_MEMBERSHIPS: records.withdraw,
     NODE_RUNS: _stop_waiting,
     TASK_RUNS: _forget_attempt,

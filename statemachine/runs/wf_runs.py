@@ -183,6 +183,15 @@ class Run:
         if status in FAILED or was in FAILED:
             _review_incident(self.context, self.wf_run.id)
 
+    @property
+    def may_have_blocks(self) -> bool:
+        """Whether a thread can hold or need the permits of a block. Those of a repaired run can be its parent's."""
+        return self.plan.has_blocks or bool(self.wf_run.repairs_made)
+
+    def id_of(self, thread: ThreadRun) -> NodeRunId:
+        """Returns an id that names the thread, and no position."""
+        return NodeRunId(wf_run_id=self.wf_run.id, thread_run_number=thread.number)
+
     def wake_callers(self) -> None:
         """Makes every node repeat the queries that wait for this run, such as AwaitWfRun."""
         self.context.effects.append(KeyChanged(self.prefix))

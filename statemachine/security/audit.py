@@ -15,7 +15,7 @@ from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
-from konik.api.pb import bulk_job_pb2, ids_pb2, runs_pb2, schedule_control_pb2, security_pb2, service_pb2
+from konik.api.pb import bulk_job_pb2, ids_pb2, limits_pb2, runs_pb2, schedule_control_pb2, security_pb2, service_pb2
 from konik.api.pb.cluster_pb2 import AuditRecord
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.repairs_pb2 import RepairAction
@@ -34,12 +34,13 @@ TEXTS: Final = frozenset(("id", "name", "guid", "wf_spec_name", "cron_expression
 _HARMLESS: Final = (bulk_job_pb2.DESCRIPTOR, ids_pb2.DESCRIPTOR, security_pb2.DESCRIPTOR, timestamp_pb2.DESCRIPTOR)
 _SECRET_ID: Final = CorrelatedEventId.DESCRIPTOR
 """The only id that contains user data: its key may come from a masked variable."""
-_REPAIRS: Final = (RepairAction.DESCRIPTOR, RepairAction.Migrate.DESCRIPTOR)
+_DECISIONS: Final = (RepairAction.DESCRIPTOR, RepairAction.Migrate.DESCRIPTOR, limits_pb2.LimitSettings.DESCRIPTOR)
 
 _CONTRACT: Final = {
     **service_pb2.DESCRIPTOR.services_by_name["LittleHorse"].methods_by_name,
     **runs_pb2.DESCRIPTOR.services_by_name["Runs"].methods_by_name,
     **schedule_control_pb2.DESCRIPTOR.services_by_name["Schedules"].methods_by_name,
+    **limits_pb2.DESCRIPTOR.services_by_name["Limits"].methods_by_name,
 }
 
 
@@ -96,7 +97,7 @@ def _is_kept(field: FieldDescriptor) -> bool:
     if kind is not None and kind.GetOptions().map_entry:
         kind = kind.fields_by_name["value"].message_type
     if kind is not None:
-        return (kind.file in _HARMLESS and kind is not _SECRET_ID) or kind in _REPAIRS
+        return (kind.file in _HARMLESS and kind is not _SECRET_ID) or kind in _DECISIONS
     return field.name in TEXTS if field.cpp_type == FieldDescriptor.CPPTYPE_STRING else True
 
 

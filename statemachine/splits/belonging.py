@@ -1,7 +1,7 @@
 """Decides which half of a split each stored key belongs to.
 
 * A key with a home belongs to the half that owns its slot. So does a key that refers to one: a timer, an index entry, a
-  queued attempt, a thread in the backlog, or a WfRun in an incident's list.
+  queued attempt, a thread in the backlog, a row of a limit's backlog, or a WfRun in an incident's list.
 * Metric windows from before the fork belong to the parent, because queries add up the windows of all partitions.
 * Everything else belongs to both, unless `fork` removes it from the child.
 """
@@ -26,6 +26,7 @@ DIVIDED: Final = (
     keys.TIMER,
     keys.TASK_QUEUE,
     keys.BACKLOG,
+    keys.LIMIT_BACKLOG,
     keys.INCIDENT,
     keys.INDEX,
     keys.METRIC_WINDOW,
@@ -94,6 +95,8 @@ def slot_of(key: bytes, value: bytes) -> int | None:
         return slots.of_key(key)
     if table == keys.TIMER:
         return slots.of_key(key[_TIMER_OWNER:])
+    if table == keys.LIMIT_BACKLOG:
+        return keys.last_number(key)
     if table == keys.INDEX:
         home = _INDEXES.get(letter(key))
         return None if home is None else slots.of_key(home(_tenant(key), value))

@@ -35,6 +35,10 @@ WF_RUN = b"r"
 CORRELATED_EVENT = b"c"
 CORRELATION_WAITER = b"k"
 EVENT_QUEUE = b"E"
+LIMIT_DEF = b"F"
+LIMIT_KEY = b"G"
+PERMIT = b"K"
+LIMIT_BACKLOG = b"H"
 INDEX = b"i"
 COUNT = b"C"
 INCIDENT = b"I"
@@ -60,7 +64,7 @@ DEFINITION_UPDATE = b"U"
 
 HOMES: Final[dict[bytes, int]] = {
     **dict.fromkeys((TENANT, PRINCIPAL, TASK_DEF, EXTERNAL_EVENT_DEF, WORKFLOW_EVENT_DEF, USER_TASK_DEF), 0),
-    **dict.fromkeys((QUOTA, STRUCT_DEF, WF_SPEC, DELETED_WF_SPEC, MIGRATION_PLAN), 0),
+    **dict.fromkeys((QUOTA, STRUCT_DEF, WF_SPEC, DELETED_WF_SPEC, MIGRATION_PLAN, LIMIT_DEF), 0),
     SCHEDULED_WF_RUN: 2,
     SCHEDULE_STATE: 2,
     BULK_JOB: 1,
@@ -69,6 +73,8 @@ HOMES: Final[dict[bytes, int]] = {
     CORRELATED_EVENT: 3,
     CORRELATION_WAITER: 3,
     EVENT_QUEUE: 3,
+    LIMIT_KEY: 3,
+    PERMIT: 3,
 }
 """For each table, how many strings after the table byte identify a key's home. All definitions share one home.
 
@@ -79,7 +85,7 @@ partitions. A child WfRun has the home of its root, whose id is a prefix of its 
 OF_EACH_LOG: Final = frozenset(
     (META, TASK_WORKER_GROUP, TASK_WORKER, INDEX, COUNT, TIMER, TASK_QUEUE, TICKET, TICKET_PLACE, ASSIGNED, DEFERRED)
     + (METRIC_COUNT, METRIC_WINDOW, SESSION, ENDED_SESSION, SESSION_RESULT, CLIENT_RESULT, CLIENT_RESULT_BY_AGE, DEFECT)
-    + (INCIDENT, BACKLOG, RESTING, OUTBOX, WATERMARK, DEFINITION_UPDATE)
+    + (INCIDENT, BACKLOG, RESTING, OUTBOX, WATERMARK, DEFINITION_UPDATE, LIMIT_BACKLOG)
 )
 """Tables without a home. They belong to the log that writes them."""
 
@@ -117,6 +123,8 @@ PART_KEPT_VALUE = b"\x70"
 PART_HELD_TASK = b"\x71"
 PART_KEPT_REPAIR = b"\x72"
 PART_WORKSPACE = b"\x73"
+PART_CLAIM = b"\x74"
+PART_CLAIM_DEPENDENT = b"\x75"
 PART_JUDGED_BY = b"\x7a"
 
 TEXT_BYTES_MAX = 80

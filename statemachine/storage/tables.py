@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from functools import lru_cache
+from hashlib import blake2b
 from typing import Any, Generic, TypeVar
 
 from google.protobuf.message import Message
@@ -39,8 +40,10 @@ from konik.api.pb.internal_pb2 import (
     Timer,
     WaitingTicket,
 )
+from konik.api.pb.limits_pb2 import Claim, LimitDef, LimitKey
 from konik.api.pb.metrics_pb2 import MetricWindow
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleState
 from konik.api.pb.security_pb2 import Principal, Quota, Tenant
@@ -115,6 +118,9 @@ HEARTBEATS = Table(Timestamp, keys.PART_HEARTBEAT)
 """The time of a running TaskRun's last heartbeat, if it has had one."""
 INCIDENTS = Table(Incident)
 INCIDENT_MEMBERSHIPS = Table(IncidentMembership, keys.PART_INCIDENT_MEMBERSHIP)
+LIMIT_DEFS = Table(LimitDef)
+LIMIT_KEYS = Table(LimitKey)
+CLAIMS = Table(Claim, keys.PART_CLAIM)
 METRIC_WINDOWS = Table(MetricWindow)
 TIMERS = Table(Timer)
 TASK_QUEUE = Table(AttemptRef)
@@ -131,6 +137,7 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
     keys.EXTERNAL_EVENT_DEF: EXTERNAL_EVENT_DEFS,
     keys.WORKFLOW_EVENT_DEF: WORKFLOW_EVENT_DEFS,
     keys.USER_TASK_DEF: USER_TASK_DEFS,
+    keys.LIMIT_DEF: LIMIT_DEFS,
     keys.WF_SPEC: WF_SPECS,
     keys.MIGRATION_PLAN: MIGRATION_PLANS,
 }
@@ -348,3 +355,27 @@ def correlation_waiters_prefix(tenant: str, event_def: str, key: str) -> bytes:
 
 def _correlation(table: bytes, tenant: str, event_def: str, key: str) -> bytes:
     return table + keys.text(tenant) + keys.text(event_def) + keys.text(key)
+
+
+@keys.cached(1024)
+def limit_def_key(tenant: str, name: str) -> bytes:
+    return keys.LIMIT_DEF + keys.text(tenant) + keys.text(name)
+
+
+def limit_keys_prefix(tenant: str, name: str) -> bytes:
+    return keys.LIMIT_KEY + keys.text(tenant) + keys.text(name)
+
+
+def limit_key(tenant: str, id: LimitId) -> bytes:
+    return keys.LIMIT_KEY + limit_home(tenant, id)
+
+
+def limit_home(tenant: str, id: LimitId) -> bytes:
+    """Returns what follows the table in the keys of one key of a limit."""
+    return _limit_home(tenant, id.name, id.key)
+
+
+@keys.cached(4096)
+def _limit_home(tenant: str, name: str, key: str) -> bytes:
+    """The key may be masked, so a bookmark must have only its digest."""
+    return keys.text(tenant) + keys.text(name) + keys.rare_text(blake2b(key.encode(), digest_size=16).hexdigest())

@@ -16,6 +16,8 @@ from google.protobuf.message import Message
 from konik.api.pb.bulk_migration_pb2 import PreviewMigrationRequest
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ScheduledWfRunId, WfRunId
+from konik.api.pb.limits_pb2 import OverrideLimitRequest
+from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.statemachine.entry import ClientId
@@ -103,6 +105,12 @@ def _preview_migration(tenant: str, request: PreviewMigrationRequest) -> Route:
     return Route(Reach.SLOT, slots.of_wf_run(tenant, request.wf_run_id)) if request.HasField("wf_run_id") else ALL
 
 
+def _override_limit(tenant: str, request: OverrideLimitRequest) -> Route:
+    if request.HasField("key"):
+        return Route(Reach.SLOT, slots.of_limit(tenant, LimitId(name=request.name, key=request.key)))
+    return DEFINITIONS
+
+
 def _bulk_jobs(tenant: str, request: Message) -> Route:
     return Route(Reach.SLOT, slots.of_bulk_jobs(tenant))
 
@@ -123,13 +131,15 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply
         RepairWfRun GetVariablesAtStep
         GetWorkflowEvent ListWorkflowEvents AwaitWorkflowEvent AwaitWorkflowEvents
-        FailWfRun RetryCompensations
+        FailWfRun RetryCompensations ListClaims
     """,
     _by(slots.of_wf_run, "user_task_run_id.wf_run_id"): """
         AssignUserTaskRun CompleteUserTaskRun CancelUserTaskRun SaveUserTaskRunProgress
         PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment
     """,
-    # Correlation keys, schedules and bulk jobs.
+    # The keys of limits and of correlations, schedules and bulk jobs.
+    _override_limit: "OverrideLimit",
+    _by(slots.of_limit, "id"): "GetLimitKey",
     _put_correlated_event: "PutCorrelatedEvent",
     _by(slots.of_correlation): "GetCorrelatedEvent",
     _by(slots.of_correlation, "id"): "DeleteCorrelatedEvent",
@@ -144,7 +154,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         PutTaskDef DeleteTaskDef SearchTaskDef PutUserTaskDef DeleteUserTaskDef SearchUserTaskDef
         PutStructDef DeleteStructDef SearchStructDef
         PutExternalEventDef DeleteExternalEventDef SearchExternalEventDef
-        PutWorkflowEventDef DeleteWorkflowEventDef SearchWorkflowEventDef
+        PutWorkflowEventDef DeleteWorkflowEventDef SearchWorkflowEventDef PutLimit DeleteLimit
         PutTenant SearchTenant PutPrincipal DeletePrincipal SearchPrincipal PutQuota DeleteQuota SearchQuota
         RegisterTaskWorker GetTaskWorkerGroup ListQuotaUsageMetrics GetMachineVersion
     """,
@@ -160,7 +170,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         SearchExternalEvent SearchWorkflowEvent SearchCorrelatedEvent ListIncidents ListIncidentRuns
         CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues GetTaskTimes
         ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow
-        GetWfSpecMetricsWindow GetTaskDefMetricsWindow PollTask
+        GetWfSpecMetricsWindow GetTaskDefMetricsWindow PollTask ListLimits ListLimitKeys
     """,
 }
 

@@ -9,7 +9,9 @@ from typing import Final
 from xxhash import xxh3_64_intdigest
 
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ScheduledWfRunId, WfRunId
+from konik.api.pb.permits_pb2 import LimitId
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import limit_home
 
 COUNT: Final = 4096
 
@@ -25,6 +27,11 @@ def of_wf_run(tenant: str, id: WfRunId) -> int:
 def of_correlation(tenant: str, id: CorrelatedEventId) -> int:
     """Returns the slot of a correlation key, with its events and waiters."""
     return _hash(keys.text(tenant) + keys.text(id.external_event_def_id.name) + keys.text(id.key))
+
+
+def of_limit(tenant: str, id: LimitId) -> int:
+    """Returns the slot of one key of a limit, with its holders and waiters."""
+    return _hash(limit_home(tenant, id))
 
 
 def of_schedule(tenant: str, id: ScheduledWfRunId) -> int:

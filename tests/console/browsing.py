@@ -14,6 +14,7 @@ PATHS = (
     "runs",
     "incidents",
     "workers",
+    "limits",
     "workflows",
     "workflows/buy",
     "people",

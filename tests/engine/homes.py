@@ -26,5 +26,7 @@ def home_of(key: bytes) -> tuple[bytes, ...] | None:
         table = keys.SCHEDULED_WF_RUN
     if table == keys.BULK_REPAIR:
         table = keys.BULK_JOB
+    if table == keys.PERMIT:
+        table = keys.LIMIT_KEY
     kind = b"event" if table in (keys.CORRELATED_EVENT, keys.CORRELATION_WAITER, keys.EVENT_QUEUE) else table
     return kind, *texts

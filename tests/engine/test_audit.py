@@ -9,7 +9,7 @@ from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 from littlehorse.workflow import WorkflowThread
 
-from konik.api.pb import runs_pb2, schedule_control_pb2, service_pb2
+from konik.api.pb import limits_pb2, runs_pb2, schedule_control_pb2, service_pb2
 from konik.api.pb.bulk_job_pb2 import CreateBulkJobRequest
 from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
 from konik.api.pb.cluster_pb2 import AuditRecord
@@ -29,6 +29,7 @@ CONTRACT = {
     **service_pb2.DESCRIPTOR.services_by_name["LittleHorse"].methods_by_name,
     **runs_pb2.DESCRIPTOR.services_by_name["Runs"].methods_by_name,
     **schedule_control_pb2.DESCRIPTOR.services_by_name["Schedules"].methods_by_name,
+    **limits_pb2.DESCRIPTOR.services_by_name["Limits"].methods_by_name,
 }
 DEPTH_MAX = 5
 
@@ -142,7 +143,7 @@ KEPT = {
     *("id", "name", "guid", "wf_spec_name", "cron_expression", "user_id", "user_group"),
     *("WfRunId", "WfSpecId", "TaskDefId", "StructDefId", "UserTaskDefId", "ExternalEventDefId", "WorkflowEventDefId"),
     *("UserTaskRunId", "ScheduledWfRunId", "WorkflowMigrationPlanId", "OutputTopicConfig"),
-    *("BulkJobId", "BulkDeleteWfRun", "RepairAction", "Migrate", "Timestamp"),
+    *("BulkJobId", "BulkDeleteWfRun", "RepairAction", "Migrate", "Timestamp", "LimitSettings"),
     *("QuotaId", "TenantId", "PrincipalId", "ServerACLs", "PerTenantAclsEntry"),
 }
 """What texts of requests may be told. Whoever adds one has thought of whose text that is."""

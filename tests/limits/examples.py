@@ -30,6 +30,7 @@ VARIABLES = {
 
 RUN, PYTHON_RUN, SCHEDULE = {"id": "run"}, {"id": "python-run"}, {"id": "schedule"}
 ZONE = {"name": "zone", "version": "1", "transitions": [5], "offsets": [0, 60]}
+SETTINGS = {"concurrent": 1, "rate": {"count": 1, "period_ms": 1, "burst": 1}}
 ACLS = {"acls": [{"resources": ["ACL_TASK"], "allowed_actions": ["READ"], "prefix": "p"}]}
 
 
@@ -123,6 +124,7 @@ def _definitions():
     yield "PutUserTaskDef", {"name": "form", "fields": [{"name": "answer", "type": "STR"}]}
     yield "PutExternalEventDef", {"name": "paid", "correlated_event_config": {}}
     yield "PutWorkflowEventDef", {"name": "told"}
+    yield "PutLimit", {"name": "lock", "settings": SETTINGS}
 
 
 @cache
@@ -241,6 +243,9 @@ def world():
         ("CreateBulkJob", {"bulk_delete_wf_run": {"wf_spec_name": "wf", **period}}),
         ("MigrateWfRuns", {"migrate": {"wf_spec_id": {"name": "python"}}}),
         ("DeleteBulkJob", {"id": {"id": "job"}}),
+        ("PutLimit", {"name": "new", "settings": SETTINGS}),
+        ("OverrideLimit", {"name": "unused", "key": "acme", "settings": SETTINGS}),
+        ("DeleteLimit", {"name": "unused"}),
         ("PutPrincipal", {"id": "new", "per_tenant_acls": {"acme": ACLS}}),
         ("DeletePrincipal", {"id": {"id": "ada"}}),
         ("PutTenant", {"id": "new"}),

@@ -10,6 +10,7 @@ const ICONS: Record<NonNullable<Step["kind"]>, IconName> = {
   FORM: "person",
   SLEEP: "clock",
   CONDITION: "wait",
+  LIMIT: "wait",
   CHILD_WORKFLOW: "workflows",
   BRANCHES: "parallel",
   PUBLISH: "publish",

@@ -7,7 +7,7 @@ import type { Failure, FailureHandlerDef, LHPath, Node, VariableAssignment, WfSp
 /** LittleHorse's SDKs and Konik's compiler name a node by its number, a label and its type. */
 const NODE_NAME = /^\d+-(.+)-([A-Z_]+)$/;
 
-const NODE_TYPES = /-(ENTRYPOINT|EXIT|NOP|SLEEP|\w*TASK|\w+_(EVENT|THREADS?|CONDITION|WF))$/;
+const NODE_TYPES = /-(ENTRYPOINT|EXIT|NOP|SLEEP|ACQUIRE|\w*TASK|\w+_(EVENT|THREADS?|CONDITION|WF))$/;
 
 /** The helper variables of WfSpecs that Konik's first releases compiled. */
 const SCRATCH = /^(caught-by(-.*)?|list-\d+-.+|(found|kept|choice|finally|undo-armed|.+-(next|end|left))-\d+)$/;
@@ -146,6 +146,10 @@ export function what(node: Node): { kind: Kind; name: string } {
     const written = /wait_until\(lambda: (.*?)(, timeout=.*)?\)$/.exec(node.source ?? "")?.[1];
     const test = until?.program ? written : condition(until);
     return { kind: "wait", name: test ? `until ${test}` : "for a condition" };
+  }
+  if (node.acquire) {
+    const names = new Set(node.acquire.permits?.map((each) => each.limit));
+    return { kind: "wait", name: `for the limit ${[...names].join(" and ")}` };
   }
   if (node.runChildWf)
     return { kind: "workflow", name: node.runChildWf.wfSpecName ?? expression(node.runChildWf.wfSpecVar) };

@@ -9,7 +9,9 @@ from google.protobuf.message import Message
 from konik.api.pb.enums_pb2 import RUNNING
 from konik.api.pb.external_event_pb2 import ExternalEvent, ExternalEventDef
 from konik.api.pb.ids_pb2 import ExternalEventDefId
+from konik.api.pb.limits_pb2 import Claim, ClaimList, GetLimitKeyRequest, LimitKeyDetails, ListClaimsRequest
 from konik.api.pb.node_run_pb2 import LogLine, NodeRun
+from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest, ListVariablesRequest, VariableList
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
@@ -55,6 +57,10 @@ class Step:
     form: UserTaskRun | None = None
     content: VariableValue | None = None
     """Of the event that it has received or published."""
+    permit: Permit | None = None
+    """The permit that it waits for."""
+    limit: LimitKeyDetails | None = None
+    """The key of that permit, unless it is masked."""
 
     @property
     def label(self) -> str:
@@ -116,7 +122,7 @@ async def read_page(client: Client, run: WfRun) -> Page:
         history,
         steps_kept=spec.retention_policy.steps_kept,
         steps=await reader.steps(history.steps[-STEPS_MAX:]),
-        waits=await reader.steps([each for each in history.steps if each.status == RUNNING][:WAITS_MAX]),
+        waits=await reader.waits([each for each in history.steps if each.status == RUNNING][:WAITS_MAX]),
         variables=await reader.variables(),
         events=[each for id, each in reader.events.items() if id not in received],
         log=await read_log(client, history),
@@ -124,6 +130,21 @@ async def read_page(client: Client, run: WfRun) -> Page:
         origin_step=None if origin is None else await reader.step(origin.step),
         rescues=[rescue_command(*each) for each in await find_rescues(client, history)],
     )
+
+
+def _awaits_permit(step: Step) -> bool:
+    if step.task is not None:
+        return step.task.attempts[-1].awaits_permit
+    return step.node_run.HasField("acquire") or step.node_run.continuation.awaits_permits
+
+
+def _awaited(step: Step, claims: list[Claim]) -> Permit | None:
+    for permit in (each for claim in claims for each in claim.permits if each.id and not each.is_granted):
+        if step.task is not None and permit.task.task_guid == step.task.id.task_guid:
+            return permit
+        if permit.HasField("thread") and permit.thread.thread_run_number == step.node_run.id.thread_run_number:
+            return permit
+    return None
 
 
 class _Reader:
@@ -172,6 +193,19 @@ class _Reader:
 
     async def steps(self, node_runs: list[NodeRun]) -> list[Step]:
         return list(await asyncio.gather(*map(self.step, node_runs)))
+
+    async def waits(self, node_runs: list[NodeRun]) -> list[Step]:
+        """Like `steps`, with the permits that they wait for."""
+        steps, claims = await self.steps(node_runs), None
+        for step in filter(_awaits_permit, steps):
+            if claims is None:
+                request = ListClaimsRequest(wf_run_id=self._run.id, limit=PAGE)
+                claims = await every_page(self._client, "ListClaims", request, ClaimList)
+            step.permit = _awaited(step, claims)
+            if step.permit is not None and not step.permit.masked:
+                position = GetLimitKeyRequest(id=step.permit.limit, permit=step.permit.id)
+                step.limit = await self.get("GetLimitKey", position, LimitKeyDetails)
+        return steps
 
     async def step(self, node_run: NodeRun) -> Step:
         spec = await self.get("GetWfSpec", node_run.wf_spec_id, WfSpec) or WfSpec()

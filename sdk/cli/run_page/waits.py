@@ -5,7 +5,9 @@ import shlex
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_PENDING, TASK_SCHEDULED, TASK_TIMEOUT
+from konik.api.pb.limits_pb2 import LimitKeyDetails
 from konik.api.pb.node_run_pb2 import WaitForThreadsRun
+from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.run_page.page import MASK, Step
@@ -13,10 +15,15 @@ from konik.sdk.cli.values import duration, moment, shortened, upcoming
 from konik.sdk.client.inspection import attempt_count, dropped_attempts
 from konik.sdk.ids import wf_run_id_text
 
+AHEAD_MAX = 10_000
+"""The cluster counts no further waiters."""
+
 
 def explanation(step: Step, run: WfRun) -> list[str]:
     """The wait's sentence, followed by its details."""
     node_run, id = step.node_run, shlex.quote(wf_run_id_text(run.id))
+    if step.permit is not None:
+        return _permit(step, step.permit) + _limit(step, run, is_expected=False)
     if step.task is not None:
         return _task(step.task, run) + _limit(step, run, is_expected=False)
     match node_run.WhichOneof("node_type"):
@@ -31,6 +38,10 @@ def explanation(step: Step, run: WfRun) -> list[str]:
             what = f"It waits for {_assignee(step)} to fill in {step.label}: `konik complete {id} FIELD=VALUE …`"
         case "wait_for_condition":
             what = "It waits for a condition to become true."
+        case "acquire":
+            return [f"It waits for the {step.label}.", *_limit(step, run, is_expected=False)]
+        case "entrypoint" if node_run.continuation.awaits_permits:
+            return ["It waits for the limits of its blocks.", *_limit(step, run, is_expected=False)]
         case "wait_for_child_wf":
             child = shlex.quote(wf_run_id_text(node_run.wait_for_child_wf.child_wf_run_id))
             what = f"It waits for the child workflow {step.label}: `konik show {child}`"
@@ -43,12 +54,29 @@ def explanation(step: Step, run: WfRun) -> list[str]:
     return [what, *_limit(step, run, is_expected=True)]
 
 
+def _permit(step: Step, permit: Permit) -> list[str]:
+    name, key, found = permit.limit.name, permit.limit.key, step.limit or LimitKeyDetails()
+    sentence = f"{'It' if step.task is None else step.label} waits for the limit {name}"
+    sentence += f" with the key {key}" if key else ""
+    if found.HasField("ahead"):
+        sentence += (
+            f", behind {found.ahead:,}{' or more' * (found.ahead == AHEAD_MAX)}" if found.ahead else ", and is next"
+        )
+    command = f"konik limit show {name} {'' if permit.masked or not key else shlex.quote(key)}".rstrip()
+    lines = [f"{sentence}: `{command}`"]
+    if found.key.HasField("closed_until"):
+        lines.append(f"A task has closed it until {upcoming(found.key.closed_until)}.")
+    return lines
+
+
 def _task(task: TaskRun, run: WfRun) -> list[str]:
     name, attempt = task.task_def_id.name, task.attempts[-1]
     if task.cancelled:
         return [f"It waits for the cancelled task {name} to stop."]
     if attempt.paused:
         lines = [f"The run is paused: {attempt_of(task)} of {name} starts when it resumes."]
+    elif attempt.awaits_permit:
+        lines = [f"{name} waits for a limit."]
     elif task.status == TASK_PENDING:
         due = f"at {upcoming(attempt.due_time)}" if attempt.HasField("due_time") else "after its backoff"
         lines = [f"{name} is being retried: {attempt_of(task)} starts {due}."]
@@ -56,6 +84,8 @@ def _task(task: TaskRun, run: WfRun) -> list[str]:
         lines = [
             f"No worker has asked for {name} yet: {attempt_of(task)} is queued since {moment(attempt.schedule_time)}."
         ]
+        if task.queue:
+            lines.append(f"Only a worker that serves the queue {task.queue} can take it.")
         if task.task_def_revision:
             lines.append("Only a worker that has the task's changed signature can take it.")
     else:

@@ -21,6 +21,7 @@ from konik.sdk.client.deployment.registration import (
     fingerprints,
     for_cluster,
     register_workflows,
+    require_sound_limits,
     stored_module,
 )
 from konik.sdk.client.deployment.specs import latest_version, required_inputs, started_by, version_text, versions
@@ -96,6 +97,7 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         raise DeployError(f"two workflows are named {twice[0]}. Give one another name: @workflow(name='…')")
     language, compiled = await for_cluster(client, [each.compiled for each in every])
     refuse(await shared_types.conflicts(client, compiled), force=False)
+    await require_sound_limits(client, compiled)
     marks, changes = fingerprints(compiled), list[WorkflowChange]()
     for each, fitting in zip(every, compiled, strict=True):
         current = await latest_version(client, each.name)

@@ -15,11 +15,12 @@ from typing import Any, Protocol
 from google.protobuf.message import Message
 
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
+from konik.api.pb.limits_pb2 import LimitDef, PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client.deployment import event_retention, meanings
+from konik.sdk.client.deployment import event_retention, limit_order, meanings
 from konik.sdk.client.deployment.contracts import Contract, retention_of
 from konik.sdk.client.deployment.signatures import Signature, digest
 from konik.sdk.client.deployment.specs import latest_version, nodes_of, required_inputs, task_calls, version_text
@@ -58,6 +59,8 @@ class CompiledWorkflow(Protocol):
     @property
     def forms(self) -> Sequence[PutUserTaskDefRequest]: ...
     @property
+    def limits(self) -> Sequence[PutLimitRequest]: ...
+    @property
     def exchanged(self) -> Mapping[tuple[str, str], Any]: ...
     @property
     def uncorrected(self) -> "CompiledWorkflow | None": ...
@@ -74,6 +77,8 @@ async def register_workflows(
     language, workflows = await for_cluster(client, workflows)
     marks, specs = fingerprints(workflows), dict[str, WfSpec]()
     versions = {} if is_deploy else {name: await _readable_version(client, name, marks[name]) for name in marks}
+    if None in versions.values():
+        await require_sound_limits(client, workflows)
     if not is_deploy and not force:
         await _require_same_meanings(client, workflows, [name for name in marks if versions[name] is None])
     for workflow in workflows:
@@ -100,6 +105,16 @@ async def register_workflows(
         specs[name] = await client.put_wf_spec(request)
         client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
     return list(specs.values())
+
+
+async def require_sound_limits(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> None:
+    """Raises DeployError if two workflows declare one limit differently, or if limits are nested in a cycle."""
+    declared = dict[str, PutLimitRequest]()
+    for limit in (limit for each in workflows for limit in each.limits):
+        if declared.setdefault(limit.name, limit) != limit:
+            raise DeployError(f"two limits are named {limit.name}, and their settings differ. Declare it once")
+    if declared:
+        await limit_order.require_no_cycle(client, [each.request for each in workflows])
 
 
 def stored_module(workflow: CompiledWorkflow, language: int) -> str:
@@ -190,6 +205,9 @@ async def _register_definitions(
         await client.put_workflow_event_def(thrown)
     for form in workflow.forms:
         await client.call("PutUserTaskDef", form, UserTaskDef)
+    for limit in workflow.limits:
+        request = PutLimitRequest(name=limit.name, settings=limit.settings, unless_known=is_known)
+        await client.call("PutLimit", request, LimitDef)
     return revisions
 
 
@@ -225,6 +243,7 @@ def fingerprints(workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
         children = {node.run_child_wf.wf_spec_name for node in nodes_of(request) if node.HasField("run_child_wf")}
         structs = map(struct_definition, workflow.structs)
         messages: list[Message] = [request, *structs, *workflow.events, *workflow.thrown, *workflow.forms]
+        messages += workflow.limits
         found[request.name] = digest(
             *(each.SerializeToString(deterministic=True) for each in messages),
             *(Signature.of(task).fingerprint.encode() for task in workflow.tasks),

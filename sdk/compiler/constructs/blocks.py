@@ -5,18 +5,30 @@ import asyncio
 import contextlib
 import inspect
 from collections.abc import Sequence
+from itertools import takewhile
 from types import NoneType
-from typing import Any, TypeGuard
+from typing import Any, TypeGuard, cast
 
 from konik.api.pb.wf_spec_pb2 import InterruptDef
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs import concurrency, deadlines, exceptions, functions, names, statements, tasks, waits
+from konik.sdk.compiler.constructs import (
+    concurrency,
+    deadlines,
+    exceptions,
+    functions,
+    names,
+    permits,
+    statements,
+    tasks,
+    waits,
+)
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, bind_syntax
 from konik.sdk.compiler.constructs.calls import refusal_of
 from konik.sdk.compiler.operands import Closure, Known
 from konik.sdk.compiler.source import body_of, parameters_of
 from konik.sdk.compiler.translator import Activation, Translator, expression, statement
 from konik.sdk.language import primitives
+from konik.sdk.language.limits import Limit
 from konik.sdk.language.primitives import Event, Request
 from konik.sdk.values.typedefs import masks_result
 
@@ -30,13 +42,23 @@ def _with(items: Sequence[ast.withitem], body: Sequence[ast.stmt], to: Translato
     if not items:
         to.statements(body)
         return
+    if limited := list(takewhile(lambda item: _is_limit(item.context_expr, to), items)):
+        if named := next((item.optional_vars for item in limited if item.optional_vars), None):
+            raise to.refuse(named, "a limit gives no value. Remove `as`")
+        to.require_thread()
+        asked = [cast(Known, expression(item.context_expr, to)).value for item in limited]
+        with permits.block(permits.read(asked, items[0].context_expr, to), items[0].context_expr, to):
+            _with(items[len(limited) :], body, to)
+        return
     call = items[0].context_expr
     found = to.constant_at(call.func) if isinstance(call, ast.Call) else None
     manager = found and found.value
     if manager is asyncio.TaskGroup:
         raise to.refuse(call, refusal_of(manager, "asyncio.TaskGroup"))
+    if manager is Limit:
+        raise to.refuse(call, refusal_of(manager, "Limit"))
     if not isinstance(call, ast.Call) or manager not in _MANAGERS:
-        supported = "`with` supports parallel(), timeout(), asyncio.timeout() and suppress()"
+        supported = "`with` supports a Limit, parallel(), timeout(), asyncio.timeout() and suppress()"
         raise to.refuse(call, f"{supported}. Use try/finally, or do this in a @task")
     if items[0].optional_vars is not None:
         raise to.refuse(items[0].optional_vars, f"{ast.unparse(call.func)}() gives no value in a workflow. Remove `as`")
@@ -54,6 +76,11 @@ def _with(items: Sequence[ast.withitem], body: Sequence[ast.stmt], to: Translato
         (time,) = bind(inspect.signature(manager), arguments_of(call, to), call, to).values()
         with deadlines.time_limit(time, call, to):
             _with(items[1:], body, to)
+
+
+def _is_limit(node: ast.expr, to: Translator) -> bool:
+    found = to.constant_at(node.func if isinstance(node, ast.Call) else node)
+    return found is not None and permits.is_permit(found.value)
 
 
 _MANAGERS = (primitives.parallel, primitives.timeout, asyncio.timeout, contextlib.suppress)

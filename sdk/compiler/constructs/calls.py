@@ -16,6 +16,7 @@ from uuid import UUID
 
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs import (
+    batches,
     built_ins,
     classes,
     compensation,
@@ -25,6 +26,7 @@ from konik.sdk.compiler.constructs import (
     functions,
     members,
     names,
+    permits,
     records,
     restarts,
     tasks,
@@ -37,6 +39,7 @@ from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, class_of, is_exception_class
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import primitives
+from konik.sdk.language.limits import Limit
 from konik.sdk.language.primitives import Callee, Event, WorkflowEvent
 from konik.sdk.language.tasks import Task
 from konik.sdk.values.records import is_record
@@ -94,6 +97,8 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         return tasks.call_task(called, node, to)
     if isinstance(called, Callee):
         return tasks.call_child(called, node, to)
+    if isinstance(called, Limit):
+        return permits.call(called, node, to)
     if isinstance(called, Closure):
         return functions.call_closure(called, arguments_of(node, to), node, to)
     if (level := built_ins.log_level_of(called)) is not None:
@@ -280,6 +285,7 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
 }
 _INTRINSIC_METHODS: dict[object, Callable[[Any, ast.Call, Translator], Operand]] = {
     Event[Any].wait: waits.wait_for_event,
+    Event[Any].collect: batches.collect,
     WorkflowEvent[Any].throw: waits.throw,
     Task[Any].options: tasks.options,
 }
@@ -288,6 +294,7 @@ _INTRINSIC_METHODS: dict[object, Callable[[Any, ast.Call, Translator], Operand]]
 _IO = "does I/O, which a workflow cannot do. Move it into a @task, and call that task here"
 _NOW = "depends on the machine's time zone. Write datetime.now(UTC)"
 _CONCURRENT = "is not supported. Write `await asyncio.gather(a(), b())`, or use parallel()"
+_DEFINITION = "is a definition. Write it at the top level of the module"
 _REFLECTION = "is not supported. Name the attribute, or keep the values in a dict"
 _VALIDATES = "runs pydantic's validation, which a workflow cannot. Call the class with keywords, or build it in a @task"
 
@@ -305,7 +312,7 @@ _BY_NAME = {
     "asyncio.wait": "is not supported. Use first() for the first result, or asyncio.gather() for all",
     "asyncio.timeout": "must stand in an `async with` statement",
     "itertools.count": "is not supported. Write `while True:` with a counter",
-    **dict.fromkeys(("konik.Event", "konik.WorkflowEvent"), "is a definition. Write it at the top level of the module"),
+    **dict.fromkeys(("konik.Event", "konik.WorkflowEvent", "konik.Limit", "konik.Rate"), _DEFINITION),
     "functools.partial": "is not supported. Write a lambda or a helper function",
     "functools.reduce": "is not supported. Write a `for` loop",
     "konik.parallel": "must stand in `with parallel():`, or be the iterable of a `for` loop or comprehension",

@@ -1,20 +1,22 @@
 """`undo`: compensations are data on a stack, and a loop at the end of the thread unwinds it.
 
-An entry is a tuple of the task's key, its options and its arguments. The graph therefore has one node for each task
-that compensates, however often `undo` is called.
+An entry is a tuple of the task's key, its retries and timeout, its arguments, and its other computed options. The
+graph therefore has one node for each task that compensates, however often `undo` is called.
 
 A concurrent branch has a stack of its own. If it fails or is aborted, it unwinds that stack. If it completes, it hands
 the entries to its parent.
 """
 
 import ast
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from itertools import count, repeat
 
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import tasks
-from konik.sdk.compiler.ir import Thread, Variable
+from konik.sdk.compiler.ir import Code, Thread, Variable
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import NONE, Known, Operand
 from konik.sdk.compiler.translator import Translator
@@ -33,7 +35,28 @@ class _Compensation:
     def shape(self) -> object:
         """Calls of the same shape share a node."""
         configured, task = self.call.configured, self.call.configured.task
-        return task.name, task.retry_policy, task.timeout, configured.retries is None, configured.timeout is None
+        timing = task.retry_policy, task.timeout, configured.retries is None, configured.timeout is None
+        blank = _with_options(configured, repeat(()))
+        return task.name, timing, task.queue, task.permits, blank.queue, blank.permits
+
+
+def _computed_options(configured: tasks.Configured) -> list[Code]:
+    """Returns the queue and the options of permits, as far as they are not literals."""
+    codes = [configured.queue, *(code for each in configured.permits for _, code in each.options)]
+    return [code for code in codes if not ir.is_literal(code)]
+
+
+def _with_options(configured: tasks.Configured, codes: Iterator[Code]) -> tasks.Configured:
+    """Replaces the `_computed_options`."""
+
+    def replaced(code: Code) -> Code:
+        return code if ir.is_literal(code) else next(codes)
+
+    queue = replaced(configured.queue)
+    permits = (
+        ir.Permit(x.limit, tuple((name, replaced(code)) for name, code in x.options)) for x in configured.permits
+    )
+    return replace(configured, queue=queue, permits=tuple(permits))
 
 
 def undo(node: ast.Call, to: Translator) -> Operand:
@@ -49,7 +72,7 @@ def undo(node: ast.Call, to: Translator) -> Operand:
     if configured.task.is_async and not isinstance(to.context.calls[0].tree, ast.AsyncFunctionDef):
         raise to.refuse(node.args[0], f"{configured.task.name} is async. Write `async def` for the workflow")
     key = _register(_Compensation(call, node, to.context.place), thread)
-    entry = ["tuple", key, configured.retries, configured.timeout, *call.arguments]
+    entry = ["tuple", key, configured.retries, configured.timeout, *call.arguments, *_computed_options(configured)]
     to.masking.on_assignment(_stack(thread), entry)
     to.emit(["do", ir.method(_stack(thread), "append", entry)])
     return NONE
@@ -101,13 +124,14 @@ def _unwinding(thread: Thread, stack: Variable, to: Translator) -> ir.While:
     *_, last = thread.compensations
     for key, each in thread.compensations.items():
         given = each.call.configured
-        options = [
+        retries, timeout = (
             None if code is None else ["item", entry, at] for at, code in ((1, given.retries), (2, given.timeout))
-        ]
-        arguments = [["item", entry, _FIRST_ARGUMENT + index] for index in range(len(each.call.arguments))]
-        with to.collecting(thread=thread, is_shielded=True, deadline=None) as block:
+        )
+        items = (["item", entry, at] for at in count(_FIRST_ARGUMENT))
+        arguments = [next(items) for _ in each.call.arguments]
+        with to.collecting(thread=thread, is_shielded=True, deadline=None, blocks=()) as block:
             step = to.step(given.task.name, Node(task=TaskNode(), compensates=True), each.node)
-            call = tasks.TaskCall(tasks.Configured(given.task, *options), arguments)
+            call = tasks.TaskCall(_with_options(replace(given, retries=retries, timeout=timeout), items), arguments)
             tasks.fill(step, step.node.task, call, each.node, to)
         is_this = ["compare", "==", ["item", entry, 0], key]
         calls += [each.place, *(block if key == last else [ir.If(is_this, [*block, ir.Continue()])])]

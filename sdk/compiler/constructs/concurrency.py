@@ -36,7 +36,7 @@ def new_thread(name: str, to: Translator, is_handler: bool = False) -> Generator
     thread = Thread(name, to.require_thread(), is_handler=is_handler)
     to.threads.append(thread)
     changes = {"can_return": False, "in_loop": False, "item": None, "deadline": None, "is_shielded": False}
-    with to.within(thread=thread, block=thread.body, is_conditional=True, cancellations=(), **changes):
+    with to.within(thread=thread, block=thread.body, is_conditional=True, cancellations=(), blocks=(), **changes):
         to.announce()
         yield thread
     exit = exit_step(to)
@@ -118,7 +118,8 @@ def first(node: ast.Call, to: Translator) -> Operand:
             node, "first() takes functions without arguments: first(lambda: paid.wait(id), lambda: sleep(…))"
         )
     calls = [ast.copy_location(ast.Call(each, [], []), each) for each in node.args]
-    step, results = _valued_branches([partial(expression, each, to) for each in calls], "first", node, to)
+    with to.within(is_racing=True):
+        step, results = _valued_branches([partial(expression, each, to) for each in calls], "first", node, to)
     step.node.start_multiple_threads.group.first = True
     winner = to.local()
     chosen: Code = results[-1]  # only the winner's variable has a value

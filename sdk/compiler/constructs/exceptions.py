@@ -18,10 +18,13 @@ from konik.sdk.compiler.translator import Translator, expression, statement
 from konik.sdk.compiler.uses import Operation
 from konik.sdk.errors import KonikError
 from konik.sdk.language.primitives import Failure
+from konik.sdk.language.retries import RetryAfter
 
 
 def construct(kind: type[BaseException], arguments: Arguments, node: ast.AST, to: Translator) -> Computed:
     """A call of an exception class."""
+    if issubclass(kind, RetryAfter):
+        raise to.refuse(node, "only a task raises RetryAfter. In a workflow, call sleep()")
     for name in ("__init__", "__new__", "__str__"):
         member = inspect.getattr_static(kind, name)
         if inspect.isfunction(getattr(member, "__func__", member)) and member is not Failure.__init__:

@@ -13,6 +13,7 @@ from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.sdk.builder.threads import LATEST
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs import permits
 from konik.sdk.compiler.constructs.arguments import Arguments, arguments_of, bind, for_step
 from konik.sdk.compiler.constructs.names import hints_of
 from konik.sdk.compiler.ir import Code
@@ -21,12 +22,13 @@ from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, named
 from konik.sdk.errors import WorkflowError
+from konik.sdk.language.limits import DEFAULT_QUEUE
 from konik.sdk.language.primitives import Callee, CurrentVersion
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema
 
-_COMPUTABLE = ("retries", "timeout")
+_COMPUTABLE = ("retries", "timeout", "queue")
 """The options of a task that may be values of the run."""
 
 
@@ -37,6 +39,9 @@ class Configured:
     task: Task[Any]
     retries: Code = None
     timeout: Code = None
+    queue: Code = None
+    permits: tuple[ir.Permit, ...] = ()
+    """They replace the task's own permits of the same limits."""
 
 
 @dataclass(frozen=True)
@@ -57,6 +62,12 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
     classes = given.get("non_retryable")
     if isinstance(classes, Computed) and classes.code in (["list"], ["tuple"]):  # An empty literal counts as data.
         given = {**given, "non_retryable": Known(())}
+    limit = given.pop("limit")
+    if not isinstance(limit, Known) and limit.code not in (["list"], ["tuple"]):
+        raise to.refuse(node, "the limit must be known at compile time. Write limit=crm(key), and choose with `if`")
+    asked = permits.read(limit.value, node, to) if isinstance(limit, Known) and limit.value is not None else ()
+    if isinstance(given["queue"], Computed):
+        to.check_type(given["queue"], str, node, "queue")
     known: dict[str, Any] = {name: each.value for name, each in given.items() if isinstance(each, Known)}
     if not isinstance(known.get("timeout"), timedelta | None):
         raise to.refuse(node, "a task's timeout is a timedelta. Write timeout=timedelta(seconds=…)")
@@ -64,7 +75,7 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
         to.check_type(given["retries"], int, node, "retries")
     for name in given:
         if name not in known and name not in _COMPUTABLE:
-            raise to.refuse(node, f"{name} must be a constant here. Only retries and timeout can be computed")
+            raise to.refuse(node, f"{name} must be a constant here. Only retries, timeout and queue can be computed")
     try:
         task = task.options(**known)
     except InvalidOption as error:
@@ -72,7 +83,7 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
     computed = {
         name: to.code(to.save(each, is_lasting=True), node) for name, each in given.items() if name not in known
     }
-    return Known(Configured(task, **computed) if computed else task)
+    return Known(Configured(task, **computed, permits=asked) if computed or asked else task)
 
 
 def task_arguments(node: ast.Call, to: Translator, is_lasting: bool = False) -> Arguments:
@@ -118,6 +129,15 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     if configured.timeout is not None:
         seconds = _unless_none(configured.timeout, whole_seconds(configured.timeout), node.timeout_seconds)
         to.argument(step, node.timeout_from, seconds, "int")
+    if configured.queue is not None:
+        own = task.queue or DEFAULT_QUEUE
+        to.option(step, node.queue, ["choose", ["compare", "is", configured.queue, None], own, configured.queue], "str")
+    elif task.queue is not None:
+        to.option(step, node.queue, task.queue, "str")
+    replaced = {each.limit for each in configured.permits}
+    asked = [*(each for each in permits.read(task.permits, at, to) if each.limit not in replaced), *configured.permits]
+    permits.require_few(asked, at, to)
+    to.request_permits(step, node.permits, asked)
     for code, annotation in zip(call.arguments, _annotations(task).values(), strict=True):
         _pass(step, node.variables.add(), code, annotation, at, to)
 

@@ -132,6 +132,13 @@ def _declaration(event: Event[Any]) -> str:
 
 def wait_for_event(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     given = _bound(event.wait, node, to)
+    return take_event(event, given["key"], given["timeout"], node, to)[1]
+
+
+def take_event(
+    event: Event[Any], key: Operand, timeout: Operand, node: ast.AST, to: Translator
+) -> tuple[ir.Step, Operand]:
+    """Emits the wait, and returns it with the event's content."""
     if isinstance(cast(object, event), Request):
         raise to.refuse(node, f"{event.name} is a Request, which a handler answers. Write @interrupt for it")
     if any(each.external_event_def_id.name == event.name for each in to.interrupts):
@@ -142,10 +149,9 @@ def wait_for_event(event: Event[Any], node: ast.Call, to: Translator) -> Operand
     waiting = Node()
     waiting.external_event.external_event_def_id.name = event.name
     step = to.step(event.name, waiting, node)
-    key = ir.call("str", to.code(given["key"], node))
-    to.argument(step, waiting.external_event.correlation_key, key, "str", maskable=True)
-    _limit(step, given["timeout"], node, to)
-    return tasks.output(event.content, node, to)
+    to.argument(step, waiting.external_event.correlation_key, ir.call("str", to.code(key, node)), "str", maskable=True)
+    _limit(step, timeout, node, to)
+    return step, tasks.output(event.content, node, to)
 
 
 def throw(event: WorkflowEvent[Any], node: ast.Call, to: Translator) -> Operand:

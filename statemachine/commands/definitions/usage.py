@@ -12,6 +12,7 @@ from itertools import islice
 from typing import Final, Literal, NamedTuple, Protocol
 
 from konik.api.pb.enums_pb2 import HALTED, HALTING, RUNNING, STARTING
+from konik.api.pb.expressions_pb2 import PermitRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId, StructDefId, TaskDefId, WfRunId, WfSpecId, WorkflowEventDefId
 from konik.api.pb.wf_spec_pb2 import RunChildWfNode, UserTaskNode, WfSpec
 from konik.statemachine import limits, version
@@ -136,6 +137,8 @@ def _named(part: object) -> Definition | None:
             return Definition("WorkflowEventDef", part.name)
         case StructDefId():
             return Definition("StructDef", part.name, (part.version,))
+        case PermitRequest():
+            return Definition("limit", part.limit)
         case UserTaskNode():
             return Definition("UserTaskDef", part.user_task_def_name, (part.user_task_def_version,))
     return None

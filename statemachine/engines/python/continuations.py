@@ -2,24 +2,21 @@
 
 A thread whose step a repair has abandoned gets a NodeRun of its ENTRYPOINT, which names the step that comes next. The
 thread can wait at that NodeRun as at any other, so pauses, handlers and rescues need no special case for repairs.
+It also waits there for the permits that the step lacks (`blocks.py`).
 """
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 
-from konik.api.pb.node_run_pb2 import Continuation
+from konik.api.pb.node_run_pb2 import Continuation, NodeRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine.engines.python import kept, node_runs, transitions
+from konik.statemachine.engines.python import blocks, kept, node_runs, transitions
 from konik.statemachine.engines.python.steps import task
 from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run
-
-
-def prepare(run: Run, thread: ThreadRun, continuation: Continuation) -> None:
-    plan = run.thread_plan(thread)
-    at = transitions.enter(run, thread, plan.nodes[plan.entrypoint])
-    at.node_run.continuation.CopyFrom(continuation)
 
 
 def follow(at: At) -> None:
@@ -29,21 +26,29 @@ def follow(at: At) -> None:
     if continuation.HasField("failure"):
         node_runs.fail(transitions.enter(run, thread, node), continuation.failure)
     else:
-        names = {*kept.assigned_since(run, continuation.computed_at), *continuation.changed}
-        _arrive(run, thread, node, sorted(names), None)
+        names = sorted({*kept.assigned_since(run, continuation.computed_at), *continuation.changed})
+        failed = run.node_run(thread, at.node_run.id.position - 1) if continuation.repeats else None
+        _arrive(run, thread, node, names, failed)
 
 
 def repeat(at: At) -> None:
     """Starts a failed step again. A task stays the same call, unless a variable was set that changes its inputs."""
-    run, start = at.run, None
-    names = kept.assigned_since(run, at.node_run.sequence)
-    if at.node_run.task.HasField("task_run_id"):
-        start = partial(task.repeat_or_replace if names else task.repeat, earlier=task.task_of(at).task_run)
-    _arrive(run, at.thread, at.plan, names, start)
+    run, thread, computed_at = at.run, at.thread, at.node_run.sequence
+    with suppress(*failures.NODE_ERRORS):  # The step itself will fail.
+        if not blocks.may_start(run, thread, at.plan):
+            waiting = Continuation(node_name=at.plan.name, computed_at=computed_at, awaits_permits=True, repeats=True)
+            transitions.postpone(run, thread, waiting)
+            return
+    _arrive(run, thread, at.plan, kept.assigned_since(run, computed_at), at.node_run)
 
 
-def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], start: Callable[[At], None] | None) -> None:
+def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], failed: NodeRun | None) -> None:
     """The arguments are computed again from the variables `names`, which have changed since."""
+    start: Callable[[At], None] | None = None
+    if failed is not None and failed.task.HasField("task_run_id") and node.kind == "task":
+        earlier = task.task_of(At(run, thread, failed, node)).task_run
+        if node.node.task.task_def_id.name in ("", earlier.task_def_id.name):  # The run may have migrated meanwhile.
+            start = partial(task.repeat_or_replace if names else task.repeat, earlier=earlier)
     preamble = kept.preamble(run.plan, thread, node, names)
     transitions.arrive(run, thread, node, start, preamble)
     if preamble is not None:

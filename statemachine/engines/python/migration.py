@@ -14,7 +14,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import version
-from konik.statemachine.engines.python import inputs, node_runs
+from konik.statemachine.engines.python import blocks, inputs, node_runs
 from konik.statemachine.engines.python.evaluation import WARNING, evaluator
 from konik.statemachine.engines.python.host import ReadOnlyHost
 from konik.statemachine.engines.python.steps import STEPS
@@ -128,6 +128,7 @@ def relabel(run: Run, node_run: NodeRun, thread_spec: str, node: str) -> None:
     node_run.wf_spec_id.CopyFrom(run.wf_run.wf_spec_id)
     node_run.thread_spec_name, node_run.node_name = thread_spec, node
     run.save_node_run(node_run)
+    blocks.on_moved(run, node_run.id)
 
 
 def change_version(run: Run, found: Carryover) -> None:

@@ -1,6 +1,7 @@
 """Records in the history how a NodeRun has ended, and releases what it has registered elsewhere."""
 
 from konik.api.pb.enums_pb2 import COMPLETED, LHStatus
+from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import external_events
@@ -43,6 +44,11 @@ def due_ms(node_run: NodeRun) -> int | None:
         return timeout
     deadline = milliseconds(node_run.deadline)
     return deadline if timeout is None else min(timeout, deadline)
+
+
+def start_timer(at: At, due_ms: int) -> None:
+    timer = Timer(node_timeout=at.node_run.id, subject_created_ms=milliseconds(at.node_run.arrival_time))
+    timers.start(at.run.context, due_ms, timer_owner(at), timer)
 
 
 def timer_owner(at: At) -> bytes:

@@ -212,6 +212,7 @@ def _drop_task(context: Context, id: TaskRunId) -> Iterator[None]:
     if task.task_run.status in task_runs.OPEN:  # Only the reminder of a form can outlast its step.
         attempts.forget(task)
         queue.remove(task)
+        task.release_permits()
         task.set_status(TASK_FAILED)
     while task.task_run.total_checkpoints:
         task.task_run.total_checkpoints -= 1

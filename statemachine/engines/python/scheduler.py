@@ -42,6 +42,7 @@ from konik.statemachine.engines.python.steps import STEPS, group
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
 
 
@@ -210,6 +211,8 @@ def _end(at: At) -> list[int]:
     """Ends the thread with the outcome of its NodeRun. Returns its parent, which may be waiting for that."""
     run, thread = at.run, at.thread
     if thread.number == 0 and run.wf_run.concurrent_handlers:
+        if run.may_have_blocks:
+            claims.release(run.context, run.id_of(thread))  # The handlers' clean-up may need them.
         return _stop_handlers(run, run.wf_run.concurrent_handlers, "the workflow has failed")
     failure = at.node_run.failures[-1] if at.node_run.failures else None
     threads.end(run, thread, failure, rescuable=failure is not None and rescue.is_possible(at))

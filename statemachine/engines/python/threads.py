@@ -13,6 +13,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.engines.python import totals, wakeups
 from konik.statemachine.runs import failures, variables
 from konik.statemachine.runs.events import drops
+from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.starts import new_node_run
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
@@ -70,6 +71,8 @@ def end(run: Run, thread: ThreadRun, failure: Failure | None, *, rescuable: bool
     set_timestamp(thread.end_time, run.now_ms)
     thread.ClearField("pending_failure")
     thread.ClearField("halt_reasons")
+    if run.may_have_blocks:
+        claims.release(run.context, run.id_of(thread))
     if failure is not None:
         thread.error_message = failure.message
         thread.failure.CopyFrom(failure)

@@ -35,7 +35,7 @@ def start(at: At) -> None:
         if node_run.HasField("deadline") and milliseconds(node_run.deadline) <= at.run.now_ms:
             raise NodeFailed(failures.deadline_reached())
     if (due_ms := node_runs.due_ms(node_run)) is not None:
-        _start_timer(at, due_ms)
+        node_runs.start_timer(at, due_ms)
 
 
 def reset(at: At, deadline_ms: int | None, timeout_ms: int | None) -> None:
@@ -48,12 +48,7 @@ def reset(at: At, deadline_ms: int | None, timeout_ms: int | None) -> None:
         else:
             set_timestamp(getattr(at.node_run, field), time_ms)
     if (due_ms := node_runs.due_ms(at.node_run)) is not None:
-        _start_timer(at, due_ms)
-
-
-def _start_timer(at: At, due_ms: int) -> None:
-    timer = Timer(node_timeout=at.node_run.id, subject_created_ms=milliseconds(at.node_run.arrival_time))
-    timers.start(at.run.context, due_ms, node_runs.timer_owner(at), timer)
+        node_runs.start_timer(at, due_ms)
 
 
 def cancel(at: At, failure: Failure) -> None:

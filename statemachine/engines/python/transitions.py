@@ -3,11 +3,21 @@
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.node_run_pb2 import Continuation, Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python import backlog, kept, migration, node_runs, pruning, slices, threads, timeouts
+from konik.statemachine.engines.python import (
+    backlog,
+    blocks,
+    kept,
+    migration,
+    node_runs,
+    pruning,
+    slices,
+    threads,
+    timeouts,
+)
 from konik.statemachine.engines.python.control import abort, discarding, failure_holds, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.steps import STEPS
@@ -30,9 +40,13 @@ def leave(at: At, output: VariableValue | None) -> None:
             at.node_run.keeps_result = True
             fail(at, failure)
             return
-        clauses = at.run.plan.programs.clauses[at.thread.thread_spec_name]
-        clause = handler_failures.clause_for(clauses, at.plan, failure, is_cleanup=abort.is_cleanup(at))
+        clause = _clause_for_pending(at)
     _continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause)
+
+
+def _clause_for_pending(at: At) -> str | None:
+    clauses = at.run.plan.programs.clauses[at.thread.thread_spec_name]
+    return handler_failures.clause_for(clauses, at.plan, at.thread.pending_failure, is_cleanup=abort.is_cleanup(at))
 
 
 def recover(at: At) -> bool:
@@ -72,7 +86,8 @@ def catch(at: At, sink: str) -> None:
     if at.thread.number == 0 and at.run.wf_run.aborted_handlers:
         at.run.wf_run.ClearField("aborted_handlers")
         at.run.save()
-    _continue_at(at.run, at.thread, sink, None, caught)
+    ends_batch = at.plan.node.external_event.gives_way and handler_failures.is_pending(at.run, at.thread)
+    _continue_at(at.run, at.thread, sink, None, caught, _clause_for_pending(at) if ends_batch else None)
 
 
 def fail(at: At, failure: Failure) -> None:
@@ -232,6 +247,8 @@ def arrive(
 
     A wait that replaces one of an earlier version begins `waited_ms` ago. No evaluator may then be open.
     """
+    if run.may_have_blocks and not _has_permits(run, thread, node, preamble):
+        return
     at = enter(run, thread, node)
     with evaluator(run, thread.number) as programs:
         if waited_ms:
@@ -248,6 +265,29 @@ def arrive(
             fail(at, failures.of(error, run.plan))
         programs.move_logs_to(at.node_run)
     run.save_node_run(at.node_run)
+
+
+def _has_permits(run: Run, thread: ThreadRun, node: NodePlan, preamble: Preamble | None) -> bool:
+    """Returns whether the step may start. Otherwise the thread now stands at another NodeRun."""
+    try:
+        if blocks.may_start(run, thread, node):
+            return True
+        if preamble is not None:
+            with evaluator(run, thread.number) as programs:
+                programs.run_preamble(preamble)
+    except failures.NODE_ERRORS as error:
+        fail(enter(run, thread, node), failures.of(error, run.plan))
+    else:
+        postpone(
+            run, thread, Continuation(node_name=node.name, computed_at=kept.next_sequence(run), awaits_permits=True)
+        )
+    return False
+
+
+def postpone(run: Run, thread: ThreadRun, continuation: Continuation) -> None:
+    """Moves the thread to a NodeRun of its ENTRYPOINT, from which it continues with that step (`continuations.py`)."""
+    plan = run.thread_plan(thread)
+    enter(run, thread, plan.nodes[plan.entrypoint]).node_run.continuation.CopyFrom(continuation)
 
 
 def admit(at: At) -> None:

@@ -17,6 +17,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.plan.checks.threads import check_each_event_has_one_use
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.nodes import RULES
+from konik.statemachine.plan.nodes.permits import check_blocks
 from konik.statemachine.plan.places import within
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.plan.scope import ThreadScope, scopes
@@ -104,6 +105,7 @@ def _check_node(name: str, node: Node, scope: ThreadScope, programs: Programs) -
         raise invalid("Only a step can have a timeout or a deadline")
     for place in node.places:
         _check_length(place, "A place", limits.PLACE_BYTES_MAX)
+    check_blocks(node)
     _check_current_version(node, scope, programs)
     _check_edges(name, node, scope.thread)
     _check_assignments(node, programs)

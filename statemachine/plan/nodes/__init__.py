@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from konik.statemachine.plan.nodes import child_wf, plain, task, threads, user_task, waits
+from konik.statemachine.plan.nodes import child_wf, permits, plain, task, threads, user_task, waits
 from konik.statemachine.plan.scope import NodeRules
 
 RULES: Mapping[str, NodeRules] = {
@@ -20,5 +20,6 @@ RULES: Mapping[str, NodeRules] = {
     "start_multiple_threads": threads.MANY,
     "wait_for_threads": threads.WAIT,
     "wait_for_condition": waits.CONDITION,
+    "acquire": permits.ACQUIRE,
 }
 """The rules by the name of the node's protobuf case."""

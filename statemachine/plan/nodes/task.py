@@ -9,6 +9,7 @@ from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits
 from konik.statemachine.plan.definitions import Definitions
+from konik.statemachine.plan.nodes.permits import check_requests
 from konik.statemachine.plan.places import within
 from konik.statemachine.plan.scope import NodeRules, ThreadScope, declared_output
 from konik.statemachine.rejection import Rejection, invalid
@@ -88,7 +89,8 @@ def _check_arguments(task: TaskNode, task_def: TaskDef | TaskDefRevision, scope:
 
 
 def check_limits(task: TaskNode) -> None:
-    """Raises INVALID_ARGUMENT for an invalid timeout or retry policy."""
+    """Raises INVALID_ARGUMENT for an invalid timeout, retry policy or request of a permit."""
+    check_requests(task.permits)
     if task.timeout_seconds < 0:
         raise invalid(f"timeout_seconds must not be negative, but is {task.timeout_seconds}")
     if task.retries < 0:

@@ -8,6 +8,7 @@ from google.protobuf.message import Message
 
 from konik.api.pb import queries_pb2 as queries
 from konik.api.pb.incidents_pb2 import IncidentList, IncidentRunList
+from konik.api.pb.limits_pb2 import LimitKeyList, LimitList
 from konik.api.pb.overview_pb2 import RunList, ScheduleList, TaskQueueList
 from konik.api.pb.shares_pb2 import Share
 from konik.statemachine.context import Reader
@@ -42,6 +43,8 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
         "PreviewMigration": summaries.MIGRATION,
         "GetTaskTimes": summaries.TASK_TIMES,
         "ListTaskQueues": paged(TaskQueueList, summaries.join_task_queues),
+        "ListLimits": paged(LimitList, summaries.join_limits),
+        "ListLimitKeys": paged(LimitKeyList),
         "ListIncidents": paged(IncidentList, summaries.join_incidents),
         "ListIncidentRuns": paged(IncidentRunList),
         "CountRecentRuns": Merge(windows.recent_runs),

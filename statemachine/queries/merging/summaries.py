@@ -1,4 +1,4 @@
-"""Merges the answers that summarise many objects: counts, steps, verdicts, task queues, task times and incidents."""
+"""Merges the answers that summarise many objects, such as counts, task queues, limits and incidents."""
 
 from collections.abc import Sequence
 from itertools import islice
@@ -6,6 +6,7 @@ from itertools import islice
 from konik.api.pb.bulk_migration_pb2 import MigrationPreview, MigrationReport, PreviewMigrationRequest
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.incidents_pb2 import CountStepsRequest, Incident, StepCountList
+from konik.api.pb.limits_pb2 import LimitSummary
 from konik.api.pb.overview_pb2 import TaskQueue, TaskTimes
 from konik.api.pb.queries_pb2 import Count, ScheduledWfRunIdList, SearchScheduledWfRunRequest
 from konik.api.pb.shares_pb2 import TaskTime
@@ -101,6 +102,13 @@ def join_task_queues(rows: Sequence[bytes]) -> bytes:
         waiting=sum(queue.waiting for queue in queues),
         workers=[workers[key] for key in sorted(workers)[:PAGE_RESULTS_MAX]],
     ).SerializeToString()
+
+
+def join_limits(rows: Sequence[bytes]) -> bytes:
+    parts = [LimitSummary.FromString(row) for row in rows]
+    times = [part.waiting_since for part in parts if part.HasField("waiting_since")]
+    waiters, oldest = sum(part.waiters for part in parts), min(times, key=milliseconds, default=None)
+    return LimitSummary(limit=parts[0].limit, waiters=waiters, waiting_since=oldest).SerializeToString()
 
 
 def join_incidents(rows: Sequence[bytes]) -> bytes:

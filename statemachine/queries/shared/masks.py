@@ -12,7 +12,9 @@ from google.protobuf.message import Message
 
 from konik.api.pb.enums_pb2 import TASK_TIMEOUT
 from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.limits_pb2 import LimitKey
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
+from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.task_run_pb2 import LHTaskException, TaskAttempt, TaskRun
 from konik.api.pb.values_pb2 import StructField, VariableValue
 from konik.api.pb.variable_pb2 import Variable
@@ -82,6 +84,8 @@ def _hide_in_task_run(task_run: TaskRun) -> None:
     for variable in task_run.input_variables:
         if variable.masked:
             variable.value.CopyFrom(MASK)
+    if task_run.is_queue_masked:
+        task_run.queue = MASK.str
     for attempt in task_run.attempts:
         if task_run.masked and attempt.HasField("start_time"):  # Otherwise no worker has written to it.
             _hide_report(attempt)
@@ -137,6 +141,16 @@ def _hide_in_migration(given: MigrationVars) -> None:
         assignment.CopyFrom(VariableAssignment(literal_value=MASK))
 
 
+def _hide_in_permit(permit: Permit) -> None:
+    if permit.masked:
+        permit.limit.key, permit.share = permit.limit.key and MASK.str, permit.share and MASK.str
+
+
+def _hide_in_limit_key(key: LimitKey) -> None:
+    if key.masked and key.id.key:
+        key.id.key = MASK.str
+
+
 _HIDE: Final[dict[type[Message], Callable[[Any], None]]] = {
     Variable: _hide_in_variable,
     TaskRun: _hide_in_task_run,
@@ -146,12 +160,15 @@ _HIDE: Final[dict[type[Message], Callable[[Any], None]]] = {
     ThreadRun: _hide_in_thread_run,
     StructField: _hide_in_struct,
     MigrationVars: _hide_in_migration,
+    Permit: _hide_in_permit,
+    LimitKey: _hide_in_limit_key,
 }
+_SENSITIVE: Final = frozenset(each.DESCRIPTOR.full_name for each in (VariableValue, Permit, LimitKey))
 
 
 @cache
 def _fields_with_values(of: Descriptor) -> tuple[FieldDescriptor, ...]:
-    """Returns the fields of a message that can contain a VariableValue, at any depth."""
+    """Returns the fields of a message that can contain a run's data, at any depth."""
     return tuple(field for field in of.fields if field.message_type is not None and _holds_values(field.message_type))
 
 
@@ -160,7 +177,7 @@ def _holds_values(of: Descriptor) -> bool:
     seen, to_see = set(), [of]
     while to_see:
         message = to_see.pop()
-        if message.full_name == VariableValue.DESCRIPTOR.full_name:
+        if message.full_name in _SENSITIVE:
             return True
         if message.full_name not in seen:
             seen.add(message.full_name)

@@ -13,6 +13,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import ThreadPlan
+from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.tasks import history
 from konik.statemachine.runs.tasks.task_runs import OPEN, RETRIED
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
@@ -40,6 +41,7 @@ _KINDS: Final = {
     "start_multiple_threads": Step.BRANCHES,
     "wait_for_threads": Step.BRANCHES,
     "throw_event": Step.PUBLISH,
+    "acquire": Step.LIMIT,
 }
 
 _LABELS: Final = {
@@ -52,6 +54,7 @@ _LABELS: Final = {
     Step.CHILD_WORKFLOW: "child workflow",
     Step.BRANCHES: "branches",
     Step.PUBLISH: "publish",
+    Step.LIMIT: "limit",
 }
 
 
@@ -261,6 +264,10 @@ def describe(reader: Reader, node_run: NodeRun) -> Step:
             step.name = node.user_task.user_task_def_name
         case "throw_event":
             step.name = node.throw_event.event_def_id.name
+        case "acquire":
+            step.name = label(node).name
+        case "entrypoint" if node_run.HasField("continuation") and node_run.continuation.awaits_permits:
+            step.kind = Step.LIMIT
         case "run_child_wf":
             step.name = node.run_child_wf.wf_spec_name
         case "wait_for_child_wf":

@@ -12,7 +12,8 @@ Only a failure or a timeout is retried, and only while the TaskRun has attempts 
 is an error of a `non_retryable` class. An attempt that no worker started is replaced without using up a retry
 (`replace_lost`). A rescue gives a failed TaskRun its retries again (`reopen`).
 
-An attempt of a paused thread is PENDING too, until the thread resumes (`holds.py`).
+An attempt of a paused thread is PENDING too, until the thread resumes (`holds.py`). So is one that waits for the
+permits of its limits (`permits/`). It holds them while it is SCHEDULED or RUNNING.
 """
 
 from hashlib import blake2b
@@ -35,6 +36,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs import failures
+from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import holds, queue, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
 from konik.statemachine.storage import keys
@@ -53,8 +55,13 @@ _COUNTED: Final[dict[TaskStatus, tuple[str, str]]] = {status: _ERROR for status 
 def schedule(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
     """Offers the latest attempt to the workers, at the front of the queue if `first`.
 
-    `pending_ms` is the backoff that the attempt has waited for.
+    `pending_ms` is the backoff that the attempt has waited for. Without its permits, the attempt waits for a grant.
     """
+    if permits := task.task_run.permits:
+        task.attempt.awaits_permit = not claims.require(task.context, task.task_run.id, permits)
+        if task.attempt.awaits_permit:
+            task.set_status(TASK_PENDING)
+            return
     task.set_status(TASK_SCHEDULED)
     counters.task_run_changed(task.context, task.task_def, "taskattempt_pending_to_scheduled", pending_ms)
     set_timestamp(task.attempt.schedule_time, task.context.now_ms)
@@ -68,14 +75,22 @@ def schedule_unless_held(task: Task, *, first: bool = False, pending_ms: int = 0
         schedule(task, first=first, pending_ms=pending_ms)
 
 
-def end(task: Task, status: TaskStatus, ended_ms: int) -> None:
-    """Ends the running attempt, and schedules a retry if the status allows one and attempts are left."""
+def end(task: Task, status: TaskStatus, ended_ms: int, delay_ms: int | None = None) -> None:
+    """Ends the running attempt, and schedules a retry if the status allows one and attempts are left.
+
+    With `delay_ms`, the next attempt follows after that time, and does not use up a retry.
+    """
     task.stop_timeout()
+    task.release_permits()
     set_timestamp(task.attempt.end_time, ended_ms)
     task.set_status(status)
     of_attempt, of_task_run = _COUNTED[status]
     _count(task, of_attempt, task.attempt.start_time)
-    if status in RETRIED and _may_retry(task):
+    if delay_ms is not None and not task.task_run.cancelled:
+        _add_uncounted_attempt(task)
+        task.attempt.delay_ms = delay_ms
+        _start_backoff(task, delay_ms)
+    elif status in RETRIED and _may_retry(task):
         _schedule_retry(task)
     else:
         _count(task, of_task_run, task.task_run.scheduled_at)
@@ -102,7 +117,7 @@ def replace_lost(task: Task, message: str) -> None:
     """Ends an attempt that no worker started, and puts a new one at the front of the queue.
 
     `total_attempts` grows by one, so this does not use up a retry. The new attempt has a new number, so a late report
-    of the old one is ignored.
+    of the old one is ignored. It keeps the permits.
     """
     task.stop_timeout()
     if task.task_run.cancelled:
@@ -111,11 +126,16 @@ def replace_lost(task: Task, message: str) -> None:
     set_timestamp(task.attempt.end_time, task.context.now_ms)
     task.attempt.error.message = message
     task.set_status(TASK_TIMEOUT)
+    task.set_started(False)
+    _add_uncounted_attempt(task)
+    schedule_unless_held(task, first=True)
+
+
+def _add_uncounted_attempt(task: Task) -> None:
     task.task_run.total_attempts = min(task.task_run.total_attempts + 1, limits.TASK_ATTEMPTS_MAX)
     if version.UNCOUNTED_ATTEMPTS.is_active(task.context.txn):
         task.task_run.uncounted_attempts += 1
     task.add_attempt()
-    schedule_unless_held(task, first=True)
 
 
 def reopen(task: Task) -> None:
@@ -155,15 +175,19 @@ def cancel(task: Task) -> None:
 def end_backoff(task: Task) -> None:
     """Queues the latest attempt, whose backoff has elapsed."""
     task.attempt.ClearField("due_time")
-    schedule_unless_held(task, pending_ms=backoff_ms(task, task.number - 1))
+    schedule_unless_held(task, pending_ms=_waited_ms(task))
 
 
 def skip_backoff(task: Task) -> None:
     """Queues the latest attempt now, if it waits for a backoff whose end is recorded."""
     if task.attempt.HasField("due_time"):
         _stop_backoff(task)
-        schedule_unless_held(task, pending_ms=backoff_ms(task, task.number - 1))
+        schedule_unless_held(task, pending_ms=_waited_ms(task))
         task.save()
+
+
+def _waited_ms(task: Task) -> int:
+    return task.attempt.delay_ms if task.attempt.HasField("delay_ms") else backoff_ms(task, task.number - 1)
 
 
 def _stop_backoff(task: Task) -> None:
@@ -185,8 +209,13 @@ def _schedule_retry(task: Task) -> None:
         task.add_attempt()
         schedule_unless_held(task)
         return
-    due_ms = task.context.now_ms + backoff_ms(task, task.number)
+    delay_ms = backoff_ms(task, task.number)
     task.add_attempt()
+    _start_backoff(task, delay_ms)
+
+
+def _start_backoff(task: Task, delay_ms: int) -> None:
+    due_ms = task.context.now_ms + delay_ms
     task.set_status(TASK_PENDING)
     if version.RETRY_DUE_TIME.is_active(task.context.txn):
         set_timestamp(task.attempt.due_time, min(due_ms, limits.TIME_MS_MAX))

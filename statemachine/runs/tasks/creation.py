@@ -6,6 +6,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.runs.failures import NodeFailure
+from konik.statemachine.runs.permits import requests
 from konik.statemachine.runs.tasks import attempts, revisions
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.variables import Scope
@@ -16,6 +17,8 @@ from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.conform import conform
 from konik.statemachine.values.errors import EvaluationError, shortened
 from konik.statemachine.values.expressions.evaluate import evaluate
+
+DEFAULT_QUEUE = "default"
 
 
 def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope, *, may_be_held: bool = False) -> None:
@@ -30,6 +33,11 @@ def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope, *, may_be_
     task_run.task_def_id.CopyFrom(task_def.id)
     task_run.id.wf_run_id.CopyFrom(run.wf_run.id)
     _fill_inputs(run, task_run, node, task_def, scope)
+    if node.permits:
+        requests.require_limits(run, node.permits)
+        task_run.permits.extend(requests.permits(run, node.permits, scope))
+    if node.HasField("queue") and (queue := requests.text(node.queue, scope, "the queue")) not in ("", DEFAULT_QUEUE):
+        task_run.queue, task_run.is_queue_masked = queue, run.masks(node.queue)
     schedule(run, task_run, may_be_held=may_be_held)
 
 

@@ -38,6 +38,7 @@ def hold(task: Task) -> bool:
         return False
     guid = task.task_run.id.task_guid
     context.txn.put(held_by(run, holder) + keys.rare_text(guid), guid.encode())
+    task.release_permits()
     task.set_status(TASK_PENDING)
     task.attempt.paused = True
     task.save()

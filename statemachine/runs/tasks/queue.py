@@ -4,10 +4,10 @@ A ticket is a worker's request for one task, stored in the replicated state. It 
 the worker's stream, the stream, and the request's number on that stream. Because tickets are replicated, the
 transaction that makes an attempt ready can also assign it, and no further log entry is needed.
 
-Each TaskDef of a tenant has a FIFO queue of attempts and one of tickets. No waiting ticket can serve a waiting attempt:
-`offer` and `poll` look at the other queue first, and enqueue only if nothing there matches (`revisions.py`). A match
-starts the attempt and its timeout, and emits a `Delivery`. The node that holds the stream writes the task to it when it
-applies that entry.
+Each TaskDef of a tenant has a FIFO queue of attempts and one of tickets, and a further pair for each named queue
+(`queue_name`). No waiting ticket can serve a waiting attempt: `offer` and `poll` look at the other queue first, and
+enqueue only if nothing there matches (`revisions.py`). A match starts the attempt and its timeout, and emits a
+`Delivery`. The node that holds the stream writes the task to it when it applies that entry.
 
 A ticket is in one of two states:
 
@@ -44,6 +44,11 @@ _TICKET_ID = Struct(">QQ")
 """Encodes a ticket's stream and request number in a key."""
 
 
+def queue_name(task_def: str, queue: str) -> str:
+    """Returns what stands for the TaskDef in the keys of one of its queues. No TaskDef's name has a slash."""
+    return f"{task_def}/{queue}" if queue else task_def
+
+
 def offer(task: Task, *, first: bool) -> None:
     """Assigns the TaskRun's latest attempt to the oldest ticket, or enqueues it if no ticket waits.
 
@@ -66,7 +71,8 @@ def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
     places = keys.of_process(keys.TICKET_PLACE, *process)
     unserved = None
     for ticket in tickets:
-        wanted = tenant, task_def, revision = ticket.tenant, ticket.task_def, ticket.task_def_revision
+        task_def = queue_name(ticket.task_def, ticket.queue)
+        wanted = tenant, _, revision = ticket.tenant, task_def, ticket.task_def_revision
         found = None
         if wanted != unserved:  # Nothing here adds an attempt, so looking again would find none.
             context.enter(tenant)
@@ -156,6 +162,7 @@ def requeue(context: Context, process: Process, ticket: TicketRef) -> None:
         return
     for field in ("start_time", "task_worker_id", "task_worker_version"):
         task.attempt.ClearField(field)
+    task.set_started(False)
     if holds.hold(task):
         return
     task.set_status(TASK_SCHEDULED)
@@ -223,7 +230,7 @@ def undelivered(context: Context, process: Process) -> list[Delivery]:
 
 
 def _offer(task: Task, attempt: AttemptRef) -> None:
-    context, task_def = task.context, task.task_def
+    context, task_def = task.context, queue_name(task.task_def, task.task_run.queue)
     prefix = _queue(keys.TICKET, context.tenant, task_def)
     revision = revisions.key_part(task.task_run.task_def_revision)
     found = context.txn.first(prefix + revision, keys.after(prefix))
@@ -251,6 +258,7 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
     if ticket.HasField("worker_version"):
         attempt.task_worker_version = ticket.worker_version
     task.start_timeout(assigned)
+    task.set_started(True)
     task.save()
     key = keys.of_process(keys.ASSIGNED, node, nonce) + _TICKET_ID.pack(stream, number)
     context.txn.put(key, assigned.SerializeToString(deterministic=True))
@@ -259,7 +267,8 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
 
 
 def _signal_change(task: Task) -> None:
-    task.context.effects.append(QueueChanged(_queue(keys.TASK_QUEUE, task.context.tenant, task.task_def)))
+    name = queue_name(task.task_def, task.task_run.queue)
+    task.context.effects.append(QueueChanged(_queue(keys.TASK_QUEUE, task.context.tenant, name)))
 
 
 def _scheduled(context: Context, attempt: AttemptRef) -> Task:

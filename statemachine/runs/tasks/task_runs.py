@@ -32,6 +32,7 @@ from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import history
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -108,9 +109,21 @@ class Task:
         self.attempt = self.task_run.attempts[-1]
         self.number += 1
 
+    def release_permits(self) -> None:
+        """Releases the permits that the latest attempt holds or waits for."""
+        if self.task_run.permits:
+            self.attempt.awaits_permit = False
+            claims.release(self.context, self.task_run.id)
+
+    def set_started(self, has_started: bool) -> None:
+        """Tells the rates of its limits whether a worker has the latest attempt."""
+        if self.task_run.permits:
+            claims.set_started(self.context, self.task_run.id, has_started)
+
     def drop(self) -> None:
         """Ends a cancelled TaskRun whose latest attempt no worker has started."""
         self.set_status(TASK_FAILED)
+        self.release_permits()
         self.attempt.paused = False
         self.attempt.error.message = "the task was cancelled before this attempt started"
         set_timestamp(self.attempt.end_time, self.context.now_ms)

@@ -12,6 +12,7 @@ from littlehorse.workflow import WorkflowThread
 
 from konik.api.pb import enums_pb2 as enums
 from konik.api.pb import incidents_pb2 as incidents
+from konik.api.pb import limits_pb2
 from konik.api.pb import metrics_pb2 as metrics
 from konik.api.pb import overview_pb2 as overview
 from konik.api.pb import queries_pb2 as queries
@@ -77,6 +78,8 @@ class Shop:
             cluster.put_event_def("signed", correlated=CorrelatedEventConfig())
             cluster.call("PutWorkflowEventDef", PutWorkflowEventDefRequest(name="charged"))
             cluster.call("PutUserTaskDef", PutUserTaskDefRequest(name="approval"))
+            for name in ("desk", "till"):
+                cluster.call("PutLimit", limits_pb2.PutLimitRequest(name=name, settings={"concurrent": 1}))
             for name in ("order", "return"):
                 cluster.put_workflow(order, name)
         self.wait(0)
@@ -98,6 +101,9 @@ class Shop:
         )
         self._start()
         self._send_event("retired")
+        for key in "abcdefgh":
+            override = limits_pb2.OverrideLimitRequest(name="desk", key=key, settings={"concurrent": 2})
+            self.call("OverrideLimit", override)
         for step in range(steps):
             self.random.choices(actions, (6, 8, 2, 1, 1, 1, 4))[0]()
             if step == steps // 3:
@@ -217,6 +223,8 @@ class Shop:
         yield "CountSteps", incidents.CountStepsRequest(wf_spec_id=spec)
         yield "GetTaskTimes", TaskDefId(name=choice((*TASKS, "unknown")))
         yield "ListTaskQueues", overview.ListTaskQueuesRequest()
+        yield "ListLimits", limits_pb2.ListLimitsRequest()
+        yield "ListLimitKeys", limits_pb2.ListLimitKeysRequest(name="desk")
         yield "ListIncidents", incidents.ListIncidentsRequest(**some(wf_spec_name=name))
         with suppress(IndexError, Refused):
             open = choice(

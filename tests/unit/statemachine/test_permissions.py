@@ -15,7 +15,8 @@ READERS = {
     "SearchWfRun SearchNodeRun SearchVariable SearchWfSpec SearchTaskDef RegisterTaskWorker "
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "
     "CountNodeRun GetBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
-    "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep",
+    "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep "
+    "ListLimits ListLimitKeys GetLimitKey ListClaims",
     "ACL_TASK": "GetTaskDef ListTaskRuns SearchTaskRun GetCheckpoint PollTask CountTaskRun GetTaskTimes",
     "ACL_TASK_WORKER_GROUP": "GetTaskWorkerGroup ListTaskQueues",
     "ACL_EXTERNAL_EVENT": "GetExternalEventDef GetExternalEvent GetCorrelatedEvent ListExternalEvents "
@@ -39,7 +40,7 @@ RUNNERS = {
 WRITERS = {
     "ACL_USER_TASK": "PutUserTaskDef DeleteUserTaskDef AssignUserTaskRun",
     "ACL_WORKFLOW": "PutWfSpec DeleteWfSpec DeleteWfRun PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan "
-    "CreateBulkJob DeleteBulkJob MigrateWfSpec",
+    "CreateBulkJob DeleteBulkJob MigrateWfSpec PutLimit OverrideLimit DeleteLimit",
     "ACL_TASK": "PutTaskDef DeleteTaskDef",
     "ACL_EXTERNAL_EVENT": "PutExternalEventDef DeleteExternalEventDef",
     "ACL_WORKFLOW_EVENT": "PutWorkflowEventDef DeleteWorkflowEventDef",

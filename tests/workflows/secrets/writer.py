@@ -99,6 +99,8 @@ ENDINGS = {
     "compensation": "undo(echo, IN)\nundo(crash, IN)\nraise KeyError",
     "key of a wait": "never.wait(IN)",
     "condition": "wait_until(lambda: int(IN) > 0)",
+    "key of a limit": "with lock(IN, share=IN): never.wait('key')",
+    "limit of a task": "keep_crashing.options(limit=lock(IN, share=IN), queue=IN)('')",
     "masked event": "hidden.throw(IN)",
     "masked result": "return IN",
     "reply": "given = IN\nnever.wait('ask me')",
@@ -108,10 +110,11 @@ ENDINGS = {
 _WORKFLOW = """
 import asyncio, logging
 from collections import defaultdict
-from konik.sdk import first, interrupt, parallel, spawn, undo, wait_until
+from konik.sdk import Limit, first, interrupt, parallel, spawn, undo, wait_until
 from tests.workflows.secrets.library import *
 
 KEPT, BOX = [], Box()
+lock = Limit("lock", concurrent=1)
 
 @task
 def arrived(text: str) -> None: ...

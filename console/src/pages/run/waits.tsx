@@ -13,6 +13,7 @@ import { KIND_ICONS } from "../../graph/picture";
 import { link } from "../../routes";
 import { assigneeOf } from "../user_tasks";
 import { type History, isOpen, itemOf, nodeOf, numberOf, taskOf, threadNumberOf } from "./history";
+import { awaitsPermit, PermitWait } from "./permits";
 import { currentAttempt, errorOf, isRetrying } from "./retries";
 
 /** The open steps of the threads in the picture. A group is left out while one of its branches says more. */
@@ -64,6 +65,7 @@ export function endOf(step: NodeRun, node: Node): string | undefined {
 
 function Wait({ step, node, task }: { step: NodeRun; node: Node; task?: TaskRun }) {
   const end = endOf(step, node);
+  if (awaitsPermit(step, task)) return <PermitWait step={step} task={task} end={end} />;
   if (node.task) return <TaskWait name={task?.taskDefId?.name ?? what(node).name} task={task} end={end} />;
   const computed = node.externalEvent?.timeoutSeconds;
   const hasTimer = node.userTask?.actions?.some((action) => action.cancel);
@@ -160,6 +162,7 @@ function TaskWait({ name, task, end }: { name: string; task?: TaskRun; end?: str
         ) : (
           <>
             has been queued for <Elapsed from={scheduleTime} />
+            {task.queue && ` in the queue ${task.queue}`}
             {!!task.taskDefRevision && `, and needs a worker with revision ${task.taskDefRevision} of the task`}
           </>
         )}

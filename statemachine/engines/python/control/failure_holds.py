@@ -26,6 +26,7 @@ from konik.statemachine.plan.compiled import PYTHON, NodePlan, Plan
 from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.incidents import holds, steps
 from konik.statemachine.runs.node_type import At, at_node, current_node
+from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import node_run_part
@@ -157,6 +158,8 @@ def begin(at: At, *, rescuable: bool) -> None:
     run.save()
     timers.start(run.context, until_ms, _timer_owner(at), Timer(failure_hold=at.node_run.id))
     holds.join(at, rescuable=rescuable)
+    if run.may_have_blocks:
+        claims.release(run.context, run.id_of(at.thread))
 
 
 def _deadlines(at: At) -> Iterator[int]:

@@ -82,7 +82,8 @@ def clause_for(clauses: Clauses, step: NodePlan, failure: Failure, *, is_cleanup
     """
     classes = frozenset(failure.classes)
     undos = [] if step.kind == "user_task" else list(filter(clauses.registers_undo, clauses.following(step.name)))
-    for edge in clauses.around(step.name):
+    of_batch = 1 if step.node.external_event.gives_way else 0  # Its innermost clause is not the user's.
+    for edge in clauses.around(step.name)[of_batch:]:
         is_match = not edge.classes or not classes.isdisjoint(edge.classes)
         if is_match and (not is_cleanup or edge.sink_node_name in clauses.outside_cleanup):
             if all(clauses.guards(edge.sink_node_name, each) for each in undos):

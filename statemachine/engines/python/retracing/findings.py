@@ -19,6 +19,7 @@ _DONE: Final = {
     "run_child_wf": "started {}",
     "wait_for_child_wf": "waited for a child workflow",
     "sleep": "slept",
+    "acquire": "waited for the limit {}",
     "wait_for_condition": "waited for a condition",
     "start_multiple_threads": "started branches",
     "exit": "returned",

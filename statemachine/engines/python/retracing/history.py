@@ -65,7 +65,8 @@ class PastStep(At):
     @property
     def is_a_note(self) -> bool:
         """Whether it only holds log lines or marks a repair, so that no code stops at it."""
-        return self.plan.kind in ("nop", "entrypoint") and not self.node_run.failures and not self.is_abandoned
+        is_stop = self.node_run.failures or self.is_abandoned or self.node_run.continuation.awaits_permits
+        return self.plan.kind in ("nop", "entrypoint") and not is_stop
 
     @property
     def version(self) -> Plan:

@@ -1,6 +1,6 @@
 """What the code asks of a step: its arguments, and the times at which it ends or reminds.
 
-A task's retries and its timeout for one attempt do not count. The result of a past call stands.
+A task's retries, limits, queue and timeout for one attempt do not count. The result of a past call stands.
 """
 
 from hashlib import blake2b
@@ -55,6 +55,8 @@ def _add_work(request: Request, plan: NodePlan, programs: Evaluator, ms: int) ->
             arguments += _call(node.task, programs)
         case "external_event":
             arguments.append(value(node.external_event.correlation_key, programs))
+        case "acquire":
+            arguments += [value(each.key, programs) for each in node.acquire.permits]
         case "throw_event":
             arguments.append(value(node.throw_event.content, programs))
         case "exit":

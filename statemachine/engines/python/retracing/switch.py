@@ -6,7 +6,7 @@ from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.node_run_pb2 import Continuation
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine.engines.python import continuations, kept, migration, mirror, node_runs, threads, timeouts
+from konik.statemachine.engines.python import blocks, kept, migration, mirror, node_runs, threads, timeouts, transitions
 from konik.statemachine.engines.python.control import failure_holds, handler_failures
 from konik.statemachine.engines.python.retracing import history, outcomes, workspace
 from konik.statemachine.engines.python.retracing.history import PastStep
@@ -52,7 +52,8 @@ def continue_thread(run: Run, thread: ThreadRun, cursor: TraceCursor) -> None:
     computed_at = kept.next_sequence(run) if first is None or first.plan.kind == "nop" else first.node_run.sequence
     continuation = Continuation(replaces_from=cut.position, computed_at=computed_at, changed=cut.changed)
     _aim(continuation, cursor)
-    continuations.prepare(run, thread, continuation)
+    transitions.postpone(run, thread, continuation)
+    blocks.on_moved(run, run.node_run(thread).id)
     if is_caught:
         _mark(history.last_record(run, thread), cut)
 

@@ -195,15 +195,17 @@ class Tracer:
         step, node = history.record(self.run, record.thread, cursor.position), self.node(cursor)
         self.host.has_result = node.kind in ("task", "wait_for_child_wf")
         cursor.state = BEFORE_STEP
+        clause = None
+        if record.pending is not None and (step.failure is None or node.node.external_event.gives_way):
+            clause = self._clause(record.pending, node, cursor)
+        turn.has_clause = clause is not None
         if step.failure is None:
             self.host.load_output, cursor.node = partial(outcomes.output, step), node.edges[0].sink
-            clause = None if record.pending is None else self._clause(record.pending, node, cursor)
-            turn.has_clause = clause is not None
             return clause
         failure = self._failure_of(step, cursor, record.raiser)
         if step.failure.was_properly_handled:
             self._fail(cursor, failure)
-            return None
+            return clause
         if self._reacts(step, failure, record.ms):
             turn.findings.append(findings.rescued(node))
         if outcomes.was_skipped(step):
@@ -308,7 +310,8 @@ class Tracer:
             if cursor.state == FAILED:
                 if (sink := self._sink(thread.number, cursor, cursor.failure)) is None:
                     return
-                programs, clause = self._catch(thread, cursor, sink, cursor.failure), None
+                clause = clause if nodes[cursor.node].node.external_event.gives_way else None
+                programs = self._catch(thread, cursor, sink, cursor.failure)
             elif clause is not None and not clauses.guards(clause[0], cursor.node):
                 programs, clause = self._catch(thread, cursor, clause[0], self.trace.failures[clause[1]]), None
             if (node := nodes[cursor.node]).kind != "nop":

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from konik.statemachine.engines.python.steps import child_wf, group, simple, task, waits
+from konik.statemachine.engines.python.steps import acquire, child_wf, group, simple, task, waits
 from konik.statemachine.engines.python.steps.step import StepType
 
 STEPS: Final[Mapping[str, StepType]] = {
@@ -15,6 +15,7 @@ STEPS: Final[Mapping[str, StepType]] = {
     "external_event": waits.EXTERNAL_EVENT,
     "user_task": waits.USER_TASK,
     "wait_for_condition": waits.CONDITION,
+    "acquire": acquire.ACQUIRE,
     "run_child_wf": child_wf.RUN,
     "wait_for_child_wf": child_wf.WAIT,
     "start_multiple_threads": group.GROUP,

@@ -2,7 +2,7 @@
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python import restarts, totals
+from konik.statemachine.engines.python import blocks, restarts, totals
 from konik.statemachine.engines.python.control import abort, discarding
 from konik.statemachine.engines.python.steps.step import StepType, value_of
 from konik.statemachine.runs.node_type import At
@@ -17,7 +17,7 @@ def _begin(at: At) -> bool:
         totals.admit_thread(at.run, at.thread)
     elif at.run.wf_run.has_earlier_heap:
         return restarts.delete_earlier_heap(at.run)
-    return True
+    return not at.node_run.HasField("continuation") or blocks.may_continue(at)
 
 
 def _interrupt_content(at: At) -> VariableValue | None:

@@ -22,6 +22,7 @@ SERVICES = [
     "grpc.health.v1.Health",
     "grpc.reflection.v1alpha.ServerReflection",
     "konik.v1.Cluster",
+    "konik.v1.Limits",
     "konik.v1.Overview",
     "konik.v1.Runs",
     "konik.v1.Schedules",

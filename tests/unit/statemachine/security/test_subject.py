@@ -95,6 +95,7 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "ListRuns": {"wf_spec_name": "order"},
     "ListSchedules": {"wf_spec_name": "order"},
     "GetNodeRun": {"wf_run_id": RUN},
+    "ListClaims": {"wf_run_id": RUN},
     "ListNodeRuns": {"wf_run_id": RUN},
     "ListThreadRuns": {"wf_run_id": RUN},
     "GetTaskRun": {"wf_run_id": RUN, "task_guid": "0-1"},
@@ -167,6 +168,13 @@ OF_STRUCT_DEFS: dict[str, dict[str, Any]] = {
     "SearchStructDef": {"name": "address"},
     "ValidateStructDefEvolution": {"struct_def_id": StructDefId(name="address")},
 }
+OF_LIMITS: dict[str, dict[str, Any]] = {
+    **{
+        method: {"name": "crm"}
+        for method in ("PutLimit", "OverrideLimit", "DeleteLimit", "ListLimits", "ListLimitKeys")
+    },
+    "GetLimitKey": {"id": {"name": "crm"}},
+}
 OF_TENANTS: dict[str, dict[str, Any]] = {
     "PutTenant": {"id": "north"},
     "GetTenant": {"id": "north"},
@@ -206,6 +214,7 @@ NAMES = {
         ("paid", OF_EXTERNAL_EVENT_DEFS),
         ("shipped", OF_WORKFLOW_EVENT_DEFS),
         ("address", OF_STRUCT_DEFS),
+        ("crm", OF_LIMITS),
         ("north", OF_TENANTS),
         ("ada", OF_PRINCIPALS),
         ("", OF_MANY_NAMES),

@@ -1,0 +1,89 @@
+"""Limits: `with imports(key):`, and what a task's option `limit` asks.
+
+Each step inside a block lists the block's permits, as it lists a deadline. The engine releases them at the first step
+that does not, so the block needs no `finally`.
+"""
+
+import ast
+import inspect
+from collections.abc import Generator, Iterable, Sequence
+from contextlib import contextmanager
+from typing import Any, cast
+
+from konik.api.pb.wf_spec_pb2 import AcquireNode, Node
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.arguments import arguments_of, bind, saved
+from konik.sdk.compiler.ir import Code
+from konik.sdk.compiler.operands import Computed, Known, Operand
+from konik.sdk.compiler.translator import Translator
+from konik.sdk.language.limits import LIMITS_PER_CALL_MAX, RANGES, Limit, Permit, permits_of
+from konik.sdk.language.retries import InvalidOption
+
+_OPTIONS = ("key", "cost", "priority", "share", "weight")
+
+
+def call(limit: Limit, node: ast.Call, to: Translator) -> Operand:
+    """Evaluates the options once. The engine reads them again at every step of a block."""
+    given = bind(inspect.signature(limit), saved(arguments_of(node, to), to), node, to)
+    known: dict[str, Any] = {name: each.value for name, each in given.items() if isinstance(each, Known)}
+    try:
+        options = _of_constant(limit(**known), node, to)
+    except InvalidOption as error:
+        raise to.refuse(node, str(error)) from None
+    for name, operand in given.items():
+        if isinstance(operand, Computed):
+            if name in RANGES:
+                to.check_type(operand, int, node, f"the {name} of {limit.name}")
+            options[name] = to.code(to.save(Computed(_plain(name, operand.code)), is_lasting=True), node)
+    return Known(ir.Permit(limit.name, tuple(sorted(options.items()))))
+
+
+def _plain(name: str, code: Code) -> Code:
+    """Makes a string of a key or a share, and an int of a member of an int enum."""
+    if name in RANGES:
+        return ["unary", "+", code]
+    return ["choose", ["compare", "is", code, None], "", ir.call("str", code)]
+
+
+def _of_constant(permit: Permit, node: ast.AST, to: Translator) -> dict[str, Code]:
+    """Returns the options that differ from their defaults, and adds the limit to the workflow's definitions."""
+    limit, plain = permit.limit, Permit(permit.limit)
+    if to.definitions.limits.setdefault(limit.name, limit.definition()) != limit.definition():
+        raise to.refuse(node, f"two limits are named {limit.name}, and their settings differ. Declare it once")
+    differing = (name for name in _OPTIONS if getattr(permit, name) != getattr(plain, name))
+    return {name: (int if name in RANGES else str)(getattr(permit, name)) for name in differing}
+
+
+def is_permit(value: object) -> bool:
+    return isinstance(value, Limit | Permit | ir.Permit)
+
+
+def read(given: object, node: ast.AST, to: Translator) -> tuple[ir.Permit, ...]:
+    """Reads a limit, a call of one, or a list of those."""
+    found = list[ir.Permit]()
+    for each in cast(Iterable[Any], given) if isinstance(given, list | tuple) else [given]:
+        if not isinstance(each, ir.Permit):
+            try:
+                (permit,) = permits_of([each])
+            except InvalidOption as error:
+                raise to.refuse(node, str(error)) from None
+            each = ir.Permit(permit.limit.name, tuple(sorted(_of_constant(permit, node, to).items())))
+        found.append(each)
+    return tuple(found)
+
+
+def require_few(permits: Sequence[object], node: ast.AST, to: Translator) -> None:
+    if len(permits) > LIMITS_PER_CALL_MAX:
+        raise to.refuse(node, f"a call or a `with` statement can have {LIMITS_PER_CALL_MAX} limits at most")
+
+
+@contextmanager
+def block(permits: tuple[ir.Permit, ...], node: ast.AST, to: Translator) -> Generator[None]:
+    """The steps that are emitted meanwhile hold the permits. One step takes them all, in an order without deadlocks."""
+    require_few(permits, node, to)
+    if len(to.context.blocks) == LIMITS_PER_CALL_MAX:
+        raise to.refuse(node, f"blocks with limits can be nested {LIMITS_PER_CALL_MAX} deep at most")
+    step = to.step("-".join(dict.fromkeys(each.limit for each in permits)), Node(acquire=AcquireNode()), node)
+    to.request_permits(step, step.node.acquire.permits, permits)
+    with to.within(blocks=(*to.context.blocks, permits)):
+        yield

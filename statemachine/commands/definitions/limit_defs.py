@@ -1,0 +1,85 @@
+"""Commands on limits: their declarations, and an operator's overrides."""
+
+from google.protobuf.empty_pb2 import Empty
+
+from konik.api.pb.limits_pb2 import DeleteLimitRequest, LimitDef, LimitSettings, OverrideLimitRequest, PutLimitRequest
+from konik.api.pb.permits_pb2 import LimitId
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
+from konik.statemachine import limits, version
+from konik.statemachine.commands.definitions.usage import Definition, require_unused
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.names import require_name
+from konik.statemachine.registry import command, survey
+from konik.statemachine.rejection import invalid, not_found
+from konik.statemachine.runs.permits import limit_keys, sweeps
+from konik.statemachine.storage.tables import LIMIT_DEFS, limit_def_key
+
+
+@command("PutLimit", PutLimitRequest, (ACL_WORKFLOW, WRITE_METADATA), since=version.PERMITS)
+def put_limit(context: Context, request: PutLimitRequest) -> LimitDef:
+    """Creates the limit, or replaces its declared settings. Raises INVALID_ARGUMENT."""
+    require_name("Limit", request.name)
+    _check(request.settings)
+    stored = context.load(LIMIT_DEFS, limit_def_key(context.tenant, request.name))
+    if stored is not None and (request.unless_known or stored.declared == request.settings):
+        return stored
+    limit = stored or LimitDef(name=request.name)
+    limit.declared.CopyFrom(request.settings)
+    store(context, request.name, limit)
+    return limit
+
+
+@command("OverrideLimit", OverrideLimitRequest, (ACL_WORKFLOW, WRITE_METADATA), since=version.PERMITS)
+def override_limit(context: Context, request: OverrideLimitRequest) -> Empty:
+    """Raises NOT_FOUND or INVALID_ARGUMENT. The override of a key can still be removed after its limit."""
+    _check(request.settings)
+    if len(request.key.encode()) > limits.PERMIT_TEXT_BYTES_MAX:
+        raise invalid(f"the key of a limit has at most {limits.PERMIT_TEXT_BYTES_MAX} bytes")
+    if not request.HasField("key"):
+        limit = _require(context, request.name)
+        if request.reset:
+            limit.ClearField("override")
+            context.send(limit_keys.on_reopen, LimitId(name=request.name))
+        limit_keys.apply(limit.override, request.settings)
+        store(context, request.name, limit)
+        return Empty()
+    key = limit_keys.Key(context, LimitId(name=request.name, key=request.key))
+    if request.settings.ByteSize() or not key.state.override.ByteSize():
+        _require(context, request.name)
+    key.override(request.settings, reset=request.reset)
+    key.advance()
+    return Empty()
+
+
+@survey("DeleteLimit")
+def _check_deletion(reader: Reader, request: DeleteLimitRequest) -> None:
+    _require(reader, request.name)
+    require_unused(reader, request, Definition("limit", request.name))
+
+
+@command("DeleteLimit", DeleteLimitRequest, (ACL_WORKFLOW, WRITE_METADATA), since=version.PERMITS)
+def delete_limit(context: Context, request: DeleteLimitRequest) -> Empty:
+    """Raises NOT_FOUND or FAILED_PRECONDITION."""
+    _check_deletion(context, request)
+    store(context, request.name, None)
+    return Empty()
+
+
+def store(context: Context, name: str, limit: LimitDef | None) -> None:
+    """Stores or deletes the definition in this partition, whose keys then follow it."""
+    context.save(LIMIT_DEFS, limit_def_key(context.tenant, name), limit)
+    sweeps.on_limit_changed(context, name)
+
+
+def _require(reader: Reader, name: str) -> LimitDef:
+    if (found := reader.load(LIMIT_DEFS, limit_def_key(reader.tenant, name))) is None:
+        raise not_found(f"there is no limit {name}; `konik limit list` shows the limits")
+    return found
+
+
+def _check(settings: LimitSettings) -> None:
+    rate = settings.rate
+    if settings.HasField("rate") and not 1 <= rate.period_ms <= limits.RATE_PERIOD_MS_MAX:
+        raise invalid(f"the period of a rate must be from 1 ms to {limits.RATE_PERIOD_MS_MAX // 86_400_000} days")
+    if max(rate.count, rate.burst) > limits.PERMIT_COST_MAX:
+        raise invalid(f"the count and the burst of a rate must be {limits.PERMIT_COST_MAX:,} at most")

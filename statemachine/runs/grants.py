@@ -1,0 +1,76 @@
+"""What a run does with a grant: it queues the attempt, wakes the thread, or gives the permit back."""
+
+from itertools import islice
+
+from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
+from konik.api.pb.internal_pb2 import PermitGrant
+from konik.api.pb.limits_pb2 import Claim
+from konik.api.pb.permits_pb2 import Permit
+from konik.statemachine import limits, messages
+from konik.statemachine.context import Context
+from konik.statemachine.runs import dispatch, wf_runs
+from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.permits import claims, protocol
+from konik.statemachine.runs.tasks import attempts, task_runs
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import CLAIMS
+
+
+def _on_failed(context: Context, grant: PermitGrant, reason: str) -> None:
+    """The grant is not repeated, so the run would wait forever."""
+    dispatch.fail(context, claims.owner_of(grant.permit).wf_run_id, reason)
+
+
+@protocol.GRANT.on_receipt(otherwise=_on_failed)
+def _on_grant(context: Context, grant: PermitGrant) -> None:
+    """A grant of a permit that is not granted only asks whether the run still wants it."""
+    owner = claims.owner_of(grant.permit)
+    claim = claims.find(context, owner) or Claim()
+    permit = next((each for each in claim.permits if each.id == grant.permit.id), None)
+    if permit is None or (run := wf_runs.find(context, owner.wf_run_id)) is None:
+        claims.give_back(context, grant.permit)
+    elif grant.permit.is_granted and not permit.is_granted:
+        permit.is_granted, permit.is_metered = True, grant.permit.is_metered
+        context.save(CLAIMS, claims.key_of(context, owner), claim)
+        if isinstance(owner, TaskRunId):
+            task = task_runs.find(context, owner)
+            assert task is not None, "a claim without its TaskRun"
+            attempts.schedule_unless_held(task)
+            task.save()
+        else:
+            _on_granted_to_thread(run, owner, claim, permit)
+
+
+def _on_granted_to_thread(run: Run, id: NodeRunId, claim: Claim, permit: Permit) -> None:
+    """A paused thread would keep others waiting, so it asks again when it resumes."""
+    context, thread = run.context, run.active_thread(id.thread_run_number)
+    if thread is None or thread.status in TERMINAL:
+        claims.release(context, id)
+    elif engine_of(run.plan).holder_of_attempts(run, thread) is not None:
+        claims.give_back(context, permit)
+    elif claims.require(context, id, claim.permits):
+        wf_runs.wake_thread(context, id)
+        if run.wf_run.repairs_made:
+            context.send(_on_wake_dependents, id)
+
+
+def add_dependent(run: Run, thread: int, dependent: NodeRunId) -> None:
+    """Wakes a branch or a child workflow when this thread above it has its permits."""
+    name = keys.rare_text(keys.wf_run_text(dependent.wf_run_id)) + keys.number(dependent.thread_run_number)
+    run.context.txn.put(_dependents(run.prefix, thread) + name, dependent.SerializeToString(deterministic=True))
+
+
+def _dependents(run: bytes, thread: int) -> bytes:
+    return run + keys.PART_CLAIM_DEPENDENT + keys.number(thread)
+
+
+@messages.on("WakeClaimDependents", NodeRunId)
+def _on_wake_dependents(context: Context, id: NodeRunId) -> None:
+    prefix = _dependents(keys.wf_run(context.tenant, id.wf_run_id), id.thread_run_number)
+    found = list(islice(context.txn.scan(prefix, keys.after(prefix)), limits.WOKEN_PER_TRANSACTION_MAX))
+    for key, dependent in found:
+        context.txn.delete(key)
+        wf_runs.wake_thread(context, NodeRunId.FromString(dependent))
+    if len(found) == limits.WOKEN_PER_TRANSACTION_MAX:
+        context.send(_on_wake_dependents, id)

@@ -1,0 +1,57 @@
+"""Evaluates what a graph node asks of its limits, and the queue of a task."""
+
+from collections.abc import Iterable
+
+from konik.api.pb.expressions_pb2 import PermitRequest, VariableAssignment
+from konik.api.pb.permits_pb2 import LimitId, Permit
+from konik.statemachine import limits
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.failures import NodeFailed, NodeFailure
+from konik.statemachine.runs.variables import Scope
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import LIMIT_DEFS, limit_def_key
+from konik.statemachine.values.expressions.evaluate import evaluate
+from konik.statemachine.values.value import is_null
+
+
+def permits(run: Run, requests: Iterable[PermitRequest], scope: Scope) -> list[Permit]:
+    """Returns the permits in the order of their limits and keys. Two for one key become one, with both costs."""
+    found: dict[tuple[str, str], Permit] = {}
+    for request in requests:
+        name = request.limit
+        permit = Permit(
+            limit=LimitId(name=name, key=text(request.key, scope, f"the key of the limit {name}")),
+            cost=_number(request.cost, scope, f"the cost of {name}", 1, 0, limits.PERMIT_COST_MAX),
+            priority=_number(request.priority, scope, f"the priority of {name}", 0, -(2**31), 2**31 - 1),
+            share=text(request.share, scope, f"the share of {name}"),
+            weight=_number(request.weight, scope, f"the weight of {name}", 1, 1, limits.PERMIT_WEIGHT_MAX),
+        )
+        permit.masked = bool(permit.limit.key and run.masks(request.key) or permit.share and run.masks(request.share))
+        if (earlier := found.setdefault((name, permit.limit.key), permit)) is not permit:
+            earlier.cost += permit.cost
+            earlier.masked |= permit.masked
+    return [found[each] for each in sorted(found)]
+
+
+def require_limits(run: Run, requests: Iterable[PermitRequest]) -> None:
+    """Raises NodeFailure if a limit was never declared, or was deleted. A rescue can follow its declaration."""
+    for request in requests:
+        if run.context.definition(LIMIT_DEFS, limit_def_key(run.context.tenant, request.limit)) is None:
+            raise NodeFailure("TASK_ERROR", f"there is no limit {request.limit}")
+
+
+def text(assignment: VariableAssignment, scope: Scope, what: str) -> str:
+    """Returns an empty string for an assignment that is absent or NULL."""
+    if assignment.WhichOneof("source") is None or is_null(value := evaluate(assignment, scope)):
+        return ""
+    if not value.HasField("str") or len(value.str.encode()) > limits.PERMIT_TEXT_BYTES_MAX:
+        raise NodeFailed(failures.value_error(f"{what} must be a str of at most {limits.PERMIT_TEXT_BYTES_MAX} bytes"))
+    return value.str
+
+
+def _number(assignment: VariableAssignment, scope: Scope, what: str, default: int, least: int, most: int) -> int:
+    if assignment.WhichOneof("source") is None or is_null(value := evaluate(assignment, scope)):
+        return default
+    if not value.HasField("int") or not least <= value.int <= most:
+        raise NodeFailed(failures.value_error(f"{what} must be an int from {least:,} to {most:,}"))
+    return value.int

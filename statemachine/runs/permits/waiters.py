@@ -1,0 +1,132 @@
+"""The waiters of one key, sorted by priority, fair tag and arrival.
+
+A waiter's tag is its cost divided by its weight, plus the later of two tags: that of the last grant with its priority,
+and that of its share's last waiter. This is self-clocked fair queueing. A share with many waiters has used up the tags
+far ahead, so a new share goes before all but one of them.
+
+The rows of a key are its prefix in PERMIT, followed by one of the bytes below. LIMIT_BACKLOG has, for each limit, the
+number of waiters in each slot and a row for each waiter by its arrival. Its keys end in the slot, so that a split can
+divide them.
+"""
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import Final
+
+from konik.api.pb.permits_pb2 import LimitId, Permit
+from konik.statemachine import limits
+from konik.statemachine.context import Context
+from konik.statemachine.storage import counts, keys
+from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.tables import limit_home
+from konik.statemachine.storage.transaction import View
+from konik.statemachine.topology import slots
+
+HOLDERS: Final = b"\1"
+"""The granted permits, by id."""
+QUEUE: Final = b"\2"
+"""The waiting permits, by their place: priority, tag and arrival."""
+_PLACES: Final = b"\3"
+"""The place of each waiter, by its id."""
+_SHARES: Final = b"\4"
+"""A row for each waiter, by priority and share, with the greatest tag first."""
+_CLOCKS: Final = b"\5"
+"""The tag of the last grant, for each priority that has waiters."""
+
+_COUNTS, _ARRIVALS = b"\1", b"\2"
+
+_PRIORITY_BYTES, _TAG_BYTES = 4, 16
+_TAG_UNIT: Final = 720_720
+"""It is divisible by all weights up to 16."""
+_TAG_MAX: Final = 256**_TAG_BYTES - 1
+
+
+def rows(tenant: str, id: LimitId) -> bytes:
+    return keys.PERMIT + limit_home(tenant, id)
+
+
+def add(context: Context, permit: Permit) -> None:
+    txn, prefix = context.txn, rows(context.tenant, permit.limit)
+    priority = keys.descending(permit.priority + 2**31)
+    share, tag = _share(prefix, priority, permit), counts.number(txn.get(prefix + _CLOCKS + priority))
+    if (last := txn.first(share, keys.after(share))) is not None:
+        tag = max(tag, int.from_bytes(last[1], "big"))
+    tag += max(permit.cost, 1) * _TAG_UNIT // permit.weight
+    place = priority + tag.to_bytes(_TAG_BYTES, "big") + context.next_arrival()
+    txn.put(prefix + QUEUE + place, permit.SerializeToString(deterministic=True))
+    txn.put(prefix + _PLACES + permit.id.encode(), place)
+    txn.put(_share_row(prefix, place, permit), _tag(place))
+    _count(context, permit, 1)
+
+
+def place_of(state: View, prefix: bytes, id: str) -> bytes | None:
+    return state.get(prefix + _PLACES + id.encode())
+
+
+def first(state: View, prefix: bytes) -> tuple[bytes, Permit] | None:
+    """Returns the next waiter with its place."""
+    found = state.first(prefix + QUEUE, keys.after(prefix + QUEUE))
+    return None if found is None else (found[0][len(prefix + QUEUE) :], Permit.FromString(found[1]))
+
+
+def remove(context: Context, prefix: bytes, place: bytes, *, is_granted: bool) -> None:
+    txn, priority = context.txn, place[:_PRIORITY_BYTES]
+    permit = Permit.FromString(txn.get(prefix + QUEUE + place) or b"")
+    for key in (prefix + QUEUE + place, prefix + _PLACES + permit.id.encode(), _share_row(prefix, place, permit)):
+        txn.delete(key)
+    if txn.first(prefix + QUEUE + priority, keys.after(prefix + QUEUE + priority)) is None:
+        txn.delete(prefix + _CLOCKS + priority)
+    elif is_granted:
+        txn.put(prefix + _CLOCKS + priority, _tag(place))
+    _count(context, permit, -1)
+
+
+def ahead_of(state: View, prefix: bytes, place: bytes) -> int:
+    return sum(1 for _ in islice(state.scan(prefix + QUEUE, prefix + QUEUE + place), limits.WAITERS_COUNTED_MAX))
+
+
+def listed(state: View, prefix: bytes) -> Iterator[Permit]:
+    """Yields the holders or the waiters, depending on the end of `prefix`."""
+    return (Permit.FromString(raw) for _, raw in state.scan(prefix, keys.after(prefix)))
+
+
+def backlog(state: View, tenant: str, name: str) -> tuple[int, int | None]:
+    """Returns the number of a limit's waiters in this partition, and when the oldest one arrived."""
+    prefix = _backlog(tenant, name)
+    oldest = state.first(prefix + _ARRIVALS, keys.after(prefix + _ARRIVALS))
+    if oldest is None:
+        return 0, None
+    total = sum(counts.number(raw) for _, raw in state.scan(prefix + _COUNTS, prefix + _ARRIVALS))
+    return total, counts.number(oldest[1])
+
+
+def _tag(place: bytes) -> bytes:
+    return place[_PRIORITY_BYTES : _PRIORITY_BYTES + _TAG_BYTES]
+
+
+def _share(prefix: bytes, priority: bytes, permit: Permit) -> bytes:
+    return prefix + _SHARES + priority + keys.rare_text(permit.share)
+
+
+def _share_row(prefix: bytes, place: bytes, permit: Permit) -> bytes:
+    """The tags of one share's waiters differ, so they identify the rows."""
+    reversed_tag = _TAG_MAX - int.from_bytes(_tag(place), "big")
+    return _share(prefix, place[:_PRIORITY_BYTES], permit) + reversed_tag.to_bytes(_TAG_BYTES, "big")
+
+
+def _backlog(tenant: str, name: str) -> bytes:
+    return keys.LIMIT_BACKLOG + keys.rare_text(tenant) + keys.rare_text(name)
+
+
+def _count(context: Context, permit: Permit, by: int) -> None:
+    prefix, slot = (
+        _backlog(context.tenant, permit.limit.name),
+        keys.number(slots.of_limit(context.tenant, permit.limit)),
+    )
+    since, count = keys.long(milliseconds(permit.since)), counts.number(context.txn.get(prefix + _COUNTS + slot)) + by
+    context.txn.write(
+        {
+            prefix + _COUNTS + slot: keys.long(count) if count else None,
+            prefix + _ARRIVALS + since + permit.id.encode() + slot: since if by > 0 else None,
+        }
+    )

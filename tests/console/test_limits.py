@@ -1,0 +1,53 @@
+"""The pages of limits, and what a run says while it waits for one."""
+
+import pytest
+from playwright.sync_api import expect
+
+from konik.sdk import Event, Limit, SyncClient, task, workflow
+from tests.console.browsing import answer, serious, take
+from tests.console.clusters import working
+
+HOSTILE = "<img src=x onerror=alert(1)>/acme"
+imports, done = Limit("imports", concurrent=1), Event("done", str)
+
+
+@workflow
+def sync(customer: str, priority: int = 0) -> None:
+    with imports(customer, priority=priority):
+        done.wait(customer)
+
+
+@task
+def unused() -> None: ...
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with working(tmp_path_factory.mktemp("cluster"), 1, [sync], [unused]) as cluster:
+        yield cluster
+
+
+def test_a_waiting_run_leads_to_its_key_where_an_operator_raises_the_limit(page, cluster, images):
+    with SyncClient(cluster.addresses) as client:
+        for number in range(4):
+            client.start(sync.options(id=f"import-{number}"), "acme", priority=int(number == 3))
+        client.start(sync, HOSTILE)
+    page.goto("/#/runs/import-1")
+    waiting = page.get_by_role("region", name="Waiting for")
+    expect(waiting).to_contain_text("Waits for the limit imports with the key acme, behind 1.")
+    waiting.get_by_role("link", name="imports").click()
+    holders, waiters = (page.get_by_role("region", name=name).get_by_role("link") for name in ("Holders", "Waiters"))
+    expect(waiters).to_have_text(["import-3", "import-1", "import-2"])
+    assert serious(page) == []
+    take(page, images / "limit.png")
+    answer(page, "Override", {"At once": "3"})
+    expect(holders).to_have_count(3)
+
+    page.get_by_role("link", name="imports", exact=True).click()
+    answer(page, "Override", {"At once": "0"})
+    expect(page.get_by_role("row").filter(has_text="3 at once")).to_contain_text("acme")
+    page.get_by_role("link", name=HOSTILE).click()
+    expect(holders).to_have_count(1)
+    page.goto("/#/limits")
+    expect(page.get_by_role("row").filter(has_text="imports")).to_contain_text("paused")
+    assert serious(page) == []
