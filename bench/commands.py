@@ -20,6 +20,7 @@ from konik.bench.scenarios import failover as failover_bench
 from konik.bench.scenarios import instructions as instructions_bench
 from konik.bench.scenarios import items as items_bench
 from konik.bench.scenarios import latency as latency_bench
+from konik.bench.scenarios import limits as limits_bench
 from konik.bench.scenarios import migration as migration_bench
 from konik.bench.scenarios import neighbours as neighbours_bench
 from konik.bench.scenarios import overhead as overhead_bench
@@ -36,7 +37,7 @@ Shown = TypeVar("Shown", Report, Results)
 app = typer.Typer(
     no_args_is_help=True,
     add_completion=False,
-    help="Measure throughput, latency, a saga, fail-over, scaling with partitions, single features, searches, "
+    help="Measure throughput, latency, a saga, fail-over, scaling with partitions, single features, limits, searches, "
     "mass disconnects of workers, isolation between tenants, migrations, instructions per task, and the SDK's "
     "CPU overhead."
     "\n\n"
@@ -228,6 +229,23 @@ def items(
     """
     settings = items_bench.Settings(items, rounds)
     _run(lambda cluster, bars: items_bench.measure(cluster, settings, bars), servers, nodes, data_dir, json)
+
+
+@app.command()
+def limits(
+    nodes: Annotated[int, typer.Option(min=1, help="How many nodes to start.")] = 3,
+    data_dir: Directory = Path("."),
+    runs: Annotated[int, typer.Option(min=1, help="Workflows of ten tasks for each variant, in each round.")] = 100,
+    rounds: Annotated[int, typer.Option(min=1, help="How many rounds to run; the medians are reported.")] = 5,
+    many: Annotated[int, typer.Option(min=101, help="The larger number of waiters and of keys.")] = 100_000,
+    json: Json = None,
+) -> None:
+    """Measure the servers' CPU time per task under limits with few and many waiters and keys, and a saturated rate.
+
+    It starts its own cluster.
+    """
+    settings = limits_bench.Settings(runs, rounds, many)
+    _run(lambda cluster, bars: limits_bench.measure(cluster, settings, bars), "", nodes, data_dir, json)
 
 
 @app.command()

@@ -25,6 +25,7 @@ from konik.sdk import Client, Worker, Workflow
 from tests.chaos.bank import CREDIT, TRANSFER, Bank, Transfers, transfer
 from tests.chaos.cleanup import remove_wf_runs
 from tests.chaos.faults import Fault
+from tests.chaos.limits import Imports, limited_import
 from tests.chaos.lists import LIST, Lists, append_only_list
 from tests.chaos.long_runs import LONG_RUN, STEADY, LongRuns, Steps, long_run
 from tests.chaos.machines import Machines
@@ -154,6 +155,7 @@ class Rounds:
         stack.push_async_callback(end)
         for name, program in ((TRANSFER, transfer), (LIST, append_only_list), (LONG_RUN, long_run)):
             await Workflow(name, program).register(self._client)
+        await limited_import.register(self._client)
 
     async def round(self, *kinds: type[Fault], splits: int = 0) -> Round:
         """Injects one fault after the other, and then audits. Violations are listed in the result, and not raised.
@@ -168,10 +170,14 @@ class Rounds:
         await poller.start(self._client)
         over = asyncio.Event()
         user = KonikUser(self._client)
+        imports = [Imports(self._user_rng, self._client)] if self._machines.has_partitions else []
+        for each in imports:
+            self._stack.push_async_callback(each.stop)
         workloads = (
             Transfers(self._user_rng, self._bank),
             Lists(self._user_rng),
             LongRuns(self._user_rng, self._steps),
+            *imports,
         )
         users = self._start_workloads(
             workloads, [user, *(PublishedUser(each, self._threads) for each in self._published)], over
@@ -200,7 +206,7 @@ class Rounds:
         except AssertionError as difference:
             round.violations.append(str(difference))
         if not round.violations:
-            await remove_wf_runs(self._client, (steady.WORKFLOW, CALM, TRANSFER, LIST, LONG_RUN))
+            await remove_wf_runs(self._client, (steady.WORKFLOW, CALM, TRANSFER, LIST, LONG_RUN, limited_import.name))
         return round
 
     def _start_workloads(

@@ -16,6 +16,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.errors import NotFound
 from tests.chaos.bank import Bank, Transfers
+from tests.chaos.limits import Execution, excesses
 from tests.chaos.lists import Lists
 from tests.chaos.long_runs import LongRuns, Steps
 from tests.chaos.workloads import Workload
@@ -132,3 +133,12 @@ def test_a_timer_that_was_early_is_found() -> None:
     long_runs = LongRuns(Random(2), Steps())
     act(long_runs, 1)
     assert any("slept 0.999 s" in violation for violation in violations(long_runs, FakeClient(slept_ms=999)))
+
+
+def test_the_audit_of_limits_finds_too_many_at_once_and_too_many_starts():
+    def found(key, starts, seconds):
+        return excesses([Execution(key, f"call {n}", 0, start, start + seconds) for n, start in enumerate(starts)])[1]
+
+    assert found("imports 0", [1, 2, 3, 4], 1.5) == found("crm", [1 + n / 3 for n in range(50)], 0) == []
+    assert found("imports 0", [1, 2, 3], 2.5) == ["3 imports of one customer ran at once"]
+    assert found("crm", [1 + n / 4 for n in range(17)], 0) == ["5.0 calls started beyond the rate"]

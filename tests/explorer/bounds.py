@@ -3,6 +3,7 @@
 from tests.explorer.campaigns import Exhaustive, Repaired, Sampled
 from tests.explorer.clusters import SmallBatches, TwoPartitions
 from tests.explorer.failure_holds import Holding
+from tests.explorer.permits import Limited
 
 GATE = (
     Exhaustive(size=1, depth=3),
@@ -12,6 +13,7 @@ GATE = (
     Sampled(range(40, 50), SmallBatches),
     Sampled(range(50, 60), Holding),
     Repaired(Sampled(range(50, 53))),
+    Limited(Sampled(range(60, 66))),
 )
 
 THOROUGH = (
@@ -28,6 +30,12 @@ THOROUGH = (
     Repaired(Sampled(range(400, 480))),
     Repaired(Sampled(range(480, 500), TwoPartitions)),
     Repaired(Sampled(range(500, 520), SmallBatches)),
+    Limited(Exhaustive(size=1, depth=4)),
+    Limited(Sampled(range(600, 700))),
+    Limited(Sampled(range(700, 750), TwoPartitions)),
+    Limited(Sampled(range(750, 770), SmallBatches)),
+    Limited(Sampled(range(770, 800), Holding)),
+    Repaired(Limited(Sampled(range(800, 850)))),
 )
 
 SOAK = (

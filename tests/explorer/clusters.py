@@ -6,6 +6,7 @@ from unittest.mock import patch
 
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
+from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.sdk.client.deployment.registration import register_workflows
 from konik.statemachine import budget, limits
@@ -176,7 +177,7 @@ class SmallBatches(OnePartition):
 
 
 class TwoPartitions(OnePartition):
-    """The run is in one partition, and the key of its events is in the other."""
+    """The run is in one partition, and the key of its events and limits is in the other."""
 
     def _start(self):
         self._cluster = cluster = Partitioned(2)
@@ -186,7 +187,9 @@ class TwoPartitions(OnePartition):
 
     def _is_in_first_partition(self, key):
         ids = (CorrelatedEventId(key=key, external_event_def_id=ExternalEventDefId(name=e)) for e in library.EVENTS)
-        return all(self._cluster.routing.owner(slots.of_correlation("default", id)) == 0 for id in ids)
+        homes = [slots.of_correlation("default", id) for id in ids]
+        homes += [slots.of_limit("default", LimitId(name=name, key=key)) for name in self.program.limits]
+        return all(self._cluster.routing.owner(each) == 0 for each in homes)
 
     def _command(self, method, request, response):
         answer = routed.call(self._cluster, method, request, response)

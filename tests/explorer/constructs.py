@@ -53,6 +53,14 @@ class Task(Construct):
 
 
 @construct
+class LimitedTask(Task):
+    simpler = (Task(),)
+
+    def write(self, site, to):
+        to.mark(site, "returned", f"limited.options(limit=slot(key))({site.call})")
+
+
+@construct
 class RetriedTask(Construct):
     """A task with one retry. Its attempts make two checkpoints concurrently (`stimuli.py`)."""
 
@@ -181,6 +189,12 @@ class Restart(Compound):
             to.block(site.blocks[0])
             to.line("restart(scope, key, True)", site)
         to.mark(site, "restarted")
+
+
+class Locked(Compound):
+    def write(self, site, to):
+        with to.indented("with lock(key):", site):
+            to.block(site.blocks[0])
 
 
 class Timeout(Compound):

@@ -17,7 +17,7 @@ from tests.explorer.constructs import Child, Deadline, OnInterrupt, RetriedTask,
 from tests.explorer.library import BACKOFF_S
 from tests.explorer.programs import Program, Site
 
-WAITS = frozenset(("external_event", "sleep", "user_task", "wait_for_condition"))
+WAITS = frozenset(("external_event", "sleep", "user_task", "wait_for_condition", "acquire"))
 LEAVES = WAITS | {"task"}
 STEPS = LEAVES | {"compensation", "start_multiple_threads", "wait_for_child_wf"}
 CANCELLATIONS = ("Aborted", "DeadlineReached")
@@ -157,6 +157,8 @@ class Ledger(NamedTuple):
     has_worker: bool = True
     partitions: int = 1
     is_connected: bool = True
+    is_closed: bool = False
+    """Whether the limits are set to 0."""
     aborts: int = 0
     aborted: frozenset = frozenset()
     """The threads that have yet to raise the last abort."""

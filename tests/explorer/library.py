@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
 
-from konik.sdk import Event, task, workflow
+from konik.sdk import Event, Limit, task, workflow
 
 BACKOFF_S = 2
 NEVER = timedelta(days=30)
@@ -24,6 +24,8 @@ EVENTS = {
 """Only handlers wait for `reply`. `own` is sent to the run, and the others to the key."""
 a, b, queued, reply, own = EVENTS.values()
 
+lock, slot = Limit("lock", concurrent=1), Limit("slot", concurrent=1)
+
 
 @dataclass
 class Approval:
@@ -32,6 +34,11 @@ class Approval:
 
 @task(retries=0, timeout=NEVER)
 def work(call: str) -> str:
+    raise NotImplementedError
+
+
+@task(retries=0, timeout=NEVER)
+def limited(call: str) -> str:
     raise NotImplementedError
 
 

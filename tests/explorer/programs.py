@@ -16,6 +16,7 @@ from datetime import timedelta
 from konik.sdk import Event, Request, ask, first, interrupt, parallel, reminder, sleep, timeout, undo, wait_until
 from konik.sdk import restart, workflow
 from tests.explorer.library import Approval, a, b, compensate, mark, own, queued, remind, reply, retried, work
+from tests.explorer.library import limited, lock, slot
 """
 
 _numbers = count()
@@ -154,6 +155,10 @@ class Program:
     @cached_property
     def tasks(self):
         return sorted({task.name for each in self.workflows for task in each.tasks})
+
+    @cached_property
+    def limits(self):
+        return sorted({limit.name for each in self.workflows for limit in each.limits})
 
     def site_of(self, node_run):
         """Returns the site of a NodeRun, or None."""

@@ -15,6 +15,7 @@ from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExtern
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, UserTaskRunId, WfRunId
 from konik.api.pb.incidents_pb2 import Incident, ResolveIncidentRequest
+from konik.api.pb.limits_pb2 import OverrideLimitRequest
 from konik.api.pb.run_requests_pb2 import (
     IF_EXISTS_FAIL,
     IF_EXISTS_REPLACE,
@@ -33,7 +34,7 @@ from konik.sdk.worker import attempts
 from konik.testing.engine import Refused
 from konik.testing.worker import _Checkpoints
 from tests.explorer import library
-from tests.explorer.constructs import OnRequest, Wait
+from tests.explorer.constructs import LimitedTask, Locked, OnRequest, Wait
 from tests.explorer.ledger import OK, Ledger, Sent
 
 SENDS_MAX = 3
@@ -88,7 +89,7 @@ def choices(ledger):
 
 def settling(ledger):
     """The next stimulus of a history's epilogue, which ends all holds and lets all attempts succeed, or None."""
-    for each in (Start(), Reconnect(), Resume(), StartWorker(), Send("reply"), Succeed(0)):
+    for each in (Start(), Reconnect(), Open(), Resume(), StartWorker(), Send("reply"), Succeed(0)):
         if each in each.choices(ledger):
             return each
     return None
@@ -110,7 +111,7 @@ class Start(Stimulus):
         return not ledger.generation
 
     def apply(self, ledger, cluster):
-        kept = ("has_worker", "partitions", "is_connected", "sent", "attempts", "parts", "receipts")
+        kept = ("has_worker", "partitions", "is_connected", "is_closed", "sent", "attempts", "parts", "receipts")
         ledger = Ledger(
             ledger.program,
             ledger.now_ms,
@@ -431,7 +432,8 @@ class StartWorker(Stimulus):
 class Disconnect(Stimulus):
     @staticmethod
     def is_possible(ledger):
-        return ledger.partitions > 1 and ledger.is_connected and ledger.outcome is None and ledger.program.find(Wait)
+        has_messages = ledger.program.find(Wait | Locked | LimitedTask)
+        return ledger.partitions > 1 and ledger.is_connected and ledger.outcome is None and has_messages
 
     def apply(self, ledger, cluster):
         cluster.connect(False)
@@ -484,6 +486,31 @@ class Resume(Stimulus):
     def apply(self, ledger, cluster):
         cluster.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=_id(cluster)), Empty)
         return ledger._replace(is_paused=False)
+
+
+class Close(Stimulus):
+    """Sets the workflow's limits to 0. The run then waits for them as it would behind another run."""
+
+    change = {"settings": {"concurrent": 0}}
+    weight = 2.0
+
+    @staticmethod
+    def is_possible(ledger):
+        return not ledger.is_closed and bool(ledger.program.limits)
+
+    def apply(self, ledger, cluster):
+        for name in ledger.program.limits:
+            cluster.call("OverrideLimit", OverrideLimitRequest(name=name, key=cluster.key, **self.change), Empty)
+        return ledger._replace(is_closed=not ledger.is_closed)
+
+
+class Open(Close):
+    change = {"reset": True}
+    weight = 1.0
+
+    @staticmethod
+    def is_possible(ledger):
+        return ledger.is_closed
 
 
 class Abort(Stimulus):

@@ -11,9 +11,15 @@ from tests.explorer.library import compensate
 from tests.explorer.stimuli import Rescue, checkpointed_result
 
 
+def _new_calls(t):
+    """Leaves out the reminder of a form that a rescue has asked again, which is another call at the same site."""
+    forms = Counter(each.call for each in t.after.steps if each.kind == "user_task")
+    return [each for each in t.new_attempts if forms[each.call] < 2]
+
+
 @rule
 def call_keeps_its_key(t):
-    for new in t.new_attempts:
+    for new in _new_calls(t):
         for other in t.after.attempts_of(new.call):
             if other.key != new.key:
                 yield f"{new.call} has the keys {other.key} and {new.key}"
@@ -29,7 +35,7 @@ def calls_share_no_key(t):
 
 @rule
 def only_a_failed_call_is_repeated(t):
-    for new in t.new_attempts:
+    for new in _new_calls(t):
         if sum(each.has_succeeded is not False for each in t.after.attempts_of(new.call)) > 1:
             yield f"{new.call} has a new attempt, although the last one has not failed"
 

@@ -79,8 +79,10 @@ def _twin(space, history):
             if _is_tie(stimulus, twin.ledger):
                 return None
             twin = space.after(twin, stimulus).node
-            if any(each.id not in known and each.kind in (*LEAVES, "compensation") for each in twin.ledger.steps):
-                return twin.ledger
+            if new := [e for e in twin.ledger.steps if e.id not in known and e.kind in (*LEAVES, "compensation")]:
+                # If a deadline has ended the hold, it cancels even a step that the twin has passed at once.
+                is_overdue = isinstance(history[-1].stimulus, Time) and any(each.outcome for each in new)
+                return None if is_overdue else twin.ledger
             if not isinstance(stimulus, Time):
                 break
     return twin.ledger

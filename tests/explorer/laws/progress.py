@@ -1,7 +1,7 @@
 """Law 8: no run is stuck unseen. A run that waits only on itself is an incident, unless the compiler refuses it."""
 
 from konik.api.pb.incidents_pb2 import Incident
-from tests.explorer.constructs import Deadline, OnInterrupt, Release
+from tests.explorer.constructs import Deadline, LimitedTask, OnInterrupt, Release
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import LEAVES, observed
 from tests.explorer.library import BACKOFF_S, remind
@@ -27,10 +27,15 @@ def _is_due(step, ledger):
 
 @rule
 def due_attempt_starts(t):
+    """`permits.py` has the rule for tasks with a limit."""
     after = t.after
     for step in after.free_steps if after.has_worker else ():
         attempts = after.attempts_of(step.call) if step.kind in LEAVES else []
-        if step.kind == "task" and all(each.has_succeeded is not None for each in attempts):
+        if (
+            step.kind == "task"
+            and not step.site.is_a(LimitedTask)
+            and all(each.has_succeeded is not None for each in attempts)
+        ):
             if not attempts or attempts[-1].has_succeeded or attempts[-1].ended_ms + BACKOFF_S * 1000 <= after.now_ms:
                 yield f"{step.site} waits, and the worker has no attempt of it"
         elif step.kind == "user_task" and not attempts and _is_due(step, after):
@@ -50,7 +55,7 @@ def stuck_run_is_an_incident(t):
     after = t.after
     if not after.is_live or after.is_paused or not after.is_connected or after.held_steps or after.repairs.is_rewinding:
         return
-    if any(site.is_a(Deadline) for site in after.program.body):
+    if after.is_closed or any(site.is_a(Deadline) for site in after.program.body):
         return
     waits = [each for each in after.free_steps if each.kind in (*LEAVES, "compensation")]
     if any(each.kind != "wait_for_condition" for each in waits) or waits and _can_be_released(after):

@@ -1,7 +1,7 @@
 """Clusters with several partitions keep their guarantees during faults.
 
-`make thorough` deals 100 seeds out to the three simulations. `make soak` gives each of them the other seeds. A
-fourth simulation, which migrates runs, has six seeds.
+`make thorough` deals 100 seeds out to the three simulations. `make soak` gives each of them the other seeds. The
+simulations of migrations and of limits have six seeds each.
 """
 
 from collections import Counter
@@ -12,6 +12,7 @@ import pytest
 from tests.sim.partitions.cluster import Partitioned, run
 from tests.sim.partitions.migrations import Migrating
 from tests.sim.partitions.moves import Moving
+from tests.sim.partitions.permits import Limiting
 from tests.sim.partitions.splits import Splitting
 from tests.sim.partitions.steps import steps_of
 
@@ -36,6 +37,11 @@ def test_nothing_is_lost_or_applied_twice_while_replicas_move(seed: int, tmp_pat
 @pytest.mark.seeds(quick=0, thorough=6)
 def test_runs_are_migrated_once_and_rightly_while_partitions_split(seed: int, tmp_path: Path) -> None:
     assert run(seed, SECONDS, tmp_path, kind=Migrating).counts["migrated runs"] > 0
+
+
+@pytest.mark.seeds(quick=0, thorough=6)
+def test_limits_hold_and_leak_no_permit_while_partitions_split(seed: int, tmp_path: Path) -> None:
+    assert run(seed, SECONDS, tmp_path, kind=Limiting).counts["waiters seen"] > 0
 
 
 @pytest.mark.thorough

@@ -1,0 +1,155 @@
+"""Measures what limits cost, and how much of its rate a saturated limit reaches.
+
+The same workflow of ten tasks runs without a limit, under an uncontended one, and under limits that have few or many
+waiters or keys. These variants take turns in each round.
+"""
+
+import asyncio
+import time
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import timedelta
+from statistics import median
+from typing import Any
+
+from rich.progress import Progress
+
+from konik.bench import machine
+from konik.bench.cluster import Cluster
+from konik.bench.load import STEPS
+from konik.bench.report import Report, node_figures
+from konik.bench.workloads import Order, order
+from konik.sdk.client.async_client import Client
+from konik.sdk.language.limits import COUNT_MAX, PERIOD_MAX, Limit, Rate
+from konik.sdk.language.primitives import parallel, sleep
+from konik.sdk.language.tasks import task
+from konik.sdk.language.workflows import WorkflowFunction, workflow
+from konik.sdk.worker.worker import Worker
+
+LINES, IN_FLIGHT = 5, 32
+FEW_WAITERS, FEW_KEYS = 100, 10
+BRANCHES = 500
+RATE, SATURATED_S = 100, 10
+POLL_S = 0.05
+
+Flow = WorkflowFunction[..., Any]
+
+
+@task(name="bench-limited-step")
+async def step(placed: Order) -> Order:
+    return placed
+
+
+@workflow(name="bench-unlimited")
+async def unlimited(placed: Order, key: int) -> None:
+    for _ in range(STEPS):
+        placed = await step(placed)
+
+
+def _limited(limit: Limit) -> Flow:
+    @workflow(name=limit.name)
+    async def limited(placed: Order, key: int) -> None:
+        for _ in range(STEPS):
+            placed = await step.options(limit=limit(key, priority=1))(placed)
+
+    return limited
+
+
+class _Crowd:
+    """A limit with many keys that are held, and one with many waiters.
+
+    The waiters need a full bucket, which takes half a year to refill. The measured tasks are cheap, and overtake them.
+    """
+
+    def __init__(self, name: str, waiters: int, keys: int) -> None:
+        keyed = Limit(f"bench-{name}-keys", concurrent=COUNT_MAX)
+        self._queued = queued = Limit(f"bench-{name}-waiters", rate=Rate(COUNT_MAX, per=PERIOD_MAX))
+        self._count = waiters
+        self.variants = {f"{waiters:,} waiters": (_limited(queued), 1), f"{keys:,} keys": (_limited(keyed), keys)}
+
+        @workflow(name=f"bench-{name}-crowd")
+        def crowd(first: int, stop: int, cost: int) -> None:
+            for number in parallel(range(first, stop)):
+                with keyed(number % keys), queued(0, cost=cost, share=number % 1_000):
+                    sleep(timedelta())
+
+        self._flow: Flow = crowd
+
+    async def gather(self, client: Client, progress: Progress) -> None:
+        bar = progress.add_task("waiters", total=self._count, now="")
+        await self._flow.register(client)
+        await (await client.start(self._flow, 0, 1, COUNT_MAX // 2)).result()
+        for first in range(0, self._count, BRANCHES):
+            await client.start(self._flow, first, stop := min(first + BRANCHES, self._count), COUNT_MAX)
+            while (await client.limit(self._queued, 0)).waiting < stop:
+                await asyncio.sleep(POLL_S)
+            progress.update(bar, completed=stop)
+
+
+@dataclass(frozen=True)
+class Settings:
+    """Each variant has `runs` runs in each round. `many` is the larger number of waiters and of keys."""
+
+    runs: int
+    rounds: int
+    many: int
+
+
+async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
+    """Runs the benchmark. It leaves its waiters in the cluster."""
+    client, before = cluster.client, await cluster.figures()
+    variants: dict[str, tuple[Flow, int]] = {
+        "no limit": (unlimited, 1),
+        "uncontended": (_limited(Limit("bench-uncontended", concurrent=COUNT_MAX)), 1),
+    }
+    reached = await _rate_reached(client)
+    for crowd in (_Crowd("few", FEW_WAITERS, FEW_KEYS), _Crowd("many", settings.many, settings.many)):
+        await crowd.gather(client, progress)
+        variants |= crowd.variants
+    for flow, _ in variants.values():
+        await flow.register(client)
+    found, bar = defaultdict[str, list[float]](list), progress.add_task("limits", total=settings.rounds, now="")
+    async with Worker(client, [step], concurrency=IN_FLIGHT):
+        for _ in range(settings.rounds):
+            for name, (flow, keys) in variants.items():
+                progress.update(bar, now=name)
+                started_s = sum(machine.cpu_s(node.pid) for node in before.values())
+                spread = (number * max(keys // settings.runs, 1) % keys for number in range(settings.runs))
+                await asyncio.gather(*(_run_in_turn(client, flow, spread) for _ in range(IN_FLIGHT)))
+                spent_s = sum(machine.cpu_s(node.pid) for node in before.values()) - started_s
+                found[name].append(spent_s * 1000 / (settings.runs * STEPS))
+            progress.advance(bar)
+    return Report(
+        "limits",
+        vars(settings),
+        server_cpu_ms_per_task_by_limit={name: median(each) for name, each in found.items()},
+        rate_reached_percent=100 * reached,
+        file_system=cluster.file_system,
+        **node_figures(before, await cluster.figures()),
+    )
+
+
+async def _run_in_turn(client: Client, flow: Flow, keys: Iterator[int]) -> None:
+    for key in keys:
+        await (await client.start(flow, order(str(key), LINES), key)).result()
+
+
+async def _rate_reached(client: Client) -> float:
+    """Returns the share of the rate at which tasks start after the first burst, by the worker's clock."""
+    starts = list[float]()
+
+    @task(name="bench-metered", limit=Limit("bench-metered", rate=Rate(RATE, per=timedelta(seconds=1))))
+    async def metered() -> None:
+        starts.append(time.monotonic())
+
+    @workflow(name="bench-saturating")
+    async def saturating() -> None:
+        for _ in parallel(range(RATE * (SATURATED_S + 2))):
+            await metered()
+
+    await saturating.register(client)
+    async with Worker(client, [metered], concurrency=IN_FLIGHT):
+        await (await client.start(saturating)).result()
+    steady = starts[2 * RATE :]
+    return (len(steady) - 1) / (steady[-1] - steady[0]) / RATE
