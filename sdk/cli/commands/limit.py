@@ -77,11 +77,11 @@ def set_(
     """Override the settings of a limit or of one key. The override survives deploys, and revokes no permit."""
     if burst is not None and rate is None:
         raise UsageError("--burst needs --rate")
-    if concurrent is None and rate is None and not reset:
-        raise UsageError("nothing to set; pass --concurrent, --rate or --reset")
     parsed = None if rate is None else _parse_rate(rate, burst)
 
     async def change(client: Client) -> pb.LimitKeyDetails:
+        if concurrent is None and rate is None and not reset:
+            raise UsageError("nothing to set; pass --concurrent, --rate or --reset")
         await client.set_limit(limit, key, concurrent=concurrent, rate=parsed, reset=reset)
         return await limits.details(client, limit, key)
 

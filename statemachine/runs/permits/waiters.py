@@ -38,7 +38,7 @@ _COUNTS, _ARRIVALS = b"\1", b"\2"
 _PRIORITY_BYTES, _TAG_BYTES = 4, 16
 _TAG_UNIT: Final = 720_720
 """It is divisible by all weights up to 16."""
-_TAG_MAX: Final = 256**_TAG_BYTES - 1
+_TAG_MAX: Final[int] = 256**_TAG_BYTES - 1
 
 
 def rows(tenant: str, id: LimitId) -> bytes:
@@ -115,7 +115,7 @@ def _share_row(prefix: bytes, place: bytes, permit: Permit) -> bytes:
 
 
 def _backlog(tenant: str, name: str) -> bytes:
-    return keys.LIMIT_BACKLOG + keys.rare_text(tenant) + keys.rare_text(name)
+    return keys.LIMIT_BACKLOG + keys.text(tenant) + keys.text(name)
 
 
 def _count(context: Context, permit: Permit, by: int) -> None:
