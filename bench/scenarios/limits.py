@@ -47,6 +47,15 @@ async def unlimited(placed: Order, key: int) -> None:
         placed = await step(placed)
 
 
+_UNCONTENDED = Limit("bench-uncontended", concurrent=COUNT_MAX)
+
+
+@workflow(name="bench-without-key")
+async def without_key(placed: Order, key: int) -> None:
+    for _ in range(STEPS):
+        placed = await step.options(limit=_UNCONTENDED)(placed)
+
+
 def _limited(limit: Limit) -> Flow:
     @workflow(name=limit.name)
     async def limited(placed: Order, key: int) -> None:
@@ -101,7 +110,8 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     client, before = cluster.client, await cluster.figures()
     variants: dict[str, tuple[Flow, int]] = {
         "no limit": (unlimited, 1),
-        "uncontended": (_limited(Limit("bench-uncontended", concurrent=COUNT_MAX)), 1),
+        "uncontended": (without_key, 1),
+        "uncontended, computed key": (_limited(_UNCONTENDED), 1),
     }
     reached = await _rate_reached(client)
     for crowd in (_Crowd("few", FEW_WAITERS, FEW_KEYS), _Crowd("many", settings.many, settings.many)):
