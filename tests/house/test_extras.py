@@ -20,11 +20,23 @@ PACKAGES = [f"konik.{name}" for name in ("api", "statemachine", "cluster", "sdk"
 SERVES = {"": ["konik.sdk"], "metrics": ["konik.sdk.worker"], "testing": ["konik.testing"], "server": PACKAGES[:-1]}
 """The packages that each extra makes usable. The empty name is the plain installation."""
 
+INTEGRATIONS = {
+    "django": ("konik.sdk.outbox.django", ["django", "asgiref"]),
+    "kafka": ("konik.sdk.export.kafka", ["confluent_kafka"]),
+    "langgraph": ("konik.sdk.agents.langgraph", ["langgraph", "langchain_core", "pydantic"]),
+    "objects": ("obstore", ["obstore"]),
+    "openai-agents": ("konik.sdk.agents.openai_agents", ["agents", "openai", "pydantic"]),
+    "pydantic-ai": ("konik.sdk.agents.pydantic_ai", ["pydantic_ai", "pydantic", "pydantic_core"]),
+    "reload": ("watchfiles", ["watchfiles"]),
+    "sqlalchemy": ("konik.sdk.outbox.sqlalchemy", ["sqlalchemy"]),
+    "webhook": ("konik.sdk.export.webhook", ["standardwebhooks"]),
+}
+"""For each extra that adds one integration: the module that it makes importable, and the packages that it brings."""
+
 OPTIONAL = {
     "annotationlib": ("", "testing", "metrics", "server"),  # Part of Python from 3.14 on, and imported only there.
     "attr": ("", "testing", "metrics", "server"),  # Imported only for a user's class that was made with it.
     "msgspec": ("", "metrics"),  # Likewise, outside the state machine.
-    "obstore": ("",),  # Backups in a bucket. The command says what to install.
     "prometheus_client": ("", "testing"),  # A worker without it has no metrics.
     "pytest": ("testing",),  # Only pytest loads the plugin.
     "littlehorse": ("server",),  # `konik bench` uses LittleHorse's client on request.
@@ -44,13 +56,17 @@ def test_each_extra_declares_what_its_modules_import():
         *PACKAGES, include_external_packages=True, exclude_type_checking_imports=True, cache_dir=None
     )
     providers, missing = metadata.packages_distributions(), []
+    integrated = {name for _, names in INTEGRATIONS.values() for name in names}
+    for extra, (_, names) in INTEGRATIONS.items():
+        lacking = [name for name in names if not declared(extra) & set(map(canonicalize_name, providers[name]))]
+        missing += [f"[{extra}] lacks {name}" for name in lacking]
     for extra, packages in SERVES.items():
         own = {module for package in packages for module in (package, *graph.find_descendants(package))}
         reached, available = set(), declared(extra)
         while own - reached:
             reached |= (new := own - reached)
             own |= {imported for module in new for imported in graph.find_modules_directly_imported_by(module)}
-        for name in sorted(own - sys.stdlib_module_names):
+        for name in sorted(own - sys.stdlib_module_names - integrated):
             is_provided = available & set(map(canonicalize_name, providers.get(name, ())))
             if not (name.startswith("konik") or is_provided or extra in OPTIONAL.get(name, ())):
                 missing.append(f"[{extra}] lacks {name}")
@@ -70,12 +86,14 @@ def greeting(name: str) -> str:
     return greet(name)
 """
 
+INTEGRATED = tuple(module for module, _ in INTEGRATIONS.values())
+
 CLIENT = f"""{GREETING}
 import importlib, pkgutil, subprocess, sys, konik.sdk
 
 if __name__ == "__main__":
     for module in pkgutil.walk_packages(konik.sdk.__path__, "konik.sdk."):
-        if not module.name.endswith("__main__"):
+        if not module.name.endswith("__main__") and not module.name.startswith({INTEGRATED}):
             importlib.import_module(module.name)
     assert greeting("Ada") == "Hello, Ada"
     Worker(Client(), greeting.tasks)
@@ -139,7 +157,9 @@ assert main(["-q", "-W", "-c", {str(ROOT / "docs")!r}, "source", "site"]) == 0
 assert "A page" in Path("site/docs/index.html").read_text()
 """
 
-PROGRAMS = {"": CLIENT, "metrics": METRICS, "testing": TESTING, "server": SERVER, "docs": DOCS}
+PROGRAMS = {"": CLIENT, "metrics": METRICS, "testing": TESTING, "server": SERVER, "docs": DOCS} | {
+    extra: f"import {module}" for extra, (module, _) in INTEGRATIONS.items()
+}
 """What each extra is for."""
 
 
