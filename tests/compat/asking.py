@@ -43,7 +43,7 @@ class Asking:
     def __init__(self, server: Server) -> None:
         self.server = server
         self.record = Record()
-        tenant = f"compat-{uuid.uuid4().hex[:12]}"
+        self.tenant = tenant = f"compat-{uuid.uuid4().hex[:12]}"
         server.configuration().stub().PutTenant(PutTenantRequest(id=tenant))
         self.stub: Any = server.configuration(LHC_TENANT_ID=tenant).stub()
         self.until(self._is_known, f"{tenant} is known")
