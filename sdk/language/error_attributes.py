@@ -1,0 +1,51 @@
+"""The attributes of a task's exception that a workflow can read. `statemachine/programs/failures.py` reads the text."""
+
+import inspect
+import json
+import math
+from types import GetSetDescriptorType, MemberDescriptorType
+from typing import Final
+
+from konik.sdk.errors import TaskException
+
+STRING_CHARACTERS_MAX: Final = 500
+TEXT_BYTES_MAX: Final = 2_000
+"""The cluster keeps no longer text."""
+
+_LOST: Final = "[]"
+"""The value of an attribute that cannot travel. It keeps the workflow from reading the class's value instead."""
+_INCOMPLETE: Final = f'"*":{_LOST}'
+
+_REPORTED: Final = frozenset(("name", "message", "content"))
+"""A business error has fields of its own for these."""
+_ABSENT: Final = object()
+
+
+def attributes_of(error: BaseException) -> str:
+    """Returns the public attributes as a JSON object, or "" if there are none. It calls no property."""
+    names = {*vars(error), *(name for base in type(error).__mro__ for name in vars(base))}
+    names -= {*dir(BaseException), *(_REPORTED if isinstance(error, TaskException) else ())}
+    values = {name: _stored(error, name) for name in names if name.isidentifier() and not name.startswith("_")}
+    entries = [f"{json.dumps(name)}:{_text(value)}" for name, value in values.items() if value is not _ABSENT]
+    entries.sort(key=lambda each: (len(each), each))
+    while sum(len(each) + 1 for each in entries) >= TEXT_BYTES_MAX:
+        entries = [_INCOMPLETE, *(each for each in entries[:-1] if each != _INCOMPLETE)]
+    return "{" + ",".join(entries) + "}" if entries else ""
+
+
+def _stored(error: BaseException, name: str) -> object:
+    found = inspect.getattr_static(error, name)
+    if isinstance(found, MemberDescriptorType | GetSetDescriptorType):  # A slot, or a field such as `errno`.
+        return getattr(error, name, _ABSENT)
+    return _ABSENT if inspect.isfunction(found) or isinstance(found, property) else found
+
+
+def _text(value: object) -> str:
+    is_plain = (
+        value is None
+        or type(value) is bool
+        or (type(value) is int and -(2**63) <= value < 2**63)
+        or (type(value) is float and math.isfinite(value))
+        or (type(value) is str and len(value) <= STRING_CHARACTERS_MAX)
+    )
+    return json.dumps(value) if is_plain else _LOST
