@@ -56,6 +56,7 @@ class Parameter:
     name: str
     annotation: Any
     default: Any = inspect.Parameter.empty
+    is_keyword_only: bool = False
 
     @property
     def has_default(self) -> bool:
@@ -199,6 +200,12 @@ class Task(Generic[Function]):
         values = iter([*given, *(each.default for each in inputs[count:])])
         return [context if each.is_context else next(values) for each in self.parameters]
 
+    def invoke(self, arguments: list[Any]) -> Any:
+        """Calls the function with the result of `arguments`, passing keyword-only parameters by name."""
+        pairs = list(zip(self.parameters, arguments, strict=True))
+        keywords = {parameter.name: value for parameter, value in pairs if parameter.is_keyword_only}
+        return self.function(*arguments[: len(pairs) - len(keywords)], **keywords)
+
     def _argument(self, value: Any, parameter: Parameter) -> Any:
         try:
             return from_value(value, parameter.annotation)
@@ -275,15 +282,15 @@ def _parameters(function: Callable[..., Any], hints: dict[str, Any]) -> list[Par
 
 def _parameter(function: str, parameter: inspect.Parameter, hints: dict[str, Any]) -> Parameter:
     name = parameter.name
-    if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD, parameter.KEYWORD_ONLY):
-        raise TaskSignatureError(f"{function}({parameter}): a task takes a fixed list of positional parameters")
+    if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
+        raise TaskSignatureError(f"{function}({parameter}): a task takes a fixed list of parameters")
     if name == "self" and name not in hints:
         raise TaskSignatureError(
             f"{function} is a method; write the task outside the class, or task(object.{function})"
         )
     if name not in hints:
         raise TaskSignatureError(f"{function}({name}) has no annotation; a TaskDef needs the type of every parameter")
-    return Parameter(name, hints[name], parameter.default)
+    return Parameter(name, hints[name], parameter.default, parameter.kind is parameter.KEYWORD_ONLY)
 
 
 @overload
