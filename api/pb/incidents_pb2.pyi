@@ -26,6 +26,7 @@ class Step(_message.Message):
         BRANCHES: _ClassVar[Step.Kind]
         PUBLISH: _ClassVar[Step.Kind]
         LIMIT: _ClassVar[Step.Kind]
+        SEND: _ClassVar[Step.Kind]
     CODE: Step.Kind
     TASK: Step.Kind
     EVENT: Step.Kind
@@ -36,6 +37,7 @@ class Step(_message.Message):
     BRANCHES: Step.Kind
     PUBLISH: Step.Kind
     LIMIT: Step.Kind
+    SEND: Step.Kind
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     PLACE_FIELD_NUMBER: _ClassVar[int]

@@ -5,6 +5,7 @@ from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import bulk_job_pb2 as _bulk_job_pb2
 from konik.api.pb import bulk_migration_pb2 as _bulk_migration_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
+from konik.api.pb import event_requests_pb2 as _event_requests_pb2
 from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
@@ -629,3 +630,23 @@ class PermitReview(_message.Message):
     limit: _permits_pb2.LimitId
     start: bytes
     def __init__(self, limit: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., start: _Optional[bytes] = ...) -> None: ...
+
+class SentEvent(_message.Message):
+    __slots__ = ("receipt", "to_key", "to_run")
+    RECEIPT_FIELD_NUMBER: _ClassVar[int]
+    TO_KEY_FIELD_NUMBER: _ClassVar[int]
+    TO_RUN_FIELD_NUMBER: _ClassVar[int]
+    receipt: EventReceipt
+    to_key: _event_requests_pb2.PutCorrelatedEventRequest
+    to_run: _event_requests_pb2.PutExternalEventRequest
+    def __init__(self, receipt: _Optional[_Union[EventReceipt, _Mapping]] = ..., to_key: _Optional[_Union[_event_requests_pb2.PutCorrelatedEventRequest, _Mapping]] = ..., to_run: _Optional[_Union[_event_requests_pb2.PutExternalEventRequest, _Mapping]] = ...) -> None: ...
+
+class EventReceipt(_message.Message):
+    __slots__ = ("sender", "incarnation", "refusal")
+    SENDER_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    sender: _ids_pb2.NodeRunId
+    incarnation: str
+    refusal: str
+    def __init__(self, sender: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., incarnation: _Optional[str] = ..., refusal: _Optional[str] = ...) -> None: ...

@@ -14,7 +14,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class NodeRun(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "failure_handler_ids", "status", "arrival_time", "end_time", "thread_spec_name", "node_name", "error_message", "failures", "task", "external_event", "entrypoint", "exit", "start_thread", "wait_for_threads", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "acquire", "logs", "timeout", "deadline", "cancellation", "turn", "has_turn", "sequence", "repairs", "children_aborted", "keeps_result", "abandoned", "continuation", "recomputed_from", "hold")
+    __slots__ = ("id", "wf_spec_id", "failure_handler_ids", "status", "arrival_time", "end_time", "thread_spec_name", "node_name", "error_message", "failures", "task", "external_event", "entrypoint", "exit", "start_thread", "wait_for_threads", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "acquire", "send_event", "logs", "timeout", "deadline", "cancellation", "turn", "has_turn", "sequence", "repairs", "children_aborted", "keeps_result", "abandoned", "continuation", "recomputed_from", "hold")
     ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     FAILURE_HANDLER_IDS_FIELD_NUMBER: _ClassVar[int]
@@ -39,6 +39,7 @@ class NodeRun(_message.Message):
     RUN_CHILD_WF_FIELD_NUMBER: _ClassVar[int]
     WAIT_FOR_CHILD_WF_FIELD_NUMBER: _ClassVar[int]
     ACQUIRE_FIELD_NUMBER: _ClassVar[int]
+    SEND_EVENT_FIELD_NUMBER: _ClassVar[int]
     LOGS_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_FIELD_NUMBER: _ClassVar[int]
     DEADLINE_FIELD_NUMBER: _ClassVar[int]
@@ -77,6 +78,7 @@ class NodeRun(_message.Message):
     run_child_wf: RunChildWfNodeRun
     wait_for_child_wf: WaitForChildWfNodeRun
     acquire: AcquireRun
+    send_event: SendEventRun
     logs: _containers.RepeatedCompositeFieldContainer[LogLine]
     timeout: _timestamp_pb2.Timestamp
     deadline: _timestamp_pb2.Timestamp
@@ -91,7 +93,7 @@ class NodeRun(_message.Message):
     continuation: Continuation
     recomputed_from: _containers.RepeatedScalarFieldContainer[str]
     hold: FailureHold
-    def __init__(self, id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., failure_handler_ids: _Optional[_Iterable[int]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., arrival_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., error_message: _Optional[str] = ..., failures: _Optional[_Iterable[_Union[Failure, _Mapping]]] = ..., task: _Optional[_Union[TaskNodeRun, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNodeRun, _Mapping]] = ..., entrypoint: _Optional[_Union[EntrypointRun, _Mapping]] = ..., exit: _Optional[_Union[ExitRun, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadRun, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsRun, _Mapping]] = ..., sleep: _Optional[_Union[SleepNodeRun, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNodeRun, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsRun, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNodeRun, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionRun, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNodeRun, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNodeRun, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRun, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[LogLine, _Mapping]]] = ..., timeout: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cancellation: _Optional[_Union[Failure, _Mapping]] = ..., turn: _Optional[bytes] = ..., has_turn: bool = ..., sequence: _Optional[int] = ..., repairs: _Optional[_Iterable[_Union[Repair, _Mapping]]] = ..., children_aborted: bool = ..., keeps_result: bool = ..., abandoned: _Optional[_Union[Abandonment, _Mapping]] = ..., continuation: _Optional[_Union[Continuation, _Mapping]] = ..., recomputed_from: _Optional[_Iterable[str]] = ..., hold: _Optional[_Union[FailureHold, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., failure_handler_ids: _Optional[_Iterable[int]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., arrival_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., error_message: _Optional[str] = ..., failures: _Optional[_Iterable[_Union[Failure, _Mapping]]] = ..., task: _Optional[_Union[TaskNodeRun, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNodeRun, _Mapping]] = ..., entrypoint: _Optional[_Union[EntrypointRun, _Mapping]] = ..., exit: _Optional[_Union[ExitRun, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadRun, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsRun, _Mapping]] = ..., sleep: _Optional[_Union[SleepNodeRun, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNodeRun, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsRun, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNodeRun, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionRun, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNodeRun, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNodeRun, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRun, _Mapping]] = ..., send_event: _Optional[_Union[SendEventRun, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[LogLine, _Mapping]]] = ..., timeout: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cancellation: _Optional[_Union[Failure, _Mapping]] = ..., turn: _Optional[bytes] = ..., has_turn: bool = ..., sequence: _Optional[int] = ..., repairs: _Optional[_Iterable[_Union[Repair, _Mapping]]] = ..., children_aborted: bool = ..., keeps_result: bool = ..., abandoned: _Optional[_Union[Abandonment, _Mapping]] = ..., continuation: _Optional[_Union[Continuation, _Mapping]] = ..., recomputed_from: _Optional[_Iterable[str]] = ..., hold: _Optional[_Union[FailureHold, _Mapping]] = ...) -> None: ...
 
 class FailureHold(_message.Message):
     __slots__ = ("until", "outcome")
@@ -188,6 +190,18 @@ class AcquireRun(_message.Message):
     is_granted: bool
     def __init__(self, limits: _Optional[_Iterable[str]] = ..., is_granted: bool = ...) -> None: ...
 
+class SendEventRun(_message.Message):
+    __slots__ = ("correlation_key", "wf_run_id", "is_stored", "refusal")
+    CORRELATION_KEY_FIELD_NUMBER: _ClassVar[int]
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    IS_STORED_FIELD_NUMBER: _ClassVar[int]
+    REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    correlation_key: str
+    wf_run_id: str
+    is_stored: bool
+    refusal: str
+    def __init__(self, correlation_key: _Optional[str] = ..., wf_run_id: _Optional[str] = ..., is_stored: bool = ..., refusal: _Optional[str] = ...) -> None: ...
+
 class LogLine(_message.Message):
     __slots__ = ("level", "text", "place")
     LEVEL_FIELD_NUMBER: _ClassVar[int]
@@ -249,7 +263,7 @@ class StartMultipleThreadsRun(_message.Message):
     def __init__(self, thread_spec_name: _Optional[str] = ..., child_thread_ids: _Optional[_Iterable[int]] = ..., group: _Optional[_Union[GroupRun, _Mapping]] = ...) -> None: ...
 
 class GroupRun(_message.Message):
-    __slots__ = ("count", "limit", "started", "completed", "failed", "deciding_thread", "stopping", "unrescuable", "repeated_stops")
+    __slots__ = ("count", "limit", "started", "completed", "failed", "deciding_thread", "stopping", "unrescuable", "repeated_stops", "counts", "raised")
     COUNT_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     STARTED_FIELD_NUMBER: _ClassVar[int]
@@ -259,6 +273,8 @@ class GroupRun(_message.Message):
     STOPPING_FIELD_NUMBER: _ClassVar[int]
     UNRESCUABLE_FIELD_NUMBER: _ClassVar[int]
     REPEATED_STOPS_FIELD_NUMBER: _ClassVar[int]
+    COUNTS_FIELD_NUMBER: _ClassVar[int]
+    RAISED_FIELD_NUMBER: _ClassVar[int]
     count: int
     limit: int
     started: int
@@ -268,7 +284,9 @@ class GroupRun(_message.Message):
     stopping: bool
     unrescuable: bool
     repeated_stops: int
-    def __init__(self, count: _Optional[int] = ..., limit: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., deciding_thread: _Optional[int] = ..., stopping: bool = ..., unrescuable: bool = ..., repeated_stops: _Optional[int] = ...) -> None: ...
+    counts: _containers.RepeatedScalarFieldContainer[int]
+    raised: int
+    def __init__(self, count: _Optional[int] = ..., limit: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., deciding_thread: _Optional[int] = ..., stopping: bool = ..., unrescuable: bool = ..., repeated_stops: _Optional[int] = ..., counts: _Optional[_Iterable[int]] = ..., raised: _Optional[int] = ...) -> None: ...
 
 class RunChildWfNodeRun(_message.Message):
     __slots__ = ("child_wf_run_id", "inputs", "wf_spec_id")

@@ -11,12 +11,16 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class KeptRepair(_message.Message):
-    __slots__ = ("name", "value")
+    __slots__ = ("name", "value", "abandoned_from", "abandoned_through")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
+    ABANDONED_FROM_FIELD_NUMBER: _ClassVar[int]
+    ABANDONED_THROUGH_FIELD_NUMBER: _ClassVar[int]
     name: str
     value: _values_pb2.VariableValue
-    def __init__(self, name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
+    abandoned_from: int
+    abandoned_through: int
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., abandoned_from: _Optional[int] = ..., abandoned_through: _Optional[int] = ...) -> None: ...
 
 class RetracingProgress(_message.Message):
     __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables")

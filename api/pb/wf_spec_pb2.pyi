@@ -228,16 +228,20 @@ class StartMultipleThreadsNode(_message.Message):
     def __init__(self, thread_spec_name: _Optional[str] = ..., variables: _Optional[_Mapping[str, _expressions_pb2.VariableAssignment]] = ..., iterable: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., group: _Optional[_Union[ThreadGroup, _Mapping]] = ...) -> None: ...
 
 class ThreadGroup(_message.Message):
-    __slots__ = ("branches", "count", "limit", "first")
+    __slots__ = ("branches", "count", "limit", "first", "counts", "is_task_group")
     BRANCHES_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
+    COUNTS_FIELD_NUMBER: _ClassVar[int]
+    IS_TASK_GROUP_FIELD_NUMBER: _ClassVar[int]
     branches: _containers.RepeatedScalarFieldContainer[str]
     count: _expressions_pb2.VariableAssignment
     limit: _expressions_pb2.VariableAssignment
     first: bool
-    def __init__(self, branches: _Optional[_Iterable[str]] = ..., count: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., limit: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., first: bool = ...) -> None: ...
+    counts: _containers.RepeatedCompositeFieldContainer[_expressions_pb2.VariableAssignment]
+    is_task_group: bool
+    def __init__(self, branches: _Optional[_Iterable[str]] = ..., count: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., limit: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., first: bool = ..., counts: _Optional[_Iterable[_Union[_expressions_pb2.VariableAssignment, _Mapping]]] = ..., is_task_group: bool = ...) -> None: ...
 
 class RunChildWfNode(_message.Message):
     __slots__ = ("wf_spec_name", "wf_spec_var", "major_version", "inputs", "child_id", "detached", "revision", "prefers_current")
@@ -364,7 +368,7 @@ class FailureDef(_message.Message):
     def __init__(self, failure_name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
 
 class Node(_message.Message):
-    __slots__ = ("outgoing_edges", "failure_handlers", "entrypoint", "exit", "task", "external_event", "start_thread", "wait_for_threads", "nop", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "acquire", "places", "failure_edges", "timeout", "deadline", "shielded", "compensates", "shielded_if", "source", "blocks")
+    __slots__ = ("outgoing_edges", "failure_handlers", "entrypoint", "exit", "task", "external_event", "start_thread", "wait_for_threads", "nop", "sleep", "user_task", "start_multiple_threads", "throw_event", "wait_for_condition", "run_child_wf", "wait_for_child_wf", "acquire", "send_event", "places", "failure_edges", "timeout", "deadline", "shielded", "compensates", "shielded_if", "source", "blocks")
     OUTGOING_EDGES_FIELD_NUMBER: _ClassVar[int]
     FAILURE_HANDLERS_FIELD_NUMBER: _ClassVar[int]
     ENTRYPOINT_FIELD_NUMBER: _ClassVar[int]
@@ -382,6 +386,7 @@ class Node(_message.Message):
     RUN_CHILD_WF_FIELD_NUMBER: _ClassVar[int]
     WAIT_FOR_CHILD_WF_FIELD_NUMBER: _ClassVar[int]
     ACQUIRE_FIELD_NUMBER: _ClassVar[int]
+    SEND_EVENT_FIELD_NUMBER: _ClassVar[int]
     PLACES_FIELD_NUMBER: _ClassVar[int]
     FAILURE_EDGES_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_FIELD_NUMBER: _ClassVar[int]
@@ -408,6 +413,7 @@ class Node(_message.Message):
     run_child_wf: RunChildWfNode
     wait_for_child_wf: WaitForChildWfNode
     acquire: AcquireNode
+    send_event: SendEventNode
     places: _containers.RepeatedScalarFieldContainer[str]
     failure_edges: _containers.RepeatedCompositeFieldContainer[FailureEdge]
     timeout: _expressions_pb2.VariableAssignment
@@ -417,13 +423,25 @@ class Node(_message.Message):
     shielded_if: _expressions_pb2.VariableAssignment
     source: str
     blocks: _containers.RepeatedCompositeFieldContainer[AcquireNode]
-    def __init__(self, outgoing_edges: _Optional[_Iterable[_Union[Edge, _Mapping]]] = ..., failure_handlers: _Optional[_Iterable[_Union[FailureHandlerDef, _Mapping]]] = ..., entrypoint: _Optional[_Union[EntrypointNode, _Mapping]] = ..., exit: _Optional[_Union[ExitNode, _Mapping]] = ..., task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNode, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadNode, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsNode, _Mapping]] = ..., nop: _Optional[_Union[NopNode, _Mapping]] = ..., sleep: _Optional[_Union[SleepNode, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNode, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsNode, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNode, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionNode, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNode, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNode, _Mapping]] = ..., acquire: _Optional[_Union[AcquireNode, _Mapping]] = ..., places: _Optional[_Iterable[str]] = ..., failure_edges: _Optional[_Iterable[_Union[FailureEdge, _Mapping]]] = ..., timeout: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., deadline: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shielded: bool = ..., compensates: bool = ..., shielded_if: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., source: _Optional[str] = ..., blocks: _Optional[_Iterable[_Union[AcquireNode, _Mapping]]] = ...) -> None: ...
+    def __init__(self, outgoing_edges: _Optional[_Iterable[_Union[Edge, _Mapping]]] = ..., failure_handlers: _Optional[_Iterable[_Union[FailureHandlerDef, _Mapping]]] = ..., entrypoint: _Optional[_Union[EntrypointNode, _Mapping]] = ..., exit: _Optional[_Union[ExitNode, _Mapping]] = ..., task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNode, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadNode, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsNode, _Mapping]] = ..., nop: _Optional[_Union[NopNode, _Mapping]] = ..., sleep: _Optional[_Union[SleepNode, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNode, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsNode, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNode, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionNode, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNode, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNode, _Mapping]] = ..., acquire: _Optional[_Union[AcquireNode, _Mapping]] = ..., send_event: _Optional[_Union[SendEventNode, _Mapping]] = ..., places: _Optional[_Iterable[str]] = ..., failure_edges: _Optional[_Iterable[_Union[FailureEdge, _Mapping]]] = ..., timeout: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., deadline: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shielded: bool = ..., compensates: bool = ..., shielded_if: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., source: _Optional[str] = ..., blocks: _Optional[_Iterable[_Union[AcquireNode, _Mapping]]] = ...) -> None: ...
 
 class AcquireNode(_message.Message):
     __slots__ = ("permits",)
     PERMITS_FIELD_NUMBER: _ClassVar[int]
     permits: _containers.RepeatedCompositeFieldContainer[_expressions_pb2.PermitRequest]
     def __init__(self, permits: _Optional[_Iterable[_Union[_expressions_pb2.PermitRequest, _Mapping]]] = ...) -> None: ...
+
+class SendEventNode(_message.Message):
+    __slots__ = ("external_event_def_id", "correlation_key", "wf_run_id", "content")
+    EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
+    CORRELATION_KEY_FIELD_NUMBER: _ClassVar[int]
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    CONTENT_FIELD_NUMBER: _ClassVar[int]
+    external_event_def_id: _ids_pb2.ExternalEventDefId
+    correlation_key: _expressions_pb2.VariableAssignment
+    wf_run_id: _expressions_pb2.VariableAssignment
+    content: _expressions_pb2.VariableAssignment
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., wf_run_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
 
 class FailureEdge(_message.Message):
     __slots__ = ("classes", "sink_node_name", "only_if")

@@ -27,7 +27,7 @@ export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | 
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
 export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FAIL_IF_CLAIMED_BY_OTHER" | "IGNORE_CLAIM";
 export type Split_Phase = "PREPARING" | "STARTING" | "CLEANING" | "DONE" | "ROLLED_BACK";
-export type Step_Kind = "CODE" | "TASK" | "EVENT" | "FORM" | "SLEEP" | "CONDITION" | "CHILD_WORKFLOW" | "BRANCHES" | "PUBLISH" | "LIMIT";
+export type Step_Kind = "CODE" | "TASK" | "EVENT" | "FORM" | "SLEEP" | "CONDITION" | "CHILD_WORKFLOW" | "BRANCHES" | "PUBLISH" | "LIMIT" | "SEND";
 export type StructDefCompatibilityType = "NO_SCHEMA_UPDATES" | "FULLY_COMPATIBLE_SCHEMA_UPDATES";
 export type TaskStatus = "TASK_SCHEDULED" | "TASK_RUNNING" | "TASK_SUCCESS" | "TASK_FAILED" | "TASK_TIMEOUT" | "TASK_OUTPUT_SERDE_ERROR" | "TASK_INPUT_VAR_SUB_ERROR" | "TASK_EXCEPTION" | "TASK_PENDING";
 export type ThreadType = "ENTRYPOINT" | "CHILD" | "INTERRUPT" | "FAILURE_HANDLER";
@@ -601,6 +601,8 @@ export interface GroupRun {
   stopping?: boolean;
   unrescuable?: boolean;
   repeatedStops?: number;
+  counts?: number[];
+  raised?: number;
 }
 
 export interface HaltedByParentNodeHaltReason {
@@ -1069,6 +1071,7 @@ export interface Node {
   runChildWf?: RunChildWfNode;
   waitForChildWf?: WaitForChildWfNode;
   acquire?: AcquireNode;
+  sendEvent?: SendEventNode;
   places?: string[];
   failureEdges?: FailureEdge[];
   timeout?: VariableAssignment;
@@ -1120,6 +1123,7 @@ export interface NodeRun {
   runChildWf?: RunChildWfNodeRun;
   waitForChildWf?: WaitForChildWfNodeRun;
   acquire?: AcquireRun;
+  sendEvent?: SendEventRun;
   logs?: LogLine[];
   timeout?: string;
   deadline?: string;
@@ -1877,6 +1881,20 @@ export interface SearchWorkflowMigrationPlanRequest {
   prefix?: string;
 }
 
+export interface SendEventNode {
+  externalEventDefId?: ExternalEventDefId;
+  correlationKey?: VariableAssignment;
+  wfRunId?: VariableAssignment;
+  content?: VariableAssignment;
+}
+
+export interface SendEventRun {
+  correlationKey?: string;
+  wfRunId?: string;
+  isStored?: boolean;
+  refusal?: string;
+}
+
 export interface ServerACL {
   resources?: ACLResource[];
   allowedActions?: ACLAction[];
@@ -2228,6 +2246,8 @@ export interface ThreadGroup {
   count?: VariableAssignment;
   limit?: VariableAssignment;
   first?: boolean;
+  counts?: VariableAssignment[];
+  isTaskGroup?: boolean;
 }
 
 export interface ThreadHaltReason {

@@ -65,6 +65,8 @@ EXTENSION_MESSAGES = {
     "Repair",
     "Restart",
     "RetryDelay",
+    "SendEventNode",
+    "SendEventRun",
     "SourceText",
     "TaskDefRevision",
     "ThreadGroup",

@@ -14,6 +14,7 @@ const ICONS: Record<NonNullable<Step["kind"]>, IconName> = {
   CHILD_WORKFLOW: "workflows",
   BRANCHES: "parallel",
   PUBLISH: "publish",
+  SEND: "publish",
 };
 
 export function StepName({ of }: { of?: Step }) {

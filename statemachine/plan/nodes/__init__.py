@@ -21,5 +21,6 @@ RULES: Mapping[str, NodeRules] = {
     "wait_for_threads": threads.WAIT,
     "wait_for_condition": waits.CONDITION,
     "acquire": permits.ACQUIRE,
+    "send_event": waits.SEND_EVENT,
 }
 """The rules by the name of the node's protobuf case."""

@@ -1,4 +1,4 @@
-"""Checks the nodes that wait for an event, a time or a condition, and the node that throws an event."""
+"""Checks the nodes that wait for an event, a time or a condition, and the nodes that throw or send an event."""
 
 from konik.api.pb.enums_pb2 import INT, STR, TIMESTAMP, VariableType
 from konik.api.pb.external_event_pb2 import ExternalEventDef
@@ -45,6 +45,17 @@ def _check_throw(node: Node, scope: ThreadScope) -> None:
 
 
 THROW_EVENT = NodeRules(_check_throw, no_output)
+
+
+def _check_send(node: Node, scope: ThreadScope) -> None:
+    send = node.send_event
+    if scope.definitions.external_event_def(name := send.external_event_def_id.name) is None:
+        raise invalid(f"Refers to nonexistent ExternalEventDef {name}")
+    if send.WhichOneof("recipient") is None or not send.HasField("content"):
+        raise invalid("A SEND_EVENT node needs content, and a correlation_key or a wf_run_id")
+
+
+SEND_EVENT = NodeRules(_check_send, no_output)
 
 
 _LENGTHS: dict[str, tuple[VariableType, ...]] = {

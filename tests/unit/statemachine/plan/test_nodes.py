@@ -141,7 +141,7 @@ def test_a_node_that_may_work_is_accepted(around: Any, definitions: Any, node: s
 def test_every_node_type_of_the_contract_can_be_registered_and_run() -> None:
     kinds = {field.name for field in Node.DESCRIPTOR.oneofs_by_name["node"].fields}
     assert RULES.keys() == kinds
-    assert NODE_TYPES.keys() == kinds - {"acquire"}, "only workflow functions have blocks"
+    assert NODE_TYPES.keys() == kinds - {"acquire", "send_event"}, "only workflow functions have these"
 
 
 def test_a_node_without_type_is_refused(around: Any, refusal: Any) -> None:
