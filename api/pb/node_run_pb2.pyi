@@ -379,7 +379,7 @@ class SleepNodeRun(_message.Message):
     def __init__(self, maturation_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., matured: bool = ...) -> None: ...
 
 class Failure(_message.Message):
-    __slots__ = ("failure_name", "message", "content", "was_properly_handled", "failure_handler_threadrun_id", "classes", "text", "cause", "place", "masked", "raising_thread", "origins", "unmasked_message")
+    __slots__ = ("failure_name", "message", "content", "was_properly_handled", "failure_handler_threadrun_id", "classes", "text", "cause", "place", "masked", "raising_thread", "origins", "unmasked_message", "attributes")
     FAILURE_NAME_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
@@ -393,6 +393,7 @@ class Failure(_message.Message):
     RAISING_THREAD_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
     UNMASKED_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
     failure_name: str
     message: str
     content: _values_pb2.VariableValue
@@ -406,4 +407,5 @@ class Failure(_message.Message):
     raising_thread: int
     origins: _values_pb2.ClassOrigins
     unmasked_message: str
-    def __init__(self, failure_name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., was_properly_handled: bool = ..., failure_handler_threadrun_id: _Optional[int] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., cause: _Optional[_Union[Failure, _Mapping]] = ..., place: _Optional[str] = ..., masked: bool = ..., raising_thread: _Optional[int] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., unmasked_message: _Optional[str] = ...) -> None: ...
+    attributes: str
+    def __init__(self, failure_name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., was_properly_handled: bool = ..., failure_handler_threadrun_id: _Optional[int] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., cause: _Optional[_Union[Failure, _Mapping]] = ..., place: _Optional[str] = ..., masked: bool = ..., raising_thread: _Optional[int] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., unmasked_message: _Optional[str] = ..., attributes: _Optional[str] = ...) -> None: ...
