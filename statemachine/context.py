@@ -63,6 +63,18 @@ class Sent(NamedTuple):
     request: Message
 
 
+class Written(NamedTuple):
+    """One write of an object, for the change feed. None stands for an absent object, or a status that is not known."""
+
+    tenant: str
+    table: Table[Any]
+    key: bytes
+    before: bytes | None
+    after: bytes | None
+    status_before: Any
+    status_after: Any
+
+
 class _Slot:
     """An object that a transaction has loaded or saved: its stored bytes and its current message.
 
@@ -250,6 +262,8 @@ class Context(Reader):
         self.effects: list[Effect] = []
         self.sent: list[Sent] = []
         self.counted: list[Counted] = []
+        self.written: list[Written] | None = None
+        """The writes of objects so far. None while no tenant has a subscription."""
         self.derived: dict[bytes, Any] = {}
         self.bytes_max = limits.OBJECT_BYTES_MAX
         self.budget = budget or FuelBudget()
@@ -436,8 +450,10 @@ class Context(Reader):
             self.txn.put(key, raw)
         if table in counts.COUNTED:
             counts.update(self, table, stored, message, slot.was)
-        slot.was = index_entries.update(self, table, stored, message, slot.was)
-        slot.stored = raw
+        status = index_entries.update(self, table, stored, message, slot.was)
+        if self.written is not None:
+            self.written.append(Written(self.tenant, table, key, stored, raw, slot.was, status))
+        slot.stored, slot.was = raw, status
 
     def require_capacity(self, table: Table[Any], size: int) -> None:
         """Raises Rejection if an object of that size is too large to store."""

@@ -48,6 +48,7 @@ from konik.statemachine.entry import (
     refused,
     rejected,
 )
+from konik.statemachine.feed import recording, subscriptions
 from konik.statemachine.metrics import counters
 from konik.statemachine.partitions import definitions, homes, outbox
 from konik.statemachine.queries.merging import merges
@@ -181,7 +182,8 @@ class Machine:
         2. Messages that earlier entries deferred are delivered.
         3. The commands run in order, each followed by the messages that it caused.
         4. The entry's status changes are added to the metric windows.
-        5. A split takes its next step, if one is due.
+        5. Its changes are appended to the subscriptions of the change feed.
+        6. A split takes its next step, if one is due.
         """
         version.check(entry.version, self._release.known, f"entry {index}")
         if self._view.get(meta.TIME_KEY) is None:
@@ -195,6 +197,8 @@ class Machine:
         if version.TENANT_ACTIVITY.is_in(entry.version):
             budget.note_tenants(self._view, entry.commands, entry.time_ms)
         progress = _Progress(index, entry.time_ms)
+        if subscriptions.exist(self._view, self._plans):
+            progress.writes = recording.Writes()
         self._budget.begin_phase()
         yield from self._fire_timers(progress)
         yield from self._deliver_deferred(progress)
@@ -202,12 +206,18 @@ class Machine:
         self._budget.begin_phase()
         for command in entry.commands:
             self._budget.begin_command()
+            progress.begin_cause()
             yield from self._run(progress, command)
         if progress.counted:
             self.changes.update([change for _, change, _ in progress.counted])
             context = self._context("", "", progress.time_ms, index, progress.used)
             self._transact_or_recover(progress, context, counters.record, progress.counted, None)
             yield TransactionOutput(None, None, ())
+        if progress.writes is not None and progress.writes.by_tenant:
+            writes, progress.writes = progress.writes, None
+            context = self._context("", "", progress.time_ms, index, progress.used)
+            context = self._transact_or_recover(progress, context, recording.record, writes, None)
+            yield TransactionOutput(None, None, tuple(context.effects))
         if self._split.is_active():
             yield from self._step_split(progress)
 
@@ -328,6 +338,7 @@ class Machine:
         while self._has_capacity(progress) and (found := timers.first(self._view, progress.time_ms)) is not None:
             key, timer = found
             timers.take(self._view, key)
+            progress.begin_cause()
             context = self._context(timer.tenant, "", timers.due_of(key), progress.index, progress.used)
             context = self._transact_or_recover(progress, context, timers.fire, timer, _on_timer_failed)
             yield TransactionOutput(None, None, tuple(context.effects))
@@ -339,6 +350,7 @@ class Machine:
         while self._may_deliver(progress) and (found := self._first_deferred()) is not None:
             key, raw = found
             messages.remove_deferred(self._view, key)
+            progress.begin_cause()
             deferred = DEFERRED.parse(raw)
             request = messages.KINDS[deferred.kind].request.FromString(deferred.request)
             sent = Sent(deferred.tenant, deferred.kind, request)
@@ -474,6 +486,8 @@ class Machine:
     def _transact(self, progress: "_Progress", context: Context, act: Callable[[Context, M], T], subject: M) -> T:
         """Runs `act` as one transaction. Raises Rejection if it was rolled back, also for an internal error."""
         progress.transactions += 1
+        if progress.writes is not None:
+            context.written = []
         try:
             done = act(context, subject)
             context.flush()
@@ -497,6 +511,8 @@ class Machine:
         progress.work += context.work
         if context.counted:
             progress.counted += context.counted
+        if context.written and progress.writes is not None:
+            progress.writes.add(context.written)
         if context.fuel:
             self._charge(context)
         return done
@@ -531,7 +547,8 @@ class _Progress:
     it.
 
     `messages_left` is how many messages the current phase may still deliver, and `work` is what it has spent. `counted`
-    collects the status changes for the metric windows.
+    collects the status changes for the metric windows. `writes` collects objects for the change feed, and is None if no
+    subscription existed when the entry began.
     """
 
     index: int
@@ -541,6 +558,11 @@ class _Progress:
     messages_left: int = 0
     counted: list[Counted] = field(default_factory=list)
     work: int = 0
+    writes: recording.Writes | None = None
+
+    def begin_cause(self) -> None:
+        if self.writes is not None:
+            self.writes.begin_cause()
 
     def begin_phase(self) -> None:
         self.messages_left, self.work = limits.SENT_PER_ENTRY_MAX, 0

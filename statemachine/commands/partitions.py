@@ -28,12 +28,13 @@ from konik.api.pb.splits_pb2 import Split
 from konik.statemachine import version
 from konik.statemachine.commands.definitions import limit_defs, task_defs, wf_specs
 from konik.statemachine.context import Context
+from konik.statemachine.feed import subscriptions
 from konik.statemachine.partitions import backups, definitions, inbox, outbox
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import Code, Rejection, failed_precondition, invalid
 from konik.statemachine.splits import phases, plans
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import DEFINITIONS, LIMIT_DEFS, TASK_DEFS, WF_SPECS
+from konik.statemachine.storage.tables import DEFINITIONS, LIMIT_DEFS, SUBSCRIPTIONS, TASK_DEFS, WF_SPECS
 from konik.statemachine.topology import routing
 
 
@@ -129,7 +130,9 @@ def _change(context: Context, change: DefinitionChange) -> None:
     table = DEFINITIONS.get(change.key[:1])
     if table is None:
         raise invalid(f"{change.key!r} is not the key of a definition")
-    if change.HasField("value"):
+    if table is SUBSCRIPTIONS:
+        subscriptions.store(context, SUBSCRIPTIONS.parse(change.value).subscriptions[:])
+    elif change.HasField("value"):
         if table is WF_SPECS:
             wf_specs.store(context, WF_SPECS.parse(change.value))
         elif table is LIMIT_DEFS:

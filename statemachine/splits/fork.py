@@ -1,8 +1,8 @@
 """The fork, which makes two states from one at the end of a log entry.
 
 The parent changes its own state. The child's first state is the result with a few more changes, which the fork returns.
-The child therefore inherits all that is not named here: definitions, the outbox and watermarks, deferred messages, and
-the results of clients' request ids, which a retry now looks up in either half.
+The child therefore inherits all that is not named here: definitions, the outbox and watermarks, deferred messages, the
+queues of the change feed, and the results of clients' request ids, which a retry now looks up in either half.
 """
 
 from collections import Counter
@@ -16,6 +16,7 @@ from konik.api.pb.splits_pb2 import Split
 from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Forked
+from konik.statemachine.feed import queues
 from konik.statemachine.limits import METRIC_MINUTE_MS
 from konik.statemachine.partitions import definitions
 from konik.statemachine.runs.incidents.records import incidents_prefix
@@ -48,6 +49,7 @@ def run(context: Context, split: SplitState) -> None:
     child[routing.NUMBER_KEY] = keys.number(plan.child)
     child[records.STATE_KEY] = _of_child(split, context.now_ms).SerializeToString(deterministic=True)
     split.phase, split.cursor, split.keys_read, split.due_ms = Split.STARTING, hiding.START, 0, 0
+    queues.wake_readers(context)
     context.effects.append(Forked(plan.child, child))
 
 

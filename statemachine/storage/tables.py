@@ -10,6 +10,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent, ExternalEventDef
+from konik.api.pb.feed_pb2 import Subscriptions
 from konik.api.pb.ids_pb2 import (
     BulkJobId,
     CheckpointId,
@@ -121,6 +122,7 @@ INCIDENT_MEMBERSHIPS = Table(IncidentMembership, keys.PART_INCIDENT_MEMBERSHIP)
 LIMIT_DEFS = Table(LimitDef)
 LIMIT_KEYS = Table(LimitKey)
 CLAIMS = Table(Claim, keys.PART_CLAIM)
+SUBSCRIPTIONS = Table(Subscriptions)
 METRIC_WINDOWS = Table(MetricWindow)
 TIMERS = Table(Timer)
 TASK_QUEUE = Table(AttemptRef)
@@ -140,6 +142,7 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
     keys.LIMIT_DEF: LIMIT_DEFS,
     keys.WF_SPEC: WF_SPECS,
     keys.MIGRATION_PLAN: MIGRATION_PLANS,
+    keys.SUBSCRIPTIONS: SUBSCRIPTIONS,
 }
 """The tables that are the same in every partition, by their key byte. Each refers only to those before it."""
 
@@ -155,6 +158,10 @@ def principal_key(principal: str) -> bytes:
 def quota_key(tenant: str, principal: str = "") -> bytes:
     """Without a principal, this is the key of the whole tenant's quota."""
     return keys.QUOTA + keys.text(tenant) + (keys.text(principal) if principal else b"")
+
+
+def subscriptions_key(tenant: str) -> bytes:
+    return keys.SUBSCRIPTIONS + keys.text(tenant)
 
 
 def task_def_key(tenant: str, name: str) -> bytes:

@@ -44,6 +44,7 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
         "GetTaskTimes": summaries.TASK_TIMES,
         "ListTaskQueues": paged(TaskQueueList, summaries.join_task_queues),
         "ListLimits": paged(LimitList, summaries.join_limits),
+        "ListSubscriptions": summaries.SUBSCRIPTIONS,
         "ListLimitKeys": paged(LimitKeyList),
         "ListIncidents": paged(IncidentList, summaries.join_incidents),
         "ListIncidentRuns": paged(IncidentRunList),

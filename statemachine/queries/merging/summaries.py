@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from itertools import islice
 
 from konik.api.pb.bulk_migration_pb2 import MigrationPreview, MigrationReport, PreviewMigrationRequest
+from konik.api.pb.changes_pb2 import SubscriptionList
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.incidents_pb2 import CountStepsRequest, Incident, StepCountList
 from konik.api.pb.limits_pb2 import LimitSummary
@@ -121,3 +122,21 @@ def join_incidents(rows: Sequence[bytes]) -> bytes:
         if records.position(part.latest) > records.position(incident.latest):
             incident.latest.CopyFrom(part.latest)
     return incident.SerializeToString()
+
+
+def _subscriptions(shares: Shares) -> SubscriptionList:
+    """Partition 0 decides which subscriptions exist, and the others add their backlogs."""
+    merged, *others = (SubscriptionList.FromString(share.response) for share in shares.each)
+    by_id = {each.subscription.id: each for each in merged.results}
+    for part in (each for listed in others for each in listed.results):
+        if (total := by_id.get(part.subscription.id)) is not None:
+            is_older = part.waiting_since.ToMilliseconds() < total.waiting_since.ToMilliseconds()
+            if part.waiting and (is_older or not total.waiting):
+                total.waiting_since.CopyFrom(part.waiting_since)
+            total.waiting += part.waiting
+            total.size_bytes += part.size_bytes
+            total.has_gap |= part.has_gap
+    return merged
+
+
+SUBSCRIPTIONS = Merge(_subscriptions)

@@ -1,0 +1,45 @@
+"""`konik subscription` shows and deletes the subscriptions of the change feed."""
+
+from typing import Annotated
+
+import typer
+from rich.filesize import decimal
+from rich.table import Column, Table
+from rich.text import Text
+
+from konik.api.pb.changes_pb2 import SubscriptionSummary
+from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.output import Format, Output, as_dict, print_all
+from konik.sdk.cli.values import moment
+from konik.sdk.client import changes
+
+app = typer.Typer(no_args_is_help=True, add_completion=False, help="Show and delete subscriptions to the change feed.")
+
+
+@app.command("list")
+def list_(output: Output = Format.TABLE, server: Server = None, certificates: Certificates = None) -> None:
+    """List the subscriptions, with how many changes wait for each."""
+    found = ask_cluster(server, certificates, changes.summaries)
+    print_all(output, map(as_dict, found), lambda: _table(found))
+
+
+@app.command()
+def delete(
+    name: Annotated[str, typer.Argument(help="The subscription's name, from `konik subscription list`.")],
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Delete a subscription, with the changes that wait for it."""
+    ask_cluster(server, certificates, lambda client: client.unsubscribe(name))
+
+
+def _table(found: list[SubscriptionSummary]) -> Table:
+    waiting, size = Column("waiting", justify="right"), Column("size", justify="right")
+    table = Table("subscription", "kinds", waiting, "waiting since", size, "gap")
+    for each in found:
+        kinds = [changes.KINDS[kind] for kind in each.subscription.kinds]
+        shown = "all" if {*kinds, "gap"} == set(changes.KINDS.values()) else ", ".join(kinds)
+        since, gap = moment(each.waiting_since) if each.waiting else "", "yes" if each.has_gap else ""
+        cells = each.subscription.name, shown, f"{each.waiting:,}", since, decimal(each.size_bytes), gap
+        table.add_row(*map(Text, cells))
+    return table

@@ -1,0 +1,173 @@
+"""Turns the writes of a log entry into changes, by the rules of LittleHorse's output topics.
+
+A *cause* is a command, a timer or a deferred message, with the messages that follow from it. It gives at most one
+change for each object, which has the object's last state. The changes are stored by a transaction of their own at the
+end of the entry, so no limit or error of the feed can affect a workflow.
+
+Objects are stored unmasked and are masked when they are read, as everywhere. Only a mask that depends on a second
+object is applied here, because that object may be deleted before the change is read.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from operator import itemgetter
+from typing import Any, Final
+
+from konik.api.pb import changes_pb2 as pb
+from konik.api.pb.enums_pb2 import RUNNING
+from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR
+from konik.statemachine.context import Context, Written
+from konik.statemachine.feed import queues, subscriptions
+from konik.statemachine.feed.queues import Recorded
+from konik.statemachine.storage import tables
+from konik.statemachine.storage.encoding import canonical
+from konik.statemachine.storage.tables import WF_RUNS, Table
+from konik.statemachine.topology import routing
+from konik.statemachine.values.value import MASK
+
+_DEFINITION_FIELDS: Final[dict[Table[Any], str]] = {
+    tables.WF_SPECS: "wf_spec",
+    tables.TASK_DEFS: "task_def",
+    tables.EXTERNAL_EVENT_DEFS: "external_event_def",
+    tables.WORKFLOW_EVENT_DEFS: "workflow_event_def",
+    tables.USER_TASK_DEFS: "user_task_def",
+    tables.STRUCT_DEFS: "struct_def",
+}
+
+_KINDS: Final[dict[Table[Any], pb.ChangeKind]] = {
+    tables.TASK_RUNS: pb.CHANGE_TASK_RUN,
+    tables.WORKFLOW_EVENTS: pb.CHANGE_WORKFLOW_EVENT,
+    WF_RUNS: pb.CHANGE_WF_RUN,
+    tables.USER_TASK_RUNS: pb.CHANGE_USER_TASK_RUN,
+    tables.VARIABLES: pb.CHANGE_VARIABLE,
+    tables.EXTERNAL_EVENTS: pb.CHANGE_EXTERNAL_EVENT,
+    tables.CORRELATED_EVENTS: pb.CHANGE_CORRELATED_EVENT,
+    tables.QUEUED_EVENTS: pb.CHANGE_CORRELATED_EVENT,
+    tables.CHECKPOINTS: pb.CHANGE_TASK_CHECKPOINT,
+    **dict.fromkeys(_DEFINITION_FIELDS, pb.CHANGE_DEFINITION),
+}
+
+_KEPT_OF_DELETED: Final = frozenset(
+    ("id", "wf_spec_id", "status", "start_time", "end_time", "parent_trigger", "generation", "incarnation")
+)
+
+_FIRST, _BETWEEN, _LAST = range(3)
+"""The order within one cause: a WfRun that is RUNNING comes first, and one with another status last."""
+
+
+class Writes:
+    """The committed writes of one log entry, by tenant and cause."""
+
+    def __init__(self) -> None:
+        self.by_tenant: defaultdict[str, defaultdict[int, list[Written]]] = defaultdict(lambda: defaultdict(list))
+        self._cause = 0
+
+    def begin_cause(self) -> None:
+        self._cause += 1
+
+    def add(self, written: Iterable[Written]) -> None:
+        for each in written:
+            if each.table in _KINDS:
+                self.by_tenant[each.tenant][self._cause].append(each)
+
+
+def record(context: Context, writes: Writes) -> None:
+    """Appends the entry's changes to the subscriptions that want them."""
+    for tenant, causes in writes.by_tenant.items():
+        context.enter(tenant)
+        subscribed = [(each, frozenset(each.kinds[:])) for each in subscriptions.of(context)]
+        if wanted := {kind for _, kinds in subscribed for kind in kinds}:
+            changes = [change for written in causes.values() for change in _changes(context, written, wanted)]
+            for subscription, kinds in subscribed:
+                if own := [change for change in changes if change.kind in kinds]:
+                    queues.append(context, subscription, own)
+
+
+def _changes(context: Context, written: Sequence[Written], wanted: set[pb.ChangeKind]) -> Iterator[Recorded]:
+    """Yields the changes of one cause. A deletion divides it, so a replaced run's changes precede its successor's."""
+    spans: dict[bytes, tuple[Written, Written]] = {}
+    for each in written:
+        if each.after is not None:
+            if _KINDS[each.table] in wanted:
+                spans[each.key] = (spans[each.key][0] if each.key in spans else each), each
+        elif each.table is WF_RUNS and each.before is not None:
+            yield from _in_order(context, spans.values())
+            yield Recorded(pb.CHANGE_DELETED, _identity(each.before))
+            spans = {}
+    yield from _in_order(context, spans.values())
+
+
+def _in_order(context: Context, spans: Iterable[tuple[Written, Written]]) -> list[Recorded]:
+    """Returns a change for each object that qualifies, given its first and its last write."""
+    ranked = []
+    for first, last in spans:
+        table, raw, rank = last.table, last.after, _BETWEEN
+        if raw is None or raw == first.before:
+            continue
+        if table is WF_RUNS:
+            if _status_before(first) == last.status_after:
+                continue
+            rank = _FIRST if last.status_after == RUNNING else _LAST
+        elif table in _PREPARE and (raw := _PREPARE[table](context, table, raw)) is None:
+            continue
+        ranked.append((rank, Recorded(_KINDS[table], raw)))
+    ranked.sort(key=itemgetter(0))
+    return [change for _, change in ranked]
+
+
+def _status_before(write: Written) -> Any:
+    if write.before is None or write.status_before is not None:
+        return write.status_before
+    return WF_RUNS.parse(write.before).status
+
+
+def _identity(raw: bytes) -> bytes:
+    """Returns a WfRun without its threads and values, which must not outlive its deletion."""
+    fields = WF_RUNS.parse(raw).ListFields()
+    return canonical(WfRun(**{field.name: value for field, value in fields if field.name in _KEPT_OF_DELETED}))
+
+
+def _variable(context: Context, table: Table[Any], raw: bytes) -> bytes | None:
+    variable = table.parse(raw)
+    plan = context.plan(tables.wf_spec_key(context.tenant, variable.wf_spec_id))
+    declared = None if plan is None else plan.variables.get(variable.id.name)
+    return None if declared is None or declared.access_level == PRIVATE_VAR else raw
+
+
+def _event(context: Context, table: Table[Any], raw: bytes) -> bytes:
+    event = table.parse(raw)
+    key = tables.external_event_def_key(context.tenant, event.id.external_event_def_id.name)
+    definition = context.definition(tables.EXTERNAL_EVENT_DEFS, key)
+    if definition is not None and not definition.hides_content:
+        return raw
+    event.content.CopyFrom(MASK)
+    return canonical(event)
+
+
+def _checkpoint(context: Context, table: Table[Any], raw: bytes) -> bytes:
+    checkpoint = table.parse(raw)
+    task_run = context.load(tables.TASK_RUNS, tables.task_run_key(context.tenant, checkpoint.id.task_run))
+    if task_run is not None and not task_run.masked:
+        return raw
+    checkpoint.value.CopyFrom(MASK)
+    if checkpoint.HasField("logs"):
+        checkpoint.logs = MASK.str
+    return canonical(checkpoint)
+
+
+def _definition(context: Context, table: Table[Any], raw: bytes) -> bytes | None:
+    """The other partitions only store copies."""
+    if routing.own_number(context.txn) != routing.DEFINITIONS:
+        return None
+    return canonical(MetadataOutputTopicRecord(**{_DEFINITION_FIELDS[table]: table.parse(raw)}))
+
+
+_PREPARE: Final[dict[Table[Any], Callable[[Context, Table[Any], bytes], bytes | None]]] = {
+    tables.VARIABLES: _variable,
+    tables.CHECKPOINTS: _checkpoint,
+    **dict.fromkeys((tables.EXTERNAL_EVENTS, tables.CORRELATED_EVENTS, tables.QUEUED_EVENTS), _event),
+    **dict.fromkeys(_DEFINITION_FIELDS, _definition),
+}
+"""Return the bytes to store for an object, or None to leave it out. If the second object is gone, they hide more."""
