@@ -46,6 +46,13 @@ def _permit_owner(tenant: str, permit: Permit) -> int:
     return slots.of_wf_run(tenant, (permit.task if permit.HasField("task") else permit.thread).wf_run_id)
 
 
+def _recipient(tenant: str, sent: internal.SentEvent) -> int:
+    if sent.HasField("to_run"):
+        return slots.of_wf_run(tenant, sent.to_run.wf_run_id)
+    key = CorrelatedEventId(key=sent.to_key.key, external_event_def_id=sent.to_key.external_event_def_id)
+    return slots.of_correlation(tenant, key)
+
+
 _HOMES: Final[dict[type[Message], Home | None]] = {
     WfRunId: slots.of_wf_run,
     NodeRunId: _run("wf_run_id"),
@@ -57,6 +64,8 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     ApplyWorkflowMigrationPlanRequest: _run("wfRun_id"),
     internal.BulkDeletion: _run("id"),
     internal.EventOffer: _run("event.id.wf_run_id"),
+    internal.EventReceipt: _run("sender.wf_run_id"),
+    internal.SentEvent: _recipient,
     internal.IncidentAction: _run("wf_run_id"),
     internal.LostAttempt: _run("attempt.task_run_id.wf_run_id"),
     internal.MigrationSlice: _run("wf_run_id"),
