@@ -1,0 +1,188 @@
+"""A client's open channels, and what a fork does to them.
+
+`grpc.aio` has one poller thread for each process, which runs while any of its channels or calls exists. A child process
+does not inherit that thread and gRPC never starts another, so every call of the child would hang. Its fork support
+covers only the blocking API. All channels are therefore closed before a fork, which shuts gRPC down, and both processes
+open new ones on demand. If a channel is in use, the parent is left undisturbed, and the child gets an error.
+"""
+
+import asyncio
+import gc
+import logging
+import os
+import threading
+import time
+from collections.abc import Generator, Iterable
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+from weakref import WeakSet
+
+import grpc
+import grpc.aio
+
+from konik.sdk.errors import KonikError
+from konik.sdk.transport.channels import open_channel
+
+SHUTDOWN_S_MAX = 1.0
+"""How long a fork waits for gRPC's threads to exit. They stay if another library has a channel open."""
+SHUTDOWN_S = 0.1
+"""How long it waits on a system that does not list a process's threads."""
+_POLL_S = 0.002
+_NATIVE_THREADS = ("grpc_", "event_engine", "lifeguard")
+_THREADS = Path("/proc/self/task")
+
+FORKED_WHILE_IN_USE = (
+    "this process was forked while its parent had a gRPC call, a stream or a worker running, and gRPC cannot continue "
+    "in such a child. Fork before or between calls, or use multiprocessing's start method 'spawn' or 'forkserver'"
+)
+
+
+class ChannelPool:
+    """The channels of one client. A channel works in one event loop only, so each loop has its own."""
+
+    def __init__(self, credentials: grpc.ChannelCredentials | None) -> None:
+        self._credentials = credentials
+        self._channels: dict[asyncio.AbstractEventLoop, dict[str, grpc.aio.Channel]] = {}
+        self._calls: set[object] = set()
+        self._borrowers: WeakSet[asyncio.Task[Any]] = WeakSet()
+        with _PROCESS.lock:
+            _PROCESS.pools.add(self)
+
+    def get(self, address: str) -> grpc.aio.Channel:
+        """Returns the running loop's channel to a server, and opens it if necessary. Call it inside `in_use`."""
+        with _PROCESS.lock:
+            if _PROCESS.has_lost_poller:
+                raise KonikError(FORKED_WHILE_IN_USE)
+            loop = asyncio.get_running_loop()
+            if loop not in self._channels:
+                self.close_now([known for known in self._channels if known.is_closed()])
+            channels = self._channels.setdefault(loop, {})
+            if address not in channels:
+                logging.getLogger("asyncio").addFilter(_is_worth_logging)
+                _PROCESS.has_used_grpc = True
+                channels[address] = open_channel(address, self._credentials)
+            return channels[address]
+
+    @contextmanager
+    def in_use(self) -> Generator[None]:
+        """Keeps a fork from closing the channels during the block."""
+        with _PROCESS.lock:
+            self._calls.add(call := object())
+        try:
+            yield
+        finally:
+            self._calls.discard(call)
+
+    def for_task(self, address: str) -> grpc.aio.Channel:
+        """Like `get`, for a stream. The channels count as in use until the current task has ended."""
+        with _PROCESS.lock:
+            if (task := asyncio.current_task()) is not None:
+                self._borrowers.add(task)
+            return self.get(address)
+
+    async def close(self) -> None:
+        """Closes the running loop's channels."""
+        with _PROCESS.lock:
+            channels = self._channels.pop(asyncio.get_running_loop(), {})
+        await _close(channels.values())
+
+    def close_now(self, loops: Iterable[asyncio.AbstractEventLoop] | None = None) -> None:
+        """Closes the idle channels of these loops, or of all, without their help. A dropped channel would stay open."""
+        if channels := self.take(loops):
+            # This thread may be running an event loop already.
+            thread = threading.Thread(target=asyncio.run, args=(_close(channels),), name="konik channels")
+            thread.start()
+            thread.join()
+
+    def take(self, loops: Iterable[asyncio.AbstractEventLoop] | None = None) -> list[grpc.aio.Channel]:
+        """Removes the channels of these loops, or of all, from the pool, and returns them."""
+        taken = list(self._channels if loops is None else loops)
+        return [channel for loop in taken for channel in self._channels.pop(loop).values()]
+
+    @property
+    def is_in_use(self) -> bool:
+        return bool(self._channels) and (bool(self._calls) or any(not task.done() for task in self._borrowers))
+
+
+class _Process:
+    """The pools of this process, and its fork handlers."""
+
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        """Guards all pools. A fork holds it, so that no other thread opens a channel meanwhile."""
+        self.pools: WeakSet[ChannelPool] = WeakSet()
+        self.has_used_grpc = False
+        """Whether a channel was opened since a fork last shut gRPC down."""
+        self.has_lost_poller = False
+        self._is_polling = False
+        self._inherited: list[grpc.aio.Channel] = []
+        """The parent's channels. Closing them in the child would break the parent's connections."""
+
+    def before_fork(self) -> None:
+        self.lock.acquire()
+        if self.has_used_grpc and not any(pool.is_in_use for pool in self.pools):
+            self.has_used_grpc = False
+            for pool in self.pools:
+                pool.close_now()
+            _await_shutdown()
+        self._is_polling = _has_poller()
+
+    def after_fork_in_parent(self) -> None:
+        self.lock.release()
+
+    def after_fork_in_child(self) -> None:
+        self.lock = threading.RLock()
+        self.has_lost_poller |= self._is_polling
+        self._inherited += (channel for pool in self.pools for channel in pool.take())
+
+
+_PROCESS = _Process()
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(
+        before=_PROCESS.before_fork,
+        after_in_parent=_PROCESS.after_fork_in_parent,
+        after_in_child=_PROCESS.after_fork_in_child,
+    )
+
+
+async def _close(channels: Iterable[grpc.aio.Channel]) -> None:
+    for channel in channels:
+        await channel.close(None)
+
+
+def _await_shutdown() -> None:
+    """Waits until gRPC's threads have exited. A child would inherit the locks that they hold while they do."""
+    if _has_poller():
+        gc.collect()  # The exception of a failed call is in a reference cycle with that call.
+    if not _THREADS.is_dir():
+        time.sleep(SHUTDOWN_S)
+    deadline = time.monotonic() + SHUTDOWN_S_MAX
+    while (_has_poller() or _has_native_threads()) and time.monotonic() < deadline:
+        time.sleep(_POLL_S)
+
+
+def _has_poller() -> bool:
+    """Looks for the thread by its function's name, because no API tells whether gRPC has shut down."""
+    return any(thread.name.endswith("(_poll_wrapper)") for thread in threading.enumerate())
+
+
+def _has_native_threads() -> bool:
+    for thread in _THREADS.iterdir() if _THREADS.is_dir() else ():
+        with suppress(OSError):  # The thread has exited.
+            if (thread / "comm").read_text(errors="replace").startswith(_NATIVE_THREADS):
+                return True
+    return False
+
+
+def _is_worth_logging(record: logging.LogRecord) -> bool:
+    """Drops two harmless errors that gRPC raises in every process with several event loops.
+
+    It wakes all loops through one socket, which all but one find empty. That one then passes each event on to its
+    call's loop, which may have been closed since the call was cancelled.
+    """
+    error = record.exc_info[1] if record.exc_info else None
+    is_harmless = isinstance(error, BlockingIOError) or (
+        isinstance(error, RuntimeError) and str(error) == "Event loop is closed"
+    )
+    return not (is_harmless and "PollerCompletionQueue._handle_events" in record.getMessage())
