@@ -16,7 +16,8 @@ from konik.api.grpc.server import Handlers, Port, handlers
 from konik.api.grpc.unary import Unary
 from konik.api.http import console
 from konik.api.http.connect import Connect, Follow
-from konik.api.http.server import Http
+from konik.api.http.event_source import EventSources
+from konik.api.http.server import CALLERS_MAX, Http
 from konik.api.runtime import client_budget
 from konik.cluster.config import Config, ListenerConfig
 from konik.cluster.config.address import Address
@@ -58,7 +59,7 @@ class Server:
         """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
         if config.http is not None and config.http.is_loopback and plain is not None:
             connect = self._connect(Listener(as_anonymous, _own_address(config, plain)), is_local_only=True)
-            self.local_routes += [*console.routes(), connect]
+            self.local_routes += [*console.routes(), EventSources(router, CALLERS_MAX // 4).route, connect]
 
     def _handlers(self, listener: Listener) -> Handlers:
         return handlers(self._serving, self._admin(listener), listener)
@@ -79,7 +80,8 @@ class Server:
             served = self._handlers(listener)
             interceptors = [] if settings.oauth is None else [TokenInterceptor(listener.identify)]
             return Port(settings.listen, certificates.credentials(), served, self._connections_max, interceptors)
-        application = Starlette(routes=[*console.routes(), *_login(settings), self._connect(listener)])
+        sources = EventSources(self._serving, self._connections_max // 2)
+        application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, self._connect(listener)])
         limits = self._connections_max, ANSWER_SECONDS_MAX
         return Http(settings.listen, application, CLIENTS, certificates.context(), *limits)
 

@@ -15,6 +15,7 @@ from konik.sdk.client.migration_reports import Finding, MigrationGroup, Migratio
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import SCHEDULED_TIME, Firing, Repeated, Schedule, ScheduleStatus
 from konik.sdk.client.starts import WithOptions
+from konik.sdk.client.stream_readers import StreamReader, SyncStreamReader
 from konik.sdk.errors import (
     AddressError,
     AlreadyExists,
@@ -48,6 +49,8 @@ from konik.sdk.errors import (
     WorkflowSyntaxError,
 )
 from konik.sdk.ids import task_run_id_text, wf_run_id, wf_run_id_text
+from konik.sdk.language.completion import CompleteLater
+from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.limits import Limit, Permit, Rate
 from konik.sdk.language.primitives import (
     Aborted,
@@ -70,6 +73,7 @@ from konik.sdk.language.primitives import (
     wait_until,
 )
 from konik.sdk.language.retries import RetryAfter
+from konik.sdk.language.streams import Stream
 from konik.sdk.language.task_context import TaskContext, task_context
 from konik.sdk.language.tasks import Task, task
 from konik.sdk.language.workflows import WorkflowFunction, workflow
@@ -104,6 +108,7 @@ __all__ = [
     "Cause",
     "Client",
     "Clock",
+    "CompleteLater",
     "CorrelatedEventConfig",
     "DeadlineExceeded",
     "DeployError",
@@ -116,6 +121,7 @@ __all__ = [
     "Firing",
     "HandlerFailed",
     "Incident",
+    "Interceptor",
     "InternalError",
     "InvalidArgument",
     "KonikError",
@@ -146,9 +152,12 @@ __all__ = [
     "ScheduleStatus",
     "SettingError",
     "StepCount",
+    "Stream",
+    "StreamReader",
     "SyncClient",
     "SyncRun",
     "SyncSchedule",
+    "SyncStreamReader",
     "SystemClock",
     "Task",
     "TaskContext",

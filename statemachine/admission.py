@@ -72,6 +72,8 @@ _FIELDS_BY_LIMIT: Final = {
         RepairAction.Assign.variables[] RepairAction.Assign.typed[]
         PutLimitRequest.name OverrideLimitRequest.name OverrideLimitRequest.key DeleteLimitRequest.name
         ListLimitsRequest.name ListLimitKeysRequest.name LimitId.name LimitId.key PermitRequest.limit
+        RunWfRequest.headers[] CompleteTaskRequest.signature StreamChunk.name ReadStreamRequest.name
+        GetStreamAddressRequest.name
         RetryDelay.closes_limit PollTaskRequest.queue GetLimitKeyRequest.permit
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
     """,
@@ -109,7 +111,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWfRunRequest.bookmark SearchWfSpecRequest.bookmark SearchWorkflowEventDefRequest.bookmark
         SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
         PreviewMigrationRequest.bookmark ListLimitsRequest.bookmark ListLimitKeysRequest.bookmark
-        ListClaimsRequest.bookmark
+        ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[]
     """,
     # First the data, and then the references.
     STORED_BYTES_MAX: """
@@ -154,12 +156,13 @@ _FIELDS_BY_LIMIT: Final = {
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
-        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks
+        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks RunWfRequest.headers
     """,
     LIST_ITEMS_MAX: """
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
         AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes
+        WorkRequest.chunks StreamChunk.pieces
     """,
     DEFINITION_ITEMS_MAX: """
         PutTaskDefRequest.input_vars PutUserTaskDefRequest.fields PutWfSpecRequest.thread_specs
@@ -208,6 +211,7 @@ TOTALS: Final[Mapping[str, Totals]] = {
     "ReportTaskRun": _WITH_VALUES._replace(bytes_max=OBJECT_BYTES_MAX),
     "WorkRequest": Totals(bytes_max=8 << 20),
     "ScheduleWfRequest": _WITH_VALUES,
+    "CompleteTaskRequest": _WITH_VALUES._replace(bytes_max=OBJECT_BYTES_MAX),
     "PutCheckpointRequest": _WITH_VALUES,
     "PutExternalEventRequest": _WITH_VALUES,
     "PutCorrelatedEventRequest": _WITH_VALUES,

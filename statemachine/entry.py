@@ -7,6 +7,7 @@ from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code, RefusalCause, Rejection
+from konik.statemachine.security import signatures
 
 
 class Delivery(NamedTuple):
@@ -21,6 +22,10 @@ class Delivery(NamedTuple):
     number: int
     attempt_number: int
     task_run: TaskRun
+    key: bytes = b""
+    """The TaskRun's key in the state."""
+    secret: bytes | None = None
+    """Signs the task's token."""
 
     @property
     def task_run_id(self) -> bytes:
@@ -43,6 +48,8 @@ class Delivery(NamedTuple):
         task.created_at.CopyFrom(task_run.attempts[-1].schedule_time)
         task.source.CopyFrom(task_run.source)
         task.total_observed_checkpoints = task_run.total_checkpoints
+        if self.secret is not None:
+            task.signature = signatures.of_task_run(self.secret, self.key, task_run)
         return answer.SerializeToString()
 
 

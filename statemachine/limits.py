@@ -537,3 +537,7 @@ SCHEDULE_ERROR_BYTES_MAX = 500
 """The part of the reason why a run could not start that its schedule keeps."""
 
 TIME_ZONE_TRANSITIONS_MAX = 1_000
+
+HEADERS_MAX = 32
+HEADERS_BYTES_MAX = 8_192
+"""The names and values of a run's headers together. Every TaskRun stores a copy."""

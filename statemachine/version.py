@@ -150,6 +150,8 @@ WHOLE_COMPUTATIONS: Final = Change(3)
 """A thread whose tenant must rest at a caught failure reaches its next step before another thread moves."""
 PERMITS: Final = Change(3)
 """Tasks and blocks can be under limits on concurrency and rate."""
+TASK_TOKENS: Final = Change(3)
+"""A task can be finished from outside, with a signature whose key outlasts the term."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

@@ -6,7 +6,7 @@ Only the transport is replaced. Requests, results and errors are made by the cod
 import asyncio
 import functools
 import math
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
 from contextlib import closing
 from datetime import timedelta
 from typing import Any, Never, TypeVar, cast
@@ -15,16 +15,28 @@ import grpc
 from google.protobuf.message import Message
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk import Client, DeadlineExceeded, RequestError, SyncClient, Task, Unimplemented
+from konik.sdk import (
+    Client,
+    DeadlineExceeded,
+    Interceptor,
+    InvalidArgument,
+    RequestError,
+    SyncClient,
+    Task,
+    Unimplemented,
+)
 from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.clock import Clock, seconds
 from konik.sdk.errors import ClientClosed
 from konik.sdk.transport.statuses import BY_STATUS
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine.registry import METHODS, Kind
-from konik.statemachine.rejection import Code
+from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.testing.engine import Endless, Engine, Refused
 from konik.testing.worker import ENDLESS, InProcessWorker, client_errors, outside_event_loop
 
@@ -48,8 +60,15 @@ class EngineClient(Client):
 
     _long_poll_s = math.inf  # An engine has no failover, so `call` can be told the caller's whole timeout.
 
-    def __init__(self, engine: Engine, *, adapt: Adapt = lambda request: request, clock: Clock | None = None) -> None:
-        super().__init__(clock=clock)
+    def __init__(
+        self,
+        engine: Engine,
+        *,
+        adapt: Adapt = lambda request: request,
+        clock: Clock | None = None,
+        interceptors: Sequence[Interceptor] = (),
+    ) -> None:
+        super().__init__(clock=clock, interceptors=interceptors)
         self._engine, self._adapt = engine, adapt
 
     async def call(
@@ -72,6 +91,16 @@ class EngineClient(Client):
             if not engine.machine.time_ms:
                 engine.wait(0)  # A state machine answers no query before its first entry.
             return cast(Response, engine.get(name, request, answer, last_first=last_first))
+
+    def written(self, request: ReadStreamRequest) -> StreamPieces:
+        """Returns the items of a stream that follow the request's cursor now."""
+        run = self._answer("GetWfRun", request.wf_run_id, WfRun, False)
+        try:
+            found = self._engine.streams.read(run, request)
+        except Rejection as rejection:
+            raise InvalidArgument("ReadStream", grpc.StatusCode.INVALID_ARGUMENT, rejection.message) from None
+        found.is_last = run.status in TERMINAL
+        return found
 
     async def put_wf_spec(self, request: PutWfSpecRequest) -> WfSpec:
         return await super().put_wf_spec(self._adapt(request))
@@ -113,7 +142,7 @@ class ApplicationClient(EngineClient):
     """The client for the code under test. A command also runs the tasks, and a call that waits lets time pass."""
 
     def __init__(self, engine: Engine, worker: InProcessWorker, clock: EngineClock, adapt: Adapt) -> None:
-        super().__init__(engine, adapt=adapt, clock=clock)
+        super().__init__(engine, adapt=adapt, clock=clock, interceptors=worker.interceptors)
         self._worker, self._deadlines_ms = worker, clock.deadlines_ms
 
     async def call(
@@ -131,7 +160,23 @@ class ApplicationClient(EngineClient):
             response = ask()
             outside_event_loop(self._worker.work)
             return response
-        limit_s = self._timeout_s if timeout_s is None else seconds(timeout_s)
+        return await self._wait_at_most(ask, self._timeout_s if timeout_s is None else seconds(timeout_s))
+
+    async def _read_stream(self, request: ReadStreamRequest, timeout_s: float) -> AsyncGenerator[StreamPieces]:
+        def ask() -> StreamPieces:
+            if not (found := self.written(request)).items and not found.is_last:
+                raise DeadlineExceeded("ReadStream", grpc.StatusCode.DEADLINE_EXCEEDED, "no task has written a piece")
+            return found
+
+        while True:
+            try:
+                found = await self._wait_at_most(ask, timeout_s)
+            except DeadlineExceeded:
+                return
+            yield found
+            request.after = found.items[-1].cursor
+
+    async def _wait_at_most(self, ask: Callable[[], T], limit_s: float) -> T:
         until_ms = self._engine.now_ms + (limit_s if limit_s == math.inf else round(limit_s * 1000))
         self._deadlines_ms.append(until_ms)
         try:

@@ -42,6 +42,7 @@ from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule
 from konik.sdk.client.searches import RunFilters
 from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import complete_form, form_name
+from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.workflows import with_children
 from konik.sdk.options import takes_options
 from konik.sdk.values.codec.times import require_aware
@@ -77,10 +78,12 @@ class Cluster:
         tasks: Iterable[Task[Any]] = (),
         retries: bool = False,
         now: datetime | None = None,
+        interceptors: Iterable[Interceptor] = (),
     ) -> None:
         """`tasks` are the tasks of workflows made with the builder. A `@workflow` function supplies its own.
 
-        `now` is the time at which the clock starts. The default is early on 1 January 1970.
+        `now` is the time at which the clock starts. The default is early on 1 January 1970. `interceptors` surround
+        each start and each task.
         """
         self.calls: list[tuple[Any, ...]] = []
         """The task calls so far, each as a tuple of the task's name and its arguments."""
@@ -90,9 +93,10 @@ class Cluster:
             self.engine.now_ms = int(require_aware(now).timestamp() * 1000)
         self._retries = retries
         self._worker = InProcessWorker(self.engine, on_call=lambda call: self.calls.append(call))
+        self._worker.interceptors = interceptors = checked_interceptors(interceptors)
         self._work = self._worker.work
         self._clock = EngineClock(self.engine, self._worker)
-        self._client = EngineClient(self.engine, clock=self._clock, adapt=self._adapt)
+        self._client = EngineClient(self.engine, clock=self._clock, adapt=self._adapt, interceptors=interceptors)
         finish(self._register(workflows, tasks))
 
     async def _register(
@@ -329,6 +333,10 @@ class Cluster:
         if not open_ones:
             raise LookupError(f"no run has an open form {type(form).__name__}")
         self._do(complete_form(self._client, open_ones[0], form, user))
+
+    def complete(self, token: str, result: object = None, *, task: Task[Any] | None = None) -> None:
+        """Finishes the task that has handed out this token, like `Client.complete`, and advances its run."""
+        self._do(self._client.complete(token, result, task=task))
 
     def abort(self, run: AnyRun, reason: str = "") -> None:
         """Raises `Aborted` in the run, and runs its `finally` blocks and compensations.

@@ -19,6 +19,7 @@ from konik.statemachine.release import THIS, Release
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
 from konik.statemachine.version import KNOWN
+from konik.testing.streams import Streams
 
 NODE, NONCE = "node-1", b"n" * 16
 
@@ -109,6 +110,7 @@ class Engine:
         self.tenant = "default"
         self.principal = "anonymous"
         self.tickets = 0
+        self.streams = Streams()
         self.deliveries: list[Delivery] = []
         self.effects: list[Effect] = []
         self.begin_term(1)

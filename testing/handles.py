@@ -21,6 +21,7 @@ from konik.api.pb.queries_pb2 import (
     WorkflowEventList,
 )
 from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
+from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import RunFailed, ScheduleStatus, WorkflowEvent, from_value
 from konik.sdk.client.inspection import log_lines
@@ -29,6 +30,7 @@ from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import TypedWorkflow
 from konik.sdk.client.searches import every_page
+from konik.sdk.language.streams import Stream, decode
 from konik.sdk.names import step_label
 from konik.statemachine.runs.incidents.steps import is_held
 from konik.testing.client import EngineClient, finish
@@ -175,6 +177,16 @@ class Run(Generic[R]):
             return [each async for each in self._run.events(event, after=after, follow=False)]
 
         return finish(read())
+
+    def stream(self, stream: Stream[T]) -> list[T]:
+        """Returns the pieces that the run's tasks have written so far, without those that a retry has reset."""
+        items: list[StreamPieces.Item] = []
+        for item in self._client.written(ReadStreamRequest(wf_run_id=self.id, name=stream.name)).items:
+            if item.is_reset:
+                items = [each for each in items if each.task_guid != item.task_guid]
+            else:
+                items.append(item)
+        return [decode(stream, each.json) for each in items]
 
     @property
     def logs(self) -> list[tuple[str, str]]:

@@ -2,6 +2,7 @@
 
 import asyncio
 import copy
+import functools
 import inspect
 import warnings
 from collections.abc import Callable, Coroutine, Generator
@@ -20,7 +21,8 @@ from konik.api.pb.task_requests_pb2 import (
     ScheduledTask,
 )
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
-from konik.sdk import Task, TaskContext, WorkerError, task_context
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk import Interceptor, Task, TaskContext, WorkerError, task_context
 from konik.sdk.transport.statuses import from_status
 from konik.sdk.worker import attempts
 from konik.sdk.worker.attempts import Cancellation
@@ -47,6 +49,7 @@ class InProcessWorker:
         """The served tasks by name."""
         self.on_delivery: Callable[[ScheduledTask], None] = self._take
         """Handles a delivered attempt."""
+        self.interceptors: tuple[Interceptor, ...] = ()
         self._engine, self._on_call = engine, on_call
         self._checkpoints = _Checkpoints(engine)
         self._defined: dict[str, object] = {}
@@ -151,11 +154,19 @@ class InProcessWorker:
 
     def _run_attempt(self, scheduled: ScheduledTask, cancellation: Cancellation) -> ReportTaskRun:
         task = self.tasks[scheduled.task_def_id.name]
-        attempt = attempts.run(_Recorded(task, self._on_call), scheduled, self._checkpoints, cancellation)
+        sink = self._engine.streams.sink(scheduled, functools.cache(lambda: self._run_of(scheduled)))
+        attempt = attempts.run(
+            _Recorded(task, self._on_call), scheduled, self._checkpoints, cancellation, self.interceptors, sink
+        )
         report = _await_report(attempt, task.is_async)
         self._releases.merge(report.exception.origins)
         self._releases.merge(report.error.origins)
         return report
+
+    def _run_of(self, scheduled: ScheduledTask) -> WfRun | None:
+        with suppress(Refused):
+            return cast(WfRun, self._engine.get("GetWfRun", scheduled.task_run_id.wf_run_id, WfRun))
+        return None
 
 
 class _Recorded:

@@ -7,7 +7,7 @@ from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
 from konik.api.grpc.reflection import WIRE_PACKAGE
-from konik.api.pb import limits_pb2, overview_pb2, runs_pb2, schedule_control_pb2, service_pb2
+from konik.api.pb import limits_pb2, overview_pb2, runs_pb2, schedule_control_pb2, service_pb2, streams_pb2
 from konik.statemachine import machine as _registers_the_methods
 from konik.statemachine.registry import METHODS, Kind
 
@@ -19,6 +19,7 @@ SERVICES: Final = {
     "konik.v1.Overview": overview_pb2.DESCRIPTOR.services_by_name["Overview"],
     "konik.v1.Runs": runs_pb2.DESCRIPTOR.services_by_name["Runs"],
     "konik.v1.Schedules": schedule_control_pb2.DESCRIPTOR.services_by_name["Schedules"],
+    "konik.v1.Streams": streams_pb2.DESCRIPTOR.services_by_name["Streams"],
 }
 """The services by the names in request paths: LittleHorse's, and Konik's extensions."""
 
@@ -43,7 +44,7 @@ def _join() -> dict[str, Rpc]:
         request, built = GetMessageClass(method.input_type), METHODS[method.name]
         assert built.request is request, f"{method.name} is registered for another request"
         rpc = Rpc(service, method.name, request, built.kind)
-        assert (rpc.kind is Kind.STREAM) <= method.client_streaming, f"{method.name} is not a stream in the contract"
+        assert (rpc.kind is Kind.STREAM) <= method.server_streaming, f"{method.name} is not a stream in the contract"
         rpcs[rpc.path] = rpc
     return rpcs
 

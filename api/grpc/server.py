@@ -11,7 +11,7 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 
 from konik.api.auth.callers import Listener
 from konik.api.auth.token_gate import TokenInterceptor
-from konik.api.grpc import poll_stream, unary, work_stream
+from konik.api.grpc import poll_stream, read_stream, unary, work_stream
 from konik.api.grpc.acceptor import eager_server
 from konik.api.grpc.admin import AUDIT_PATH, BACKUP_PATH, AdminService
 from konik.api.grpc.methods import RPCS, WIRE_SERVICE, Rpc
@@ -22,6 +22,7 @@ from konik.api.grpc.work_stream import WorkHandler
 from konik.api.runtime import CONNECTIONS_MAX
 from konik.cluster.config.address import Address
 from konik.cluster.gateway.router import Router
+from konik.statemachine.registry import Kind
 
 RECEIVE_BYTES_MAX = 8 << 20
 
@@ -80,12 +81,13 @@ def handlers(serving: Router, admin: AdminService, listener: Listener) -> Handle
     found: Handlers = {
         path: grpc.unary_unary_rpc_method_handler(answers(rpc).serve)
         for path, rpc in RPCS.items()
-        if rpc.name != poll_stream.METHOD
+        if rpc.kind is not Kind.STREAM
     }
     found[f"/{WIRE_SERVICE}/{poll_stream.METHOD}"] = grpc.stream_stream_rpc_method_handler(
         PollHandler(serving, listener).serve
     )
     found[work_stream.PATH] = grpc.stream_stream_rpc_method_handler(WorkHandler(serving, listener).serve)
+    found[read_stream.PATH] = grpc.unary_stream_rpc_method_handler(read_stream.ReadHandler(serving, listener).serve)
     for path, method in admin.methods.items():
         found[path] = grpc.unary_unary_rpc_method_handler(method)
     found[BACKUP_PATH] = grpc.unary_stream_rpc_method_handler(admin.backup)

@@ -12,6 +12,7 @@ from time import perf_counter
 from typing import Final
 
 from konik.api.auth.callers import Caller, Listener, caller
+from konik.api.grpc.chunk_gate import ChunkGate
 from konik.api.grpc.streams import REQUESTS_PER_STREAM_MAX, WorkerStream
 from konik.api.grpc.unary import admit
 from konik.api.pb.enums_pb2 import TASK_PENDING
@@ -91,6 +92,7 @@ class _Work(WorkerStream):
         self._delivered: dict[_Attempt, float] = {}
         """The attempts written to this stream and not yet reported, each with its timeout in loop time."""
         self._call = Call(REPORT, by.tenant, by.principal)
+        self._chunks = ChunkGate(serving, self._call)
         self._worker: PollTaskRequest | None = None
         self._reports = self._answered = 0
         self._gather_until = 0
@@ -129,6 +131,8 @@ class _Work(WorkerStream):
             raise invalid("`held` is allowed only in the first message of a stream")
         if self._worker is None:
             raise invalid("the first message of a stream must say in `worker` who asks for tasks, and for which")
+        for chunk in request.chunks:
+            await self._chunks.on_chunk(chunk)
         for report in request.reports[:]:
             self._report(report)
         self._wanted += request.polls

@@ -34,7 +34,7 @@ class DeleteWfRunRequest(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
 
 class RunWfRequest(_message.Message):
-    __slots__ = ("wf_spec_name", "major_version", "revision", "variables", "id", "parent_wf_run_id", "event_def_id", "event_content", "event_guid", "if_exists", "trace_parent")
+    __slots__ = ("wf_spec_name", "major_version", "revision", "variables", "id", "parent_wf_run_id", "event_def_id", "event_content", "event_guid", "if_exists", "trace_parent", "headers")
     class VariablesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -42,6 +42,13 @@ class RunWfRequest(_message.Message):
         key: str
         value: _values_pb2.VariableValue
         def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
+    class HeadersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     MAJOR_VERSION_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
@@ -53,6 +60,7 @@ class RunWfRequest(_message.Message):
     EVENT_GUID_FIELD_NUMBER: _ClassVar[int]
     IF_EXISTS_FIELD_NUMBER: _ClassVar[int]
     TRACE_PARENT_FIELD_NUMBER: _ClassVar[int]
+    HEADERS_FIELD_NUMBER: _ClassVar[int]
     wf_spec_name: str
     major_version: int
     revision: int
@@ -64,7 +72,8 @@ class RunWfRequest(_message.Message):
     event_guid: str
     if_exists: IfExists
     trace_parent: str
-    def __init__(self, wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., id: _Optional[str] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., event_guid: _Optional[str] = ..., if_exists: _Optional[_Union[IfExists, str]] = ..., trace_parent: _Optional[str] = ...) -> None: ...
+    headers: _containers.ScalarMap[str, str]
+    def __init__(self, wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., id: _Optional[str] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., event_guid: _Optional[str] = ..., if_exists: _Optional[_Union[IfExists, str]] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ...) -> None: ...
 
 class ScheduleWfRequest(_message.Message):
     __slots__ = ("id", "wf_spec_name", "major_version", "revision", "variables", "parent_wf_run_id", "cron_expression", "options")

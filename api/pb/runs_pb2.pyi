@@ -6,6 +6,7 @@ from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
+from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from konik.api.pb import wf_run_pb2 as _wf_run_pb2
 from konik.api.pb import workflow_event_pb2 as _workflow_event_pb2
@@ -16,6 +17,14 @@ from collections.abc import Iterable as _Iterable, Mapping as _Mapping
 from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
+
+class CompleteTaskRequest(_message.Message):
+    __slots__ = ("report", "signature")
+    REPORT_FIELD_NUMBER: _ClassVar[int]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    report: _task_requests_pb2.ReportTaskRun
+    signature: bytes
+    def __init__(self, report: _Optional[_Union[_task_requests_pb2.ReportTaskRun, _Mapping]] = ..., signature: _Optional[bytes] = ...) -> None: ...
 
 class AbortWfRunRequest(_message.Message):
     __slots__ = ("wf_run_id", "reason")

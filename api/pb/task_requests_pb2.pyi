@@ -89,7 +89,7 @@ class PutCheckpointResponse(_message.Message):
     def __init__(self, flow_control_continue_type: _Optional[_Union[PutCheckpointResponse.FlowControlContinue, str]] = ..., created_checkpoint: _Optional[_Union[_task_run_pb2.Checkpoint, _Mapping]] = ...) -> None: ...
 
 class ScheduledTask(_message.Message):
-    __slots__ = ("task_run_id", "task_def_id", "attempt_number", "variables", "created_at", "source", "total_observed_checkpoints")
+    __slots__ = ("task_run_id", "task_def_id", "attempt_number", "variables", "created_at", "source", "total_observed_checkpoints", "signature")
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
@@ -97,6 +97,7 @@ class ScheduledTask(_message.Message):
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     SOURCE_FIELD_NUMBER: _ClassVar[int]
     TOTAL_OBSERVED_CHECKPOINTS_FIELD_NUMBER: _ClassVar[int]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
     task_def_id: _ids_pb2.TaskDefId
     attempt_number: int
@@ -104,7 +105,8 @@ class ScheduledTask(_message.Message):
     created_at: _timestamp_pb2.Timestamp
     source: _task_run_pb2.TaskRunSource
     total_observed_checkpoints: int
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., variables: _Optional[_Iterable[_Union[_task_run_pb2.VarNameAndVal, _Mapping]]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[_task_run_pb2.TaskRunSource, _Mapping]] = ..., total_observed_checkpoints: _Optional[int] = ...) -> None: ...
+    signature: bytes
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., variables: _Optional[_Iterable[_Union[_task_run_pb2.VarNameAndVal, _Mapping]]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[_task_run_pb2.TaskRunSource, _Mapping]] = ..., total_observed_checkpoints: _Optional[int] = ..., signature: _Optional[bytes] = ...) -> None: ...
 
 class PollTaskResponse(_message.Message):
     __slots__ = ("result",)
@@ -113,7 +115,7 @@ class PollTaskResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[ScheduledTask, _Mapping]] = ...) -> None: ...
 
 class ReportTaskRun(_message.Message):
-    __slots__ = ("task_run_id", "time", "status", "log_output", "attempt_number", "output", "error", "exception", "total_checkpoints", "retry_after")
+    __slots__ = ("task_run_id", "time", "status", "log_output", "attempt_number", "output", "error", "exception", "total_checkpoints", "retry_after", "completes_within_ms")
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -124,6 +126,7 @@ class ReportTaskRun(_message.Message):
     EXCEPTION_FIELD_NUMBER: _ClassVar[int]
     TOTAL_CHECKPOINTS_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_FIELD_NUMBER: _ClassVar[int]
+    COMPLETES_WITHIN_MS_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
     time: _timestamp_pb2.Timestamp
     status: _enums_pb2.TaskStatus
@@ -134,7 +137,8 @@ class ReportTaskRun(_message.Message):
     exception: _task_run_pb2.LHTaskException
     total_checkpoints: int
     retry_after: RetryDelay
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., attempt_number: _Optional[int] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[_task_run_pb2.LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[_task_run_pb2.LHTaskException, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., retry_after: _Optional[_Union[RetryDelay, _Mapping]] = ...) -> None: ...
+    completes_within_ms: int
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., attempt_number: _Optional[int] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[_task_run_pb2.LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[_task_run_pb2.LHTaskException, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., retry_after: _Optional[_Union[RetryDelay, _Mapping]] = ..., completes_within_ms: _Optional[int] = ...) -> None: ...
 
 class RetryDelay(_message.Message):
     __slots__ = ("delay_ms", "closes_limit")

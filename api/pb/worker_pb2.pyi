@@ -1,3 +1,6 @@
+import datetime
+
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from google.protobuf.internal import containers as _containers
@@ -9,16 +12,36 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class WorkRequest(_message.Message):
-    __slots__ = ("worker", "reports", "polls", "held")
+    __slots__ = ("worker", "reports", "polls", "held", "chunks")
     WORKER_FIELD_NUMBER: _ClassVar[int]
     REPORTS_FIELD_NUMBER: _ClassVar[int]
     POLLS_FIELD_NUMBER: _ClassVar[int]
     HELD_FIELD_NUMBER: _ClassVar[int]
+    CHUNKS_FIELD_NUMBER: _ClassVar[int]
     worker: _task_requests_pb2.PollTaskRequest
     reports: _containers.RepeatedCompositeFieldContainer[_task_requests_pb2.ReportTaskRun]
     polls: int
     held: HeldAttempts
-    def __init__(self, worker: _Optional[_Union[_task_requests_pb2.PollTaskRequest, _Mapping]] = ..., reports: _Optional[_Iterable[_Union[_task_requests_pb2.ReportTaskRun, _Mapping]]] = ..., polls: _Optional[int] = ..., held: _Optional[_Union[HeldAttempts, _Mapping]] = ...) -> None: ...
+    chunks: _containers.RepeatedCompositeFieldContainer[StreamChunk]
+    def __init__(self, worker: _Optional[_Union[_task_requests_pb2.PollTaskRequest, _Mapping]] = ..., reports: _Optional[_Iterable[_Union[_task_requests_pb2.ReportTaskRun, _Mapping]]] = ..., polls: _Optional[int] = ..., held: _Optional[_Union[HeldAttempts, _Mapping]] = ..., chunks: _Optional[_Iterable[_Union[StreamChunk, _Mapping]]] = ...) -> None: ...
+
+class StreamChunk(_message.Message):
+    __slots__ = ("task_run_id", "attempt_number", "scheduled_at", "name", "offset", "pieces", "is_complete")
+    TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    SCHEDULED_AT_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    PIECES_FIELD_NUMBER: _ClassVar[int]
+    IS_COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    task_run_id: _ids_pb2.TaskRunId
+    attempt_number: int
+    scheduled_at: _timestamp_pb2.Timestamp
+    name: str
+    offset: int
+    pieces: _containers.RepeatedScalarFieldContainer[str]
+    is_complete: bool
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., name: _Optional[str] = ..., offset: _Optional[int] = ..., pieces: _Optional[_Iterable[str]] = ..., is_complete: bool = ...) -> None: ...
 
 class HeldAttempts(_message.Message):
     __slots__ = ("process", "attempts")

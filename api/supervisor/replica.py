@@ -20,6 +20,7 @@ from konik.cluster.partitions.placement import duties, founding
 from konik.cluster.partitions.split.coordinator import Coordinator
 from konik.cluster.partitions.split.forker import Forker
 from konik.cluster.replica.replica import Replica
+from konik.cluster.streams.buffer import Buffer
 from konik.cluster.tickets.channels import serve_tickets
 from konik.statemachine.topology.routing import DEFINITIONS, SINGLE
 
@@ -39,6 +40,8 @@ class HostedReplica:
         self._tasks: list[asyncio.Task[None]] = []
         operations.register(self.local)
         serve_tickets(self.local)
+        if number == DEFINITIONS:
+            Buffer().serve(self.local)
         self._forker = Forker(self.replica, config, number, runtime.fatal)
         self.replica.services.courier.connect(self._send)
 

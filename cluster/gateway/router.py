@@ -25,8 +25,9 @@ from konik.cluster.partitions.local import START_POLL_SECONDS, LocalPartition
 from konik.cluster.partitions.quota_charges import QuotaCharges
 from konik.cluster.replica.frontend import DRAINING, HELD_CALL_BYTES, Call
 from konik.cluster.replica.replica import DRAIN_SECONDS_MAX, POLL_SECONDS
+from konik.cluster.streams.exchange import Exchange
 from konik.cluster.tickets.sources import TaskSources
-from konik.statemachine.entry import ClientId, Result, refused
+from konik.statemachine.entry import DONE, ClientId, Result, refused
 from konik.statemachine.registry import METHODS, SURVEYS, traits_of
 from konik.statemachine.rejection import Code, RefusalCause
 from konik.statemachine.topology import routes
@@ -50,6 +51,7 @@ class Router:
         """The capacity for routed requests, which are kept until they are answered."""
         self._quotas = QuotaCharges(partitions)
         self.tasks = TaskSources(partitions)
+        self.streams = Exchange(partitions, partitions.config.node)
         self._draining = False
         self._commands = 0
         """How many routed commands have no result yet."""
@@ -103,6 +105,15 @@ class Router:
     async def admit(self, call: Call, request: bytes | None = None) -> Result | None:
         """Authorises a call that does not go to one partition, such as a worker's stream. See `Partition.admit`."""
         return await (self.direct or self.partitions.any()).admit(call, request)
+
+    async def admit_at_home(self, call: Call, request: bytes) -> Result | None:
+        """Authorises a call without making it, at the partition that has its subject."""
+
+        async def ask(partition: Partition, _: float | None) -> Result:
+            return await partition.admit(call, request) or DONE
+
+        result = await self._send(_route(call, request), ask, None)
+        return None if result.code is Code.OK else result
 
     # -- commands ---------------------------------------------------------------------------------------------------
 

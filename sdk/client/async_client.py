@@ -1,7 +1,9 @@
 """`Client`, the async client. It adds typed methods for definitions, runs and events to a `Connection`."""
 
 import logging
-from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping, Sequence
+import random
+from collections.abc import AsyncGenerator, AsyncIterator, Coroutine, Iterable, Mapping, Sequence
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, Unpack, overload
 from uuid import UUID
 
@@ -18,6 +20,7 @@ from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent, Exte
 from konik.api.pb.ids_pb2 import ExternalEventDefId, TaskDefId, WfRunId, WorkflowEventDefId
 from konik.api.pb.metadata_requests_pb2 import PutStructDefRequest, PutTaskDefRequest, PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest, RegisterTaskWorkerResponse, ReportTaskRun
@@ -25,7 +28,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import incidents, limits, migrations
+from konik.sdk.client import completion, incidents, limits, migrations
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
@@ -37,19 +40,23 @@ from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus, list_schedules, status_of
 from konik.sdk.client.searches import RunFilters, matching_ids, search_request
 from konik.sdk.client.starts import WithOptions, set_id, start_run
+from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, NotFound, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id
 from konik.sdk.language.forms import complete_form, form_name, open_forms
+from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import Limit, Rate
 from konik.sdk.options import takes_options
-from konik.sdk.transport.connection import Connection
+from konik.sdk.transport import stream_calls
+from konik.sdk.transport.connection import TIMEOUT_S, Connection
 from konik.sdk.values.conversion import to_value
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import Event
     from konik.sdk.language.tasks import Task
     from konik.sdk.language.workflows import WorkflowFunction
+    from konik.sdk.transport.tokens import Token
 
 log = logging.getLogger(__name__)
 
@@ -64,7 +71,8 @@ class Client(Connection):
     `servers` lists some or all of the nodes, as `"host:port,host:port"` or as a list. `tenant` and `token` are sent
     with every call. For a token that expires, pass an async function that returns a valid one. `credentials` enable
     TLS. `from_environment` returns all four. `timeout_s`, in seconds or as a timedelta, is the default deadline of a
-    call, including its retries. `clock` and `chance` (a random number generator) are for tests.
+    call, including its retries. `interceptors` surround each start of a run, and each task of a `Worker` with this
+    client. `clock` and `chance` (a random number generator) are for tests.
 
     Use it as an async context manager, or call `close`. One client serves any number of concurrent calls, also from
     several event loops. Each loop has its own connections.
@@ -72,6 +80,29 @@ class Client(Connection):
     A failed call raises a RequestError: Unavailable if no node was reachable before the deadline, DeadlineExceeded if
     none responded in time, or the subclass for the cluster's status. A retried command runs only once.
     """
+
+    def __init__(
+        self,
+        servers: str | Iterable[str] = "localhost:2023",
+        *,
+        tenant: str | None = None,
+        token: "Token | None" = None,
+        credentials: grpc.ChannelCredentials | None = None,
+        timeout_s: float | timedelta = TIMEOUT_S,
+        clock: Clock | None = None,
+        chance: random.Random | None = None,
+        interceptors: Iterable[Interceptor] = (),
+    ) -> None:
+        super().__init__(
+            servers,
+            tenant=tenant,
+            token=token,
+            credentials=credentials,
+            timeout_s=timeout_s,
+            clock=clock,
+            chance=chance,
+        )
+        self._interceptors: Sequence[Interceptor] = checked_interceptors(interceptors)
 
     async def put_task_def(self, request: PutTaskDefRequest) -> TaskDef:
         """Registers a TaskDef, or returns the existing one of this name if it is compatible.
@@ -340,6 +371,18 @@ class Client(Connection):
                 "CompleteUserTaskRun", grpc.StatusCode.NOT_FOUND, f"the run has no open form {type(form).__name__}"
             )
         await complete_form(self, asked[0].id, form, user)
+
+    async def complete(self, token: str, result: object = None, *, task: "Task[Any] | None" = None) -> None:
+        """Finishes the task that has handed out this token, as if it had returned `result`, or raised it.
+
+        With `task`, the result is checked against that task's annotation and converted by it. Repeating a call does
+        nothing. Raises NotFound for an unknown token, FailedPrecondition if the task has finished in another way, and
+        InvalidArgument or ValueConversionError for a result that does not fit. The task then keeps waiting.
+        """
+        await self.call("CompleteTask", completion.request(token, result, task), Empty)
+
+    def _read_stream(self, request: ReadStreamRequest, timeout_s: float) -> AsyncGenerator[StreamPieces]:
+        return stream_calls.read(self, request, timeout_s, self._timeout_s)
 
     async def incidents(self, workflow: "WorkflowFunction[..., Any] | str | None" = None) -> list[Incident]:
         """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.

@@ -24,6 +24,9 @@ REPAIRS: Final = 3
 PERMITS: Final = 3
 """The first version of the state machine that has limits and named queues."""
 
+HEADERS: Final = 3
+"""The first version of the state machine that passes headers to tasks."""
+
 LANGUAGE: Final = 3
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

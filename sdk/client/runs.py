@@ -35,6 +35,7 @@ from konik.sdk.client.long_polls import (
 from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.repairs import Step
+from konik.sdk.client.stream_readers import ADDRESS_LIFETIME, OnReset, StreamReader, signed_address
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, ValueConversionError, WorkflowError
 from konik.sdk.ids import wf_run_id_text
@@ -42,6 +43,7 @@ from konik.sdk.values.conversion import from_value
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import Request, WorkflowEvent
+    from konik.sdk.language.streams import Stream
     from konik.sdk.transport.interfaces import ApiClient
 
 R = TypeVar("R")
@@ -280,6 +282,32 @@ class Run(Generic[R]):
         await self._check()
         async for each in stream(self._client, self._id, event, after, timeout, follow):
             yield each
+
+    def stream(
+        self,
+        stream: "Stream[T]",
+        *,
+        after: str | None = None,
+        timeout: timedelta | float | None = None,
+        on_reset: OnReset | None = None,
+    ) -> StreamReader[T]:
+        """Yields the buffered pieces that the run's tasks have written, and each new one, until the run has finished.
+
+        `after` is the `cursor` of an earlier reader. If a task is retried, `on_reset` gets its idempotency key, and its
+        pieces start again. Raises TimeoutError if no piece comes within `timeout`.
+        """
+        return StreamReader(self._client, self._id, stream, after, as_timedelta(timeout), on_reset, self._check)
+
+    async def stream_url(
+        self, stream: "Stream[Any]", base_url: str, *, expires_in: timedelta | float = ADDRESS_LIFETIME
+    ) -> str:
+        """Returns an address at which a browser's EventSource reads this one stream without credentials.
+
+        `base_url` is that of the cluster's HTTP API, as the browser reaches it. The address is valid on every node,
+        for at most seven days, and only while this client's principal may read the run.
+        """
+        await self._check()
+        return await signed_address(self._client, self._id, stream, base_url, expires_in)
 
     async def abort(self, reason: str = "") -> None:
         """Raises `Aborted` in the run, so that its `finally` blocks and compensations run. Does not wait for them.

@@ -1,6 +1,7 @@
 """Starts runs: their options, and the call that carries the caller's trace."""
 
 from collections.abc import Callable
+from contextlib import ExitStack
 from typing import TYPE_CHECKING, Final, Generic, Literal, ParamSpec, TypeVar
 from uuid import UUID
 
@@ -15,10 +16,11 @@ from konik.api.pb.run_requests_pb2 import (
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import tracing
 from konik.sdk.arguments import require_event
-from konik.sdk.client.machine_version import require_version
+from konik.sdk.client.machine_version import HEADERS, require_version
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.errors import WorkflowError
 from konik.sdk.ids import id_text
+from konik.sdk.language.interceptors import enter_start
 from konik.sdk.names import is_a_name
 from konik.sdk.values.conversion import to_value
 
@@ -57,7 +59,17 @@ def set_id(request: RunWfRequest, id: str | UUID | None, if_exists: IfExists = "
 
 
 async def start_run(client: "ApiClient", request: RunWfRequest) -> WfRun:
-    """Starts a run. Inside an OpenTelemetry span, the run joins the trace."""
+    """Starts a run, within the client's interceptors."""
+    with ExitStack() as stack:
+        interceptors = client._interceptors  # pyright: ignore[reportPrivateUsage]
+        request.headers.update(enter_start(stack, interceptors, request.wf_spec_name))
+        return await _start(client, request)
+
+
+async def _start(client: "ApiClient", request: RunWfRequest) -> WfRun:
+    """Inside an OpenTelemetry span, the run joins the trace."""
+    if request.headers:
+        await require_version(client, "a start with headers", needed=HEADERS)
     if request.if_exists != IF_EXISTS_FAIL:
         await require_version(client, "if_exists")
     if request.HasField("event_def_id"):

@@ -27,10 +27,13 @@ from konik.sdk.client.runs import INSTEAD_OF_CANCEL, Run
 from konik.sdk.client.schedules import Repeated, Schedule, ScheduleStatus
 from konik.sdk.client.searches import RunFilters
 from konik.sdk.client.starts import WithOptions
+from konik.sdk.client.stream_readers import ADDRESS_LIFETIME, OnReset, SyncStreamReader
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import ClientClosed
 from konik.sdk.language.limits import Limit, Rate
 from konik.sdk.language.primitives import Event, Request, WorkflowEvent
+from konik.sdk.language.streams import Stream
+from konik.sdk.language.tasks import Task
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.options import takes_options
 from konik.sdk.transport.statuses import client_closed
@@ -253,6 +256,10 @@ class SyncClient:
         """Completes a run's open form as `user`. Raises NotFound if the run has no open form of this class."""
         self.wait_for(self._client.answer(run if isinstance(run, str) else run.id, form, user))
 
+    def complete(self, token: str, result: object = None, *, task: Task[Any] | None = None) -> None:
+        """Finishes the task that has handed out this token, like `Client.complete`."""
+        self.wait_for(self._client.complete(token, result, task=task))
+
     def incidents(self, workflow: WorkflowFunction[..., Any] | str | None = None) -> list[Incident]:
         """Returns the failed and retrying runs, grouped by workflow, step and error. The largest group is first.
 
@@ -413,6 +420,24 @@ class SyncRun(Generic[R]):
     ) -> Iterator[Published[T]]:
         """Yields the events of this kind that the run publishes, until the run has finished. See `Run.events`."""
         return self._client.iterate(self._run.events(event, after=after, timeout=timeout, follow=follow))
+
+    def stream(
+        self,
+        stream: Stream[T],
+        *,
+        after: str | None = None,
+        timeout: timedelta | float | None = None,
+        on_reset: OnReset | None = None,
+    ) -> SyncStreamReader[T]:
+        """Yields the pieces that the run's tasks write, until the run has finished. See `Run.stream`."""
+        reader = self._run.stream(stream, after=after, timeout=timeout, on_reset=on_reset)
+        return SyncStreamReader(reader, self._client.iterate)
+
+    def stream_url(
+        self, stream: Stream[Any], base_url: str, *, expires_in: timedelta | float = ADDRESS_LIFETIME
+    ) -> str:
+        """Returns an address at which a browser reads this one stream without credentials. See `Run.stream_url`."""
+        return self._client.wait_for(self._run.stream_url(stream, base_url, expires_in=expires_in))
 
     def abort(self, reason: str = "") -> None:
         """Raises `Aborted` in the run, so that its `finally` blocks and compensations run. Does not wait for them."""

@@ -1,10 +1,11 @@
-"""The context of a task attempt: its ids, checkpoints, heartbeats and log."""
+"""The context of a task attempt: its names, ids, checkpoints, heartbeats and log."""
 
 import inspect
-from collections.abc import Callable, Coroutine, Generator
+from collections.abc import Callable, Coroutine, Generator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import UTC, datetime
+from types import MappingProxyType
 from typing import Any, ParamSpec, TypeVar, overload
 
 from konik.api.pb.enums_pb2 import TaskStatus
@@ -13,11 +14,15 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.sdk.errors import WorkerError
 from konik.sdk.ids import task_run_id_text, wf_run_id_text
 from konik.sdk.language.checkpoints import Checkpoints, Parts
+from konik.sdk.language.completion import token_of
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 CANCELLED = "the workflow has cancelled the task"
+
+Sink = Callable[[str, str], None]
+"""Takes the name of a stream, and a piece as JSON. Any thread may call it."""
 
 
 class TaskContext:
@@ -30,11 +35,42 @@ class TaskContext:
         *,
         is_async: bool = False,
         is_cancelled: Callable[[], bool] | None = None,
+        sink: Sink | None = None,
     ) -> None:
         self._scheduled, self._checkpoints, self._is_async = scheduled, checkpoints, is_async
-        self._is_cancelled = is_cancelled
+        self._is_cancelled, self._sink = is_cancelled, sink
         self._log: list[str] = []
         self._parts = None if checkpoints is None else Parts(scheduled, checkpoints)
+
+    @property
+    def workflow(self) -> str:
+        """The name of the workflow that has called the task."""
+        return self._scheduled.source.wf_spec_id.name
+
+    @property
+    def task(self) -> str:
+        """The task's name."""
+        return self._scheduled.task_def_id.name
+
+    @property
+    def headers(self) -> Mapping[str, str]:
+        """The headers that interceptors have given to the run, or to the run that has started it as a child."""
+        return MappingProxyType(dict(self._scheduled.source.headers))
+
+    @property
+    def is_async(self) -> bool:
+        """Whether the task is an `async def` function, which runs in the worker's event loop."""
+        return self._is_async
+
+    @property
+    def token(self) -> str:
+        """A secret with which `client.complete` finishes this task. It is the same in every attempt, and safe in a URL.
+
+        Raises WorkerError if the cluster is too old for that. Outside a worker it is empty.
+        """
+        if not self._scheduled.signature and self.task:
+            raise WorkerError("a completion token needs Konik 0.3.0 or later on every node; upgrade the cluster")
+        return token_of(self.task_run_id, self._scheduled.signature) if self.task else ""
 
     @property
     def wf_run_id(self) -> str:
@@ -164,6 +200,12 @@ def activate(context: TaskContext) -> Generator[None]:
         yield
     finally:
         _current.reset(token)
+
+
+def current_sink() -> Sink | None:
+    """Returns the receiver of what the current attempt writes to streams, or None outside a worker."""
+    context = _current.get()
+    return None if context is None else context._sink  # pyright: ignore[reportPrivateUsage]
 
 
 def task_context() -> TaskContext:

@@ -3,7 +3,7 @@
 `Client` imports those modules, so they depend on these protocols instead of on the class.
 """
 
-from collections.abc import Sequence
+from collections.abc import AsyncGenerator, Sequence
 from datetime import timedelta
 from typing import Any, Protocol, TypeVar
 
@@ -13,6 +13,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.metadata_requests_pb2 import PutStructDefRequest, PutTaskDefRequest, PutWfSpecRequest
+from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -27,6 +28,7 @@ class ApiClient(Protocol):
     """Calls the cluster's API. `Client` implements it."""
 
     _long_poll_s: float
+    _interceptors: Sequence[Any]
 
     @property
     def clock(self) -> Clock: ...
@@ -34,6 +36,8 @@ class ApiClient(Protocol):
     async def call(
         self, name: str, request: Message, answer: type[Response], *, timeout_s: float | timedelta | None = None
     ) -> Response: ...
+
+    def _read_stream(self, request: ReadStreamRequest, timeout_s: float) -> AsyncGenerator[StreamPieces]: ...
 
     async def get_wf_run(self, id: WfRunId) -> WfRun: ...
 

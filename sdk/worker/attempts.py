@@ -8,37 +8,30 @@ would be mistaken for the worker abandoning the attempt.
 import asyncio
 import inspect
 import logging
-import math
 import time
 import traceback
-from collections.abc import Awaitable
-from contextlib import suppress
+from collections.abc import Awaitable, Sequence
+from contextlib import AsyncExitStack
 from types import TracebackType
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, Protocol, TypeVar
 
-from konik.api.pb.enums_pb2 import LHErrorType, TaskStatus
+from konik.api.pb.enums_pb2 import TaskStatus
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
-from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException
 from konik.sdk import tracing
 from konik.sdk.errors import TaskException, ValueConversionError, WorkerError
+from konik.sdk.language import reports
 from konik.sdk.language.checkpoints import Checkpoints
-from konik.sdk.language.class_paths import origins_of
+from konik.sdk.language.completion import CompleteLater
+from konik.sdk.language.interceptors import Interceptor, enter_task
 from konik.sdk.language.rehearsal import running_task
+from konik.sdk.language.reports import FUNCTION, INPUT, RESULT, Stage
 from konik.sdk.language.retries import RetryAfter
-from konik.sdk.language.task_context import CANCELLED, TaskContext, activate
-from konik.sdk.values.conversion import to_value
-from konik.sdk.values.records import hints_of
-from konik.sdk.values.typedefs import masks_whole_value
+from konik.sdk.language.task_context import CANCELLED, Sink, TaskContext, activate
 
 T = TypeVar("T")
 
 log = logging.getLogger(__name__)
 
-RESULT_BYTES_MAX = 1_047_000
-"""The cluster's size limit for a whole TaskRun, including its input."""
-
-CLASSES_MAX = 32
-MESSAGE_CHARACTERS_MAX = 8_000
 LOG_CHARACTERS_MAX = 30_000
 """A TaskRun keeps the logs of all its attempts."""
 
@@ -95,49 +88,50 @@ class Runnable(Protocol):
     def arguments(self, scheduled: ScheduledTask, context: TaskContext) -> list[Any]: ...
 
 
-class Stage(NamedTuple):
-    """A stage of an attempt, given by the status and the error type of a failure in that stage."""
-
-    status: TaskStatus
-    error: LHErrorType
-
-
-INPUT = Stage(TaskStatus.TASK_INPUT_VAR_SUB_ERROR, LHErrorType.VAR_SUB_ERROR)
-FUNCTION = Stage(TaskStatus.TASK_FAILED, LHErrorType.TASK_FAILURE)
-RESULT = Stage(TaskStatus.TASK_OUTPUT_SERDE_ERROR, LHErrorType.VAR_MUTATION_ERROR)
-
-
 async def run(
     task: Runnable,
     scheduled: ScheduledTask,
     checkpoints: Checkpoints | None = None,
     cancellation: Cancellation | None = None,
+    interceptors: Sequence[Interceptor] = (),
+    sink: Sink | None = None,
 ) -> ReportTaskRun:
     """Runs one attempt and returns its report. It never raises.
 
     The coroutine suspends only inside an `async def` function, so for a plain function it can run in a thread.
     """
-    cancellation, stage = cancellation or Cancellation(), INPUT
-    context = TaskContext(scheduled, checkpoints, is_async=task.is_async, is_cancelled=cancellation.is_requested)
+    cancellation, stage = cancellation or Cancellation(), FUNCTION
+    context = TaskContext(
+        scheduled, checkpoints, is_async=task.is_async, is_cancelled=cancellation.is_requested, sink=sink
+    )
     try:
-        arguments = task.arguments(scheduled, context)
-        stage = FUNCTION
-        with activate(context), running_task(), tracing.attempt_span(scheduled):
-            result = task.function(*arguments)
-            if task.is_async:
-                result = await cancellation.guard(result)
-        stage = RESULT
-        outcome = _success(task, result)
+        with activate(context), running_task():
+            async with AsyncExitStack() as stack:
+                await enter_task(stack, interceptors, context)
+                stage = INPUT
+                arguments = task.arguments(scheduled, context)
+                stage = FUNCTION
+                try:
+                    with tracing.attempt_span(scheduled):
+                        result = task.function(*arguments)
+                        if task.is_async:
+                            result = await cancellation.guard(result)
+                except CompleteLater as later:  # It is no error, so no interceptor sees it.
+                    outcome = reports.raised(later)
+                else:
+                    stage = RESULT
+                    outcome = _success(task, result)
+                    stage = FUNCTION
     except BaseException as error:
         outcome = _failure(task, context, stage, error)
     if context.log_output:
-        outcome.log_output.str = _storable(context.log_output, LOG_CHARACTERS_MAX)
+        outcome.log_output.str = reports.storable(context.log_output, LOG_CHARACTERS_MAX)
     return _with_attempt_id(outcome, scheduled)
 
 
 def unfinished(attempt: ScheduledTask | ReportTaskRun, why: str) -> ReportTaskRun:
     """Returns a failure report for an attempt that has no reportable result."""
-    return _with_attempt_id(_error_report(FUNCTION, why), attempt)
+    return _with_attempt_id(reports.failure(FUNCTION, why), attempt)
 
 
 def not_started(scheduled: ScheduledTask) -> ReportTaskRun:
@@ -156,7 +150,7 @@ def _success(task: Runnable, result: object) -> ReportTaskRun:
     if inspect.iscoroutine(result):
         result.close()
         raise ValueConversionError(f"{task.name} returned a coroutine that is never awaited; write `async def`")
-    return ReportTaskRun(status=TaskStatus.TASK_SUCCESS, output=_require_size(to_value(result, task.returns)))
+    return reports.success(result, task.returns)
 
 
 def _failure(task: Runnable, context: TaskContext, stage: Stage, error: BaseException) -> ReportTaskRun:
@@ -164,83 +158,29 @@ def _failure(task: Runnable, context: TaskContext, stage: Stage, error: BaseExce
     try:
         if context.is_cancelled and isinstance(error, asyncio.CancelledError | WorkerError):
             log.info("%s (%s) was cancelled by its workflow", task.name, context.idempotency_key)
-            return _error_report(stage, CANCELLED)
+            return reports.failure(stage, CANCELLED)
         if isinstance(error, RetryAfter) and stage is FUNCTION:
             log.info("%s (%s) has backed off: %s", task.name, context.idempotency_key, error)
-            report = _error_report(stage, f"RetryAfter: {error}")
-            report.retry_after.delay_ms = math.ceil(error.delay.total_seconds() * 1000)
-            report.retry_after.closes_limit = "" if error.close is None else error.close.name
-            return report
+            return reports.raised(error)
         if isinstance(error, TaskException):
             try:
-                return _business_exception(error)
+                return reports.raised(error)
             except Exception as unusable:  # The task may have given it any name, message and content.
                 stage, error = RESULT, unusable
         if stage is not FUNCTION and isinstance(error, ValueConversionError):
             message = explanation = str(error)
         else:
-            message = "".join(traceback.format_exception_only(error)).strip()
+            message = reports.summary(error)
             explanation = "".join(traceback.format_exception(error.with_traceback(_task_traceback(error, stage))))
             context.log(explanation)
-        explanation = _storable(explanation, LOG_CHARACTERS_MAX)
+        explanation = reports.storable(explanation, LOG_CHARACTERS_MAX)
         log.warning("%s (%s) failed: %s", task.name, context.idempotency_key, explanation)
-        report = _error_report(stage, message)
-        if stage is FUNCTION:
-            report.error.classes.extend(_classes(error))
-            report.error.origins.CopyFrom(origins_of(type(error)))
-            report.error.text = _text(error)
-        return report
+        return reports.raised(error) if stage is FUNCTION else reports.failure(stage, message)
     except BaseException:  # Formatting an exception calls its own methods, which may raise anything.
-        return _error_report(stage, f"{task.name} failed with an exception that cannot be converted to a string")
-
-
-def _classes(error: BaseException) -> list[str]:
-    """The names by which a workflow's `except` clauses can catch the error."""
-    return [each.__name__ for each in type(error).__mro__ if issubclass(each, BaseException)][:CLASSES_MAX]
-
-
-def _text(error: BaseException) -> str:
-    try:
-        return _storable(str(error), MESSAGE_CHARACTERS_MAX)
-    except Exception:  # Its `__str__` failed. The report's message says so.
-        return ""
+        return reports.failure(stage, f"{task.name} failed with an exception that cannot be converted to a string")
 
 
 def _task_traceback(error: BaseException, stage: Stage) -> TracebackType | None:
     """Returns the traceback without its first frame, which is the call in this module."""
     trace = error.__traceback__
     return trace.tb_next or trace if trace is not None and stage is FUNCTION else trace
-
-
-def _business_exception(error: TaskException) -> ReportTaskRun:
-    declared = object
-    with suppress(NameError):
-        declared = hints_of(type(error)).get("content", object)
-    content = _require_size(to_value(error.content, declared))
-    exception = LHTaskException(name=error.name, message=error.message, content=content)
-    exception.masked = masks_whole_value(declared)
-    exception.classes.extend(_classes(error))
-    exception.origins.CopyFrom(origins_of(type(error)))
-    return ReportTaskRun(status=TaskStatus.TASK_EXCEPTION, exception=exception)
-
-
-def _error_report(stage: Stage, message: str) -> ReportTaskRun:
-    error = LHTaskError(type=stage.error, message=_storable(message, MESSAGE_CHARACTERS_MAX))
-    return ReportTaskRun(status=stage.status, error=error)
-
-
-def _require_size(value: Any) -> Any:
-    size = value.ByteSize()
-    if size > RESULT_BYTES_MAX:
-        raise ValueConversionError(
-            f"the result has {size} bytes, {RESULT_BYTES_MAX} at most; store it elsewhere and return a reference"
-        )
-    return value
-
-
-def _storable(text: str, characters_max: int) -> str:
-    """Escapes what UTF-8 cannot encode, and drops the middle of a string that is too long."""
-    if len(text) > characters_max:
-        end = characters_max // 2
-        text = f"{text[:end]}\n[{len(text) - 2 * end} characters left out]\n{text[-end:]}"
-    return text.encode(errors="backslashreplace").decode()

@@ -14,12 +14,14 @@ from typing import Any, NamedTuple
 
 import grpc
 
+from konik.api.pb.enums_pb2 import TASK_SUCCESS
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, RegisterTaskWorkerRequest, ReportTaskRun, ScheduledTask
 from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import InternalError, InvalidArgument, KonikError, ResourceExhausted, Throttled, Unavailable
 from konik.sdk.ids import task_run_id_text
+from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.tasks import Task
 from konik.sdk.transport.channels import address_of
 from konik.sdk.worker import attempts
@@ -28,6 +30,8 @@ from konik.sdk.worker.executors import Loop, Threads
 from konik.sdk.worker.leases import Lease
 from konik.sdk.worker.monitoring import TaskMetrics
 from konik.sdk.worker.outages import Outages
+from konik.sdk.worker.output_routes import OutputRoutes
+from konik.sdk.worker.outputs import Output
 from konik.sdk.worker.routes import Routes
 from konik.sdk.worker.slots import Slots
 from konik.sdk.worker.streams import WorkStream
@@ -70,6 +74,7 @@ class Poller:
         slots: Slots,
         outages: Outages,
         metrics: TaskMetrics | None,
+        interceptors: Sequence[Interceptor] = (),
     ) -> None:
         self.task = task
         self._client = client
@@ -79,6 +84,8 @@ class Poller:
         self._outages = outages
         self._draining = False
         self._routes = Routes(client.servers, self._open, self._close)
+        self._outputs = OutputRoutes(lambda: self._routes.streams)
+        self._interceptors = interceptors
         self._closing: set[asyncio.Future[None]] = set()
         self._running_attempts: dict[asyncio.Future[ReportTaskRun], _Attempt] = {}
         self._reporting: dict[asyncio.Future[Any], ReportTaskRun] = {}
@@ -143,6 +150,7 @@ class Poller:
 
     def _on_stream_change(self) -> None:
         self._routes.on_change()
+        self._outputs.on_stream_change()
         self.share_slots()
 
     def _held(self, address: str) -> HeldAttempts:
@@ -200,12 +208,13 @@ class Poller:
         if self._draining or self._slots.are_taken:
             self._report(attempts.not_started(scheduled), stream, lease.expires_at)
             return
-        cancellation = Cancellation()
-        running = self._executor.run(attempts.run(self.task, scheduled, lease, cancellation))
+        cancellation, output = Cancellation(), self._outputs.open(scheduled, stream)
+        attempt = attempts.run(self.task, scheduled, lease, cancellation, self._interceptors, output.write)
+        running = self._executor.run(attempt)
         self._running_attempts[running] = _Attempt(scheduled, cancellation)
         stream.attempts += 1
         lease.guard(running)
-        running.add_done_callback(partial(self._on_attempt_done, scheduled, stream, lease))
+        running.add_done_callback(partial(self._on_attempt_done, scheduled, stream, lease, output))
 
     def _on_cancelled(self, cancelled: Sequence[HeldAttempt]) -> None:
         named = {(task_run_id_text(each.task_run_id), each.attempt_number) for each in cancelled}
@@ -218,6 +227,7 @@ class Poller:
         scheduled: ScheduledTask,
         stream: WorkStream,
         lease: Lease,
+        output: Output,
         running: asyncio.Future[ReportTaskRun],
     ) -> None:
         lease.end()
@@ -231,15 +241,21 @@ class Poller:
             report = attempts.unfinished(scheduled, why)
         if self._task_metrics is not None:
             self._task_metrics.ended(report.status, lease.elapsed_s)
-        self._report(report, stream, lease.expires_at)
+        output.close(is_complete=report.status == TASK_SUCCESS)
+        if output.is_used:
+            self._outputs.send(stream, output)
+            self._report(report, stream, lease.expires_at).add_done_callback(lambda _: self._outputs.forget(output))
+        else:
+            self._report(report, stream, lease.expires_at)
         self.share_slots(stream)  # Poll now, so that the report and the poll share a message.
         self._slots.freed()
 
-    def _report(self, report: ReportTaskRun, stream: WorkStream, expires_at: float) -> None:
+    def _report(self, report: ReportTaskRun, stream: WorkStream, expires_at: float) -> asyncio.Future[bool]:
         """Reports on the stream, and falls back to a unary call. The cluster ignores a report after `expires_at`."""
         stored = stream.report(report)
         self._reporting[stored] = report
         stored.add_done_callback(partial(self._on_stream_result, report, stream, expires_at))
+        return stored
 
     def _on_stream_result(
         self, report: ReportTaskRun, stream: WorkStream, expires_at: float, stored: asyncio.Future[bool]
@@ -283,8 +299,9 @@ class Poller:
         """Stops polling, and gives running attempts `grace_s` to finish. Every attempt is reported or handed back."""
         self._draining = True
         self._routes.stop()
-        for stream in self._routes.streams:
-            self._close(stream)
+        closing = asyncio.create_task(self._close_streams())
+        self._closing.add(closing)
+        closing.add_done_callback(self._closing.discard)
         quiet_s = min(QUIET_S, grace_s)
         if await self._settled(quiet_s):
             return
@@ -302,6 +319,12 @@ class Poller:
         if not await self._settled(LAST_REPORTS_S):
             lost = len(self._running_attempts) + len(self._reporting)
             log.error("%s: %d attempts could not be reported, their timeouts apply", self.task.name, lost)
+
+    async def _close_streams(self) -> None:
+        """Withdraws the polls. A task that writes to streams needs the connections until its attempts have ended."""
+        if self._outputs.is_used and self._running_attempts:
+            await asyncio.wait(self._running_attempts)
+        await asyncio.gather(*(stream.close() for stream in self._routes.streams))
 
     async def _settled(self, seconds: float) -> bool:
         """Waits up to `seconds` for all attempts, reports and closing streams. Returns whether they all finished."""

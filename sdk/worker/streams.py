@@ -21,12 +21,13 @@ from konik.sdk.transport.connection import is_cancelled
 from konik.sdk.transport.failover import backoffs
 from konik.sdk.transport.statuses import from_status
 from konik.sdk.worker.outages import PATIENCE_S, Outages
+from konik.sdk.worker.outputs import Output
 
 log = logging.getLogger(__name__)
 
 WORK = f"/{DESCRIPTOR.services_by_name['Worker'].full_name}/Work"
 
-# A message takes no further report once it has reached one of these limits.
+# A message takes no further report or output once it has reached one of these limits.
 REPORTS_BYTES_MAX = 1 << 20
 REPORTS_MAX = 500
 
@@ -71,7 +72,8 @@ class WorkStream:
         self._closing = False
         self._wakeup = asyncio.Event()
         self._unsent_polls = 0
-        self._unsent: deque[tuple[ReportTaskRun, asyncio.Future[bool]]] = deque()
+        self._unsent: deque[tuple[ReportTaskRun, asyncio.Future[bool]] | Output] = deque()
+        """One queue, so that the last pieces of an attempt arrive before its report."""
         self._sent: dict[int, asyncio.Future[bool]] = {}
         self._backoffs = backoffs(client.chance)
         self._task = asyncio.create_task(self._run(), name=f"work on {worker.task_def_id.name} at {address}")
@@ -92,12 +94,21 @@ class WorkStream:
     def report(self, report: ReportTaskRun) -> asyncio.Future[bool]:
         """Queues a report. The future is False if it is not known to be stored, and must be sent another way."""
         stored = asyncio.Future[bool]()
-        if self.is_open and not self._closing:
+        if self.is_writable:
             self._unsent.append((report, stored))
             self._wakeup.set()
         else:
             stored.set_result(False)
         return stored
+
+    @property
+    def is_writable(self) -> bool:
+        return self.is_open and not self._closing
+
+    def send(self, output: Output) -> None:
+        """Queues the pieces that will be unsent when their turn comes. The stream must be writable."""
+        self._unsent.append(output)
+        self._wakeup.set()
 
     async def close(self) -> None:
         """Withdraws the polls. Returns when the node has ended the stream, or after HALF_CLOSE_MAX_S."""
@@ -163,7 +174,7 @@ class WorkStream:
         self.is_open, self.is_broken = False, True
         self.polls = self._unsent_polls = 0
         self._wakeup.clear()
-        unanswered = [*self._sent.values(), *(stored for _, stored in self._unsent)]
+        unanswered = [*self._sent.values(), *(each[1] for each in self._unsent if isinstance(each, tuple))]
         self._sent.clear()
         self._unsent.clear()
         for stored in unanswered:
@@ -176,8 +187,14 @@ class WorkStream:
         try:
             while True:
                 request.polls, self._unsent_polls, size = self._unsent_polls, 0, 0
-                while self._unsent and len(request.reports) < REPORTS_MAX and size < REPORTS_BYTES_MAX:
-                    report, stored = self._unsent.popleft()
+                while self._unsent and len(request.reports) + len(request.chunks) < REPORTS_MAX:
+                    if size >= REPORTS_BYTES_MAX:
+                        break
+                    if isinstance(unsent := self._unsent.popleft(), Output):
+                        request.chunks.extend(chunks := unsent.take())
+                        size += sum(chunk.ByteSize() for chunk in chunks)
+                        continue
+                    report, stored = unsent
                     request.reports.append(report)
                     size += report.ByteSize()
                     number += 1

@@ -26,6 +26,7 @@ from konik.sdk.client.deployment.registration import register_served
 from konik.sdk.client.machine_version import PERMITS, require_version
 from konik.sdk.clock import seconds
 from konik.sdk.errors import DeadlineExceeded, Unavailable, WorkerError
+from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import DEFAULT_QUEUE, checked_queue
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
@@ -66,6 +67,8 @@ class Worker:
     is still running after `grace_s` (seconds or a timedelta) is abandoned and reported as failed. After a signal the
     program exits too, and a second signal exits it immediately.
 
+    The client's interceptors surround each attempt, and within them the worker's own `interceptors`.
+
     `worker_id` names the worker in attempts and in the console. The default is `host:pid:` and a random suffix.
 
     If a worker is killed, its attempts time out and are then retried. A `@workflow` function retries each task 3 times
@@ -84,11 +87,14 @@ class Worker:
         port: int | None = None,
         grace_s: float | timedelta = 20.0,
         queues: Iterable[str] | None = None,
+        interceptors: Iterable[Interceptor] = (),
     ) -> None:
         tasks = _checked(
             client, tasks, concurrency if concurrency_in_all is None else min(concurrency, concurrency_in_all)
         )
         self._client = client
+        of_client = client._interceptors  # pyright: ignore[reportPrivateUsage]
+        self._interceptors = (*of_client, *(x for x in checked_interceptors(interceptors) if x not in of_client))
         self._grace_s = seconds(grace_s)
         self._outages = Outages(client)
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -115,7 +121,8 @@ class Worker:
         for queue in queues:
             poll.queue = "" if queue == DEFAULT_QUEUE else queue
             self._has_queues |= bool(poll.queue)
-            own.append(Poller(self._client, task, copy.deepcopy(poll), most, shared, self._outages, metrics))
+            own_poll = copy.deepcopy(poll)
+            own.append(Poller(self._client, task, own_poll, most, shared, self._outages, metrics, self._interceptors))
         self._pollers += own
 
     async def register(self) -> None:

@@ -31,6 +31,7 @@ from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.incidents import backfill as incident_backfill
 from konik.statemachine.runs.tasks import attempts, queue
+from konik.statemachine.security import signatures
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
 
@@ -60,6 +61,7 @@ def raise_version(context: Context, request: RaiseVersion) -> Empty:
 def set_random_secret(context: Context, request: SetRandomSecret) -> Empty:
     if len(request.secret) != meta.SECRET_BYTES:
         raise invalid(f"the secret has {len(request.secret)} bytes instead of {meta.SECRET_BYTES}")
+    signatures.keep_secret(context.txn)
     context.txn.put(meta.SECRET_KEY, request.secret)
     return Empty()
 

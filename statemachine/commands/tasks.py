@@ -1,5 +1,7 @@
-"""ReportTask, and the timers for an attempt's timeout and backoff. `runs/tasks/attempts.py` schedules the retries."""
+"""The reports of tasks, and the timers for an attempt's timeout and backoff. `runs/tasks/attempts.py` has retries."""
 
+import copy
+from hmac import compare_digest
 from operator import attrgetter
 
 from google.protobuf.empty_pb2 import Empty
@@ -19,17 +21,19 @@ from konik.api.pb.enums_pb2 import (
 )
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.internal_pb2 import AttemptRef
+from konik.api.pb.runs_pb2 import CompleteTaskRequest
 from konik.api.pb.security_pb2 import ACL_TASK, RUN
-from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun, RetryDelay
+from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskAttempt
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
-from konik.statemachine.rejection import failed_precondition, invalid
+from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.tasks import attempts, closures, history, revisions, task_runs
+from konik.statemachine.runs.tasks import attempts, closures, completion, history, revisions, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
+from konik.statemachine.security import signatures
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
 from konik.statemachine.timing import timers
@@ -53,6 +57,10 @@ def report_task(context: Context, request: ReportTaskRun) -> Empty:
     resending a rejected report.
     """
     task = task_runs.find(context, request.task_run_id)
+    if request.status == TASK_RUNNING and request.completes_within_ms:
+        if task is not None and task.is_running(request.attempt_number):
+            completion.await_completion(task, request.completes_within_ms)
+        return Empty()
     if request.status == TASK_RUNNING:
         _on_heartbeat(task, request.attempt_number)
         return Empty()
@@ -66,15 +74,47 @@ def report_task(context: Context, request: ReportTaskRun) -> Empty:
     status = _status(request)
     if task.is_running(request.attempt_number):
         status = _record(task, request, status)
-        delay_ms = (
-            _back_off(task, request.retry_after) if status == TASK_FAILED and request.HasField("retry_after") else None
-        )
-        _finish(task, status, _ended_ms(context, request), delay_ms)
+        _finish(task, status, _ended_ms(context, request), _back_off(task, request, status))
     return Empty()
 
 
-def _back_off(task: Task, asked: RetryDelay) -> int:
-    """Returns the delay. The key is closed before the attempt releases it, so that no waiter comes between."""
+@command("CompleteTask", CompleteTaskRequest, (ACL_TASK, RUN), "report.task_run_id", since=version.TASK_TOKENS)
+def complete_task(context: Context, request: CompleteTaskRequest) -> Empty:
+    """Finishes a task with its token. Unlike a worker, the caller learns of a result that cannot be used."""
+    report, secret = request.report, signatures.secret(context.txn) or b""
+    task = task_runs.find(context, report.task_run_id)
+    if task is None or not compare_digest(request.signature, signatures.of_task_run(secret, task.key, task.task_run)):
+        raise not_found("no task has this token: it is wrong or from another tenant, or the task's run was deleted")
+    status = _status(report)
+    if task.task_run.status not in OPEN:
+        _require_repeat(task, report, status)
+        return Empty()
+    completion.take_over(task)
+    if _record(task, report, status) != status:
+        raise invalid(f"the task {task.task_def} cannot take this result: {task.attempt.error.message}")
+    _finish(task, status, context.now_ms, _back_off(task, report, status))
+    return Empty()
+
+
+def _require_repeat(task: Task, report: ReportTaskRun, status: TaskStatus) -> None:
+    """Raises FAILED_PRECONDITION unless an equal call has finished the task."""
+    stored = task.attempt
+    if not stored.is_completed_from_outside:
+        how = "was cancelled" if task.task_run.cancelled else f"has finished with {TaskStatus.Name(stored.status)}"
+        raise failed_precondition(f"the task {task.task_def} {how}, so it takes no result")
+    again = Task(task.context, task.key, copy.deepcopy(task.task_run))
+    if _record(again, report, status) != stored.status or again.attempt != stored:
+        raise failed_precondition(f"the task {task.task_def} has already been completed with another result")
+
+
+def _back_off(task: Task, report: ReportTaskRun, status: TaskStatus) -> int | None:
+    """Returns the delay that the report asks for, if any.
+
+    The key is closed before the attempt releases it, so that no waiter comes between.
+    """
+    if status != TASK_FAILED or not report.HasField("retry_after"):
+        return None
+    asked = report.retry_after
     delay_ms = min(asked.delay_ms, limits.RETRY_AFTER_MS_MAX)
     if asked.closes_limit:
         closures.close(task, asked.closes_limit, min(task.context.now_ms + delay_ms, limits.TIME_MS_MAX))
@@ -93,7 +133,7 @@ def _on_returned(task: Task, number: int) -> None:
 
     The replacement has a new number, so a repeated report has no effect.
     """
-    if task.is_running(number):
+    if task.is_running(number) and not task.awaits_completion:
         if not version.REWORDED_MESSAGES.is_active(task.context.txn):
             attempts.replace_lost(task, "the worker has not begun it")
         else:

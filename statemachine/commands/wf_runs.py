@@ -47,7 +47,7 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     if request.trace_parent and _TRACE_PARENT.fullmatch(request.trace_parent) is None:
         raise invalid("trace_parent is not a W3C traceparent of the form 00-TRACE_ID-SPAN_ID-FLAGS")
     plan = _plan(context, request)
-    wf_run = WfRun(trace_parent=request.trace_parent)
+    wf_run = _new_run(request)
     id = wf_run.id
     id.id = request.id if request.HasField("id") else ids.for_request(context)
     if request.HasField("parent_wf_run_id"):
@@ -63,6 +63,20 @@ def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
             return answer if _may_read(context, request) else _without_data(existing)
     inherited = _start(context, request, plan, wf_run, existing)
     return _started(context, request, id, is_first=not inherited)
+
+
+def _new_run(request: RunWfRequest, id: WfRunId | None = None) -> WfRun:
+    """Returns a run with what it passes on from its caller. Raises INVALID_ARGUMENT if that is too large."""
+    wf_run = WfRun(id=id, trace_parent=request.trace_parent)
+    if headers := request.headers:
+        size = sum(len(name.encode()) + len(value.encode()) for name, value in headers.items())
+        if len(headers) > limits.HEADERS_MAX or size > limits.HEADERS_BYTES_MAX:
+            raise invalid(
+                f"the run has {len(headers)} headers of {size:,} bytes; "
+                f"the limits are {limits.HEADERS_MAX} headers and {limits.HEADERS_BYTES_MAX:,} bytes"
+            )
+        wf_run.headers.update(headers)
+    return wf_run
 
 
 def _start(context: Context, request: RunWfRequest, plan: Plan, wf_run: WfRun, existing: WfRun | None) -> int:
@@ -97,7 +111,7 @@ def _on_finished(context: Context, id: WfRunId) -> None:
     run = wf_runs.find(context, id)
     if run is not None and run.wf_run.status == COMPLETED and successors.left_by(run):
         request = successors.request_of(run)
-        _start(context, request, _plan(context, request), WfRun(id=id, trace_parent=request.trace_parent), run.wf_run)
+        _start(context, request, _plan(context, request), _new_run(request, id), run.wf_run)
 
 
 def _uses(context: Context, request: RunWfRequest, existing: WfRun) -> bool:

@@ -124,6 +124,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _by(slots.of_wf_run, "id"): "DeleteWfRun",
     _by(slots.of_wf_run, "wfRun_id"): "ApplyWorkflowMigrationPlan",
     _by(slots.of_wf_run, "task_run_id.wf_run_id"): "ReportTask PutCheckpoint",
+    _by(slots.of_wf_run, "report.task_run_id.wf_run_id"): "CompleteTask",
     _by(slots.of_wf_run, "task_run.wf_run_id"): "GetCheckpoint",
     _by(slots.of_wf_run, "wf_run_id"): """
         StopWfRun ResumeWfRun AbortWfRun TerminateWfRun RescueThreadRun GetInactiveThreadRun ListThreadRuns
@@ -131,7 +132,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply
         RepairWfRun GetVariablesAtStep
         GetWorkflowEvent ListWorkflowEvents AwaitWorkflowEvent AwaitWorkflowEvents
-        FailWfRun RetryCompensations ListClaims
+        FailWfRun RetryCompensations ListClaims ReadStream GetStreamAddress
     """,
     _by(slots.of_wf_run, "user_task_run_id.wf_run_id"): """
         AssignUserTaskRun CompleteUserTaskRun CancelUserTaskRun SaveUserTaskRunProgress

@@ -41,7 +41,7 @@ def start_child(at: At, choose: Callable[[At, Plan, Mapping[str, VariableValue]]
             started.inputs[name].CopyFrom(MASK)  # the NodeRun keeps them only for display
     at.run.save_node_run(at.node_run)
     id = _id(at, scope)
-    child = WfRun(id=id, trace_parent=at.run.wf_run.trace_parent)
+    child = WfRun(id=id, trace_parent=at.run.wf_run.trace_parent, headers=at.run.wf_run.headers)
     child.parent_trigger.triggering_node_run.CopyFrom(at.node_run.id)
     starts.start_wf_run(at.run.context, plan, child, inputs, is_id_generated=not node.HasField("child_id"))
     started.child_wf_run_id.CopyFrom(id)

@@ -162,14 +162,22 @@ def cancel(task: Task) -> None:
     task.save()
     if task.number:
         task_runs.review_incident(context, task_run.id)
-    if task_run.status == TASK_RUNNING:
+    if task.awaits_completion:
+        abandon(task)
+    elif task_run.status == TASK_RUNNING:
         context.effects.append(
             Cancellation(context.tenant, task_run.id.SerializeToString(deterministic=True), task.number)
         )
     else:
         queue.remove(task)
-        _stop_backoff(task)
+        stop_backoff(task)
         task.drop()
+
+
+def abandon(task: Task) -> None:
+    """Ends the running attempt of a cancelled TaskRun, because no worker is left that could be told to stop."""
+    task.stop_timeout()
+    task.drop("the task was cancelled while it waited for its completion")
 
 
 def end_backoff(task: Task) -> None:
@@ -181,7 +189,7 @@ def end_backoff(task: Task) -> None:
 def skip_backoff(task: Task) -> None:
     """Queues the latest attempt now, if it waits for a backoff whose end is recorded."""
     if task.attempt.HasField("due_time"):
-        _stop_backoff(task)
+        stop_backoff(task)
         schedule_unless_held(task, pending_ms=_waited_ms(task))
         task.save()
 
@@ -190,7 +198,7 @@ def _waited_ms(task: Task) -> int:
     return task.attempt.delay_ms if task.attempt.HasField("delay_ms") else backoff_ms(task, task.number - 1)
 
 
-def _stop_backoff(task: Task) -> None:
+def stop_backoff(task: Task) -> None:
     if task.attempt.HasField("due_time"):
         timers.stop(task.context, milliseconds(task.attempt.due_time), task.key)
         task.attempt.ClearField("due_time")

@@ -35,6 +35,7 @@ from konik.statemachine.entry import Delivery, Process, QueueChanged
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs.tasks import holds, revisions, task_runs
 from konik.statemachine.runs.tasks.task_runs import Task
+from konik.statemachine.security import signatures
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import ASSIGNED, TASK_QUEUE, TICKETS
@@ -225,7 +226,7 @@ def undelivered(context: Context, process: Process) -> list[Delivery]:
         task = running(context, attempt)
         if task is not None:
             stream, number = _TICKET_ID.unpack(key[-_TICKET_ID.size :])
-            found.append(Delivery(process.node, process.nonce, stream, number, task.number, task.task_run))
+            found.append(_delivery(task, process, stream, number))
     return found
 
 
@@ -262,8 +263,12 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
     task.save()
     key = keys.of_process(keys.ASSIGNED, node, nonce) + _TICKET_ID.pack(stream, number)
     context.txn.put(key, assigned.SerializeToString(deterministic=True))
-    context.effects.append(Delivery(node, nonce, stream, number, task.number, task.task_run))
+    context.effects.append(_delivery(task, process, stream, number))
     return key
+
+
+def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) -> Delivery:
+    return Delivery(*process, stream, number, task.number, task.task_run, task.key, signatures.secret(task.context.txn))
 
 
 def _signal_change(task: Task) -> None:

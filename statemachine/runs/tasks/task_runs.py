@@ -2,7 +2,8 @@
 
 A running attempt has exactly one timeout timer. It is due `timeout_seconds` after the attempt's start, last checkpoint
 or last heartbeat, whichever is latest. The due time is part of the timer's key, and is computed again to find the
-timer. So the timer must be moved whenever one of those times changes.
+timer. So the timer must be moved whenever one of those times changes. An attempt that awaits its completion from
+outside has a fixed deadline instead.
 
 Retries are in `attempts.py`.
 """
@@ -89,6 +90,11 @@ class Task:
         return self.task_run.source.HasField("user_task_trigger")
 
     @property
+    def awaits_completion(self) -> bool:
+        """Whether the latest attempt is running without a worker. See `completion.py`."""
+        return self.task_run.status == TASK_RUNNING and self.attempt.HasField("completion_deadline")
+
+    @property
     def node_run_id(self) -> NodeRunId:
         """The NodeRun of its step, or of its form."""
         source = self.task_run.source
@@ -120,12 +126,12 @@ class Task:
         if self.task_run.permits:
             claims.set_started(self.context, self.task_run.id, has_started)
 
-    def drop(self) -> None:
-        """Ends a cancelled TaskRun whose latest attempt no worker has started."""
+    def drop(self, message: str = "the task was cancelled before this attempt started") -> None:
+        """Ends a cancelled TaskRun whose latest attempt no worker has."""
         self.set_status(TASK_FAILED)
         self.release_permits()
         self.attempt.paused = False
-        self.attempt.error.message = "the task was cancelled before this attempt started"
+        self.attempt.error.message = message
         set_timestamp(self.attempt.end_time, self.context.now_ms)
         self.save()
         age_ms = self.context.now_ms - milliseconds(self.task_run.scheduled_at)
@@ -138,12 +144,12 @@ class Task:
         return number == self.number and self.task_run.status == TASK_RUNNING
 
     def runs_as(self, assigned: AttemptRef) -> bool:
-        """Returns whether exactly this attempt is running.
+        """Returns whether exactly this attempt is running, and its worker has not left it.
 
         A deleted TaskRun may have had the same id and attempt number. The queue position that is stored in the timeout
         timer tells the two apart.
         """
-        if not self.is_running(assigned.attempt_number):
+        if not self.is_running(assigned.attempt_number) or self.awaits_completion:
             return False
         timer = self.context.txn.get(timers.key(self._timeout_due_ms, self.attempt_key))
         return timer is not None and TIMERS.parse(timer).task_timeout.place == assigned.place
@@ -157,20 +163,20 @@ class Task:
 
     def add_checkpoint(self, checkpoint: Checkpoint) -> None:
         """Stores a checkpoint of the running attempt, and restarts its timeout."""
-        with self._restarting_timeout():
+        with self.restarting_timeout():
             self.context.create(CHECKPOINTS, checkpoint_key(self.context.tenant, checkpoint.id), checkpoint)
             self.task_run.total_checkpoints += 1
             self.save()
 
     def record_heartbeat(self) -> None:
         """Records a heartbeat of the running attempt, and restarts its timeout."""
-        with self._restarting_timeout():
+        with self.restarting_timeout():
             now = Timestamp()
             set_timestamp(now, self.context.now_ms)
             self.context.save(HEARTBEATS, heartbeat_key(self.key), now)
 
     @contextmanager
-    def _restarting_timeout(self) -> Iterator[None]:
+    def restarting_timeout(self) -> Iterator[None]:
         """Moves the timeout timer to the due time that applies after the block."""
         due_ms = self._timeout_due_ms
         timer = self.context.txn.get(timers.key(due_ms, self.attempt_key))
@@ -201,6 +207,8 @@ class Task:
 
     def _due_ms(self, started_ms: int, heartbeat: Timestamp | None) -> int:
         """Returns the deadline of the latest attempt, from its start, its last heartbeat and the last checkpoint."""
+        if self.attempt.HasField("completion_deadline"):
+            return milliseconds(self.attempt.completion_deadline)
         active_ms = started_ms if heartbeat is None else max(started_ms, milliseconds(heartbeat))
         if total := self.task_run.total_checkpoints:
             id = CheckpointId(task_run=self.task_run.id, checkpoint_number=total - 1)

@@ -1,0 +1,1 @@
+"""The output that tasks stream to readers. It stays in the nodes' memory, and never enters the log."""

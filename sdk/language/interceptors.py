@@ -1,0 +1,83 @@
+"""`Interceptor`, the application's own code around each start of a run and each task attempt."""
+
+from collections.abc import Iterable
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, ExitStack, nullcontext
+from typing import Any, cast
+
+from konik.sdk.errors import SettingError
+from konik.sdk.language.task_context import TaskContext
+
+
+class Interceptor:
+    """The base class of interceptors: `Client(interceptors=[Logged()])`. Override one method or both.
+
+    Each returns a context manager, so write it with `@contextmanager`. The first interceptor of a list is the
+    outermost. An interceptor can raise an exception or replace one, but cannot suppress it.
+    """
+
+    def around_start(self, workflow: str, headers: dict[str, str]) -> AbstractContextManager[object]:
+        """Surrounds the call that starts a run. Add to `headers` what its tasks and those of its children need."""
+        return nullcontext()
+
+    def around_task(self, context: TaskContext) -> AbstractContextManager[object] | AbstractAsyncContextManager[object]:
+        """Surrounds one attempt, in the task's own thread, including the conversion of its arguments and result.
+
+        If `context.is_async`, it may return an asynchronous context manager.
+        """
+        return nullcontext()
+
+
+def checked_interceptors(interceptors: Iterable[Interceptor]) -> tuple[Interceptor, ...]:
+    """Raises SettingError unless it is a list of interceptors."""
+    given = cast(object, interceptors)
+    if not isinstance(given, Iterable):
+        raise SettingError("interceptors is a list, even for a single one: interceptors=[Logged()]")
+    found = tuple(cast("Iterable[Any]", given))
+    for each in found:
+        if not isinstance(each, Interceptor):
+            raise SettingError(f"{each!r} is not an instance of Interceptor; write interceptors=[Logged()]")
+    return found
+
+
+def enter_start(stack: ExitStack, interceptors: Iterable[Interceptor], workflow: str) -> dict[str, str]:
+    """Enters each `around_start`, and returns the headers. Raises SettingError unless they are strings."""
+    headers: dict[Any, Any] = {}
+    for each in interceptors:
+        _enter(stack, each.around_start(workflow, headers))
+    for name, value in headers.items():
+        if not (isinstance(name, str) and isinstance(value, str)):
+            raise SettingError(f"the header {name!r} is {type(value).__name__}; names and values must be strings")
+    return headers
+
+
+async def enter_task(stack: AsyncExitStack, interceptors: Iterable[Interceptor], context: TaskContext) -> None:
+    """Enters each `around_task`. It suspends only for an `async def` task."""
+    for each in interceptors:
+        manager = each.around_task(context)
+        if context.is_async and isinstance(manager, AbstractAsyncContextManager):
+            await _enter_async(stack, manager)
+        elif isinstance(manager, AbstractContextManager):
+            _enter(stack, manager)
+        else:
+            raise SettingError(
+                f"{type(each).__name__}.around_task must return a context manager for {context.task}; "
+                "write @contextmanager above it"
+            )
+
+
+def _enter(stack: ExitStack | AsyncExitStack, manager: AbstractContextManager[object]) -> None:
+    """Like `enter_context`, but the manager cannot suppress an exception, because there would be no result."""
+
+    def leave(*error: Any) -> None:
+        manager.__exit__(*error)
+
+    manager.__enter__()
+    stack.push(leave)
+
+
+async def _enter_async(stack: AsyncExitStack, manager: AbstractAsyncContextManager[object]) -> None:
+    async def leave(*error: Any) -> None:
+        await manager.__aexit__(*error)
+
+    await manager.__aenter__()
+    stack.push_async_exit(leave)

@@ -1,0 +1,110 @@
+"""Builds the report of a task from its result or its exception."""
+
+import math
+import traceback
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from konik.api.pb.enums_pb2 import LHErrorType, TaskStatus
+from konik.api.pb.task_requests_pb2 import ReportTaskRun
+from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException
+from konik.sdk.errors import TaskException, ValueConversionError
+from konik.sdk.language.class_paths import origins_of
+from konik.sdk.language.completion import CompleteLater
+from konik.sdk.language.retries import RetryAfter
+from konik.sdk.values.conversion import to_value
+from konik.sdk.values.records import hints_of
+from konik.sdk.values.typedefs import masks_whole_value
+
+RESULT_BYTES_MAX = 1_047_000
+"""The cluster's size limit for a whole TaskRun, including its input."""
+
+CLASSES_MAX = 32
+MESSAGE_CHARACTERS_MAX = 8_000
+
+
+class Stage(NamedTuple):
+    """A stage of an attempt, given by the status and the error type of a failure in that stage."""
+
+    status: TaskStatus
+    error: LHErrorType
+
+
+INPUT = Stage(TaskStatus.TASK_INPUT_VAR_SUB_ERROR, LHErrorType.VAR_SUB_ERROR)
+FUNCTION = Stage(TaskStatus.TASK_FAILED, LHErrorType.TASK_FAILURE)
+RESULT = Stage(TaskStatus.TASK_OUTPUT_SERDE_ERROR, LHErrorType.VAR_MUTATION_ERROR)
+
+
+def success(result: object, declared: Any) -> ReportTaskRun:
+    """Raises ValueConversionError."""
+    return ReportTaskRun(status=TaskStatus.TASK_SUCCESS, output=_require_size(to_value(result, declared)))
+
+
+def raised(error: BaseException) -> ReportTaskRun:
+    """Returns the report of a task function that has raised the error. Raises if a business error cannot be sent."""
+    if isinstance(error, TaskException):
+        return _business_exception(error)
+    if isinstance(error, CompleteLater):
+        milliseconds = math.ceil(error.timeout.total_seconds() * 1000)
+        return ReportTaskRun(status=TaskStatus.TASK_RUNNING, completes_within_ms=milliseconds)
+    if isinstance(error, RetryAfter):
+        report = failure(FUNCTION, f"RetryAfter: {error}")
+        report.retry_after.delay_ms = math.ceil(error.delay.total_seconds() * 1000)
+        report.retry_after.closes_limit = "" if error.close is None else error.close.name
+        return report
+    report = failure(FUNCTION, summary(error))
+    report.error.classes.extend(_classes(error))
+    report.error.origins.CopyFrom(origins_of(type(error)))
+    report.error.text = _text(error)
+    return report
+
+
+def failure(stage: Stage, message: str) -> ReportTaskRun:
+    error = LHTaskError(type=stage.error, message=storable(message, MESSAGE_CHARACTERS_MAX))
+    return ReportTaskRun(status=stage.status, error=error)
+
+
+def summary(error: BaseException) -> str:
+    """The last line of the error's traceback."""
+    return "".join(traceback.format_exception_only(error)).strip()
+
+
+def _classes(error: BaseException) -> list[str]:
+    """The names by which a workflow's `except` clauses can catch the error."""
+    return [each.__name__ for each in type(error).__mro__ if issubclass(each, BaseException)][:CLASSES_MAX]
+
+
+def _text(error: BaseException) -> str:
+    try:
+        return storable(str(error), MESSAGE_CHARACTERS_MAX)
+    except Exception:  # Its `__str__` failed. The report's message says so.
+        return ""
+
+
+def _business_exception(error: TaskException) -> ReportTaskRun:
+    declared = object
+    with suppress(NameError):
+        declared = hints_of(type(error)).get("content", object)
+    content = _require_size(to_value(error.content, declared))
+    exception = LHTaskException(name=error.name, message=error.message, content=content)
+    exception.masked = masks_whole_value(declared)
+    exception.classes.extend(_classes(error))
+    exception.origins.CopyFrom(origins_of(type(error)))
+    return ReportTaskRun(status=TaskStatus.TASK_EXCEPTION, exception=exception)
+
+
+def _require_size(value: Any) -> Any:
+    size = value.ByteSize()
+    if size > RESULT_BYTES_MAX:
+        raise ValueConversionError(
+            f"the result has {size} bytes, {RESULT_BYTES_MAX} at most; store it elsewhere and return a reference"
+        )
+    return value
+
+
+def storable(text: str, characters_max: int) -> str:
+    """Escapes what UTF-8 cannot encode, and drops the middle of a string that is too long."""
+    if len(text) > characters_max:
+        end = characters_max // 2
+        text = f"{text[:end]}\n[{len(text) - 2 * end} characters left out]\n{text[-end:]}"
+    return text.encode(errors="backslashreplace").decode()

@@ -1,0 +1,71 @@
+"""`Stream`, to which tasks write output that readers see at once."""
+
+import json
+from typing import Any, Final, Generic, TypeVar, cast, overload
+
+from konik.sdk.errors import ValueConversionError, WorkflowError
+from konik.sdk.language.task_context import current_sink
+from konik.sdk.names import is_a_name
+from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.shape import Dialect
+
+T = TypeVar("T")
+
+NAME_CHARACTERS_MAX: Final = 128
+PIECE_BYTES_MAX: Final = 64 << 10
+
+
+class Stream(Generic[T]):
+    """Live output of a run's tasks, such as a model's tokens: `tokens = Stream("tokens", str)`.
+
+    A task calls `tokens.write(piece)`, and a client reads with `run.stream(tokens)`. Pieces are kept only in the
+    nodes' memory, for a few minutes. Return everything that must last as the task's result.
+    """
+
+    @overload
+    def __init__(self, name: str, content: type[T]) -> None: ...
+    @overload
+    def __init__(self: "Stream[Any]", name: str, content: Any) -> None: ...
+    def __init__(self, name: str, content: Any) -> None:
+        """`content` is the type of a piece. Raises WorkflowError for an invalid name."""
+        if not (isinstance(cast(object, name), str) and is_a_name(name) and len(name) <= NAME_CHARACTERS_MAX):
+            raise WorkflowError(
+                f"{name!r} is not a valid stream name; use at most {NAME_CHARACTERS_MAX} letters, digits and hyphens"
+            )
+        self.name, self.content = name, content
+
+    def __repr__(self) -> str:
+        return f"Stream({self.name!r})"
+
+    def write(self, piece: T) -> None:
+        """Sends a piece to the readers of the current task's run. It never waits, and does nothing outside a worker.
+
+        Raises ValueConversionError if the piece does not fit the stream's type, or is larger than 64 KiB as JSON.
+        """
+        text = _encode(self, piece)
+        if (sink := current_sink()) is not None:
+            sink(self.name, text)
+
+
+def _encode(stream: Stream[T], piece: T) -> str:
+    shape = shape_of(stream.content, Dialect.JSON)
+    try:
+        document = shape.write(piece)
+        shape.read(document, exact=False)  # Otherwise every reader would fail, and the writer would not know.
+        text = json.dumps(document, ensure_ascii=False, separators=(",", ":"))
+        size = len(text.encode())
+    except (ValueConversionError, RecursionError, UnicodeEncodeError) as error:
+        raise ValueConversionError(f"a piece of the stream {stream.name}: {error}") from None
+    if size > PIECE_BYTES_MAX:
+        raise ValueConversionError(
+            f"a piece of the stream {stream.name} has {size:,} bytes; the limit is {PIECE_BYTES_MAX:,}. Split it"
+        )
+    return text
+
+
+def decode(stream: Stream[T], text: str) -> T:
+    """Returns the piece that `write` has sent as this JSON. Raises ValueConversionError."""
+    try:
+        return cast(T, shape_of(stream.content, Dialect.JSON).read(json.loads(text), exact=False))
+    except (ValueConversionError, ValueError) as error:
+        raise ValueConversionError(f"a piece of the stream {stream.name}: {error}") from None

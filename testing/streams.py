@@ -1,0 +1,49 @@
+"""What the test kit's tasks have written to streams. Unlike a node, it drops nothing."""
+
+from collections import Counter
+from collections.abc import Callable
+
+from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
+from konik.api.pb.task_requests_pb2 import ScheduledTask
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.worker_pb2 import StreamChunk
+from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.task_context import Sink
+from konik.statemachine.queries.shared.stream_cursors import Cursor
+from konik.statemachine.storage.encoding import milliseconds
+
+_BUFFER = 1
+
+
+class Streams:
+    """The chunks of all runs, each with one piece."""
+
+    def __init__(self) -> None:
+        self._chunks: dict[tuple[str, str, int], list[StreamChunk]] = {}
+
+    def sink(self, scheduled: ScheduledTask, run: Callable[[], WfRun | None]) -> Sink:
+        """Returns the receiver of one attempt's pieces. `run` returns its run, unless that was deleted."""
+        counts = Counter[str]()
+
+        def write(name: str, text: str) -> None:
+            chunk = StreamChunk(task_run_id=scheduled.task_run_id, attempt_number=scheduled.attempt_number, name=name)
+            chunk.offset, counts[name] = counts[name], counts[name] + 1
+            chunk.pieces.append(text)
+            if (found := run()) is not None:
+                self._chunks.setdefault(_identity(found), []).append(chunk)
+
+        return write
+
+    def read(self, run: WfRun, request: ReadStreamRequest) -> StreamPieces:
+        """Returns the items after the request's cursor. Raises Rejection."""
+        cursor, found = Cursor(request.after), StreamPieces()
+        start = cursor.buffers.get(_BUFFER, 0)
+        for number, chunk in enumerate(self._chunks.get(_identity(run), [])[start:], start + 1):
+            if request.name in ("", chunk.name):
+                cursor.read(_BUFFER, number, chunk, found)
+        return found
+
+
+def _identity(run: WfRun) -> tuple[str, str, int]:
+    """Tells a run from an earlier one with its id."""
+    return wf_run_id_text(run.id), run.incarnation, milliseconds(run.start_time)
