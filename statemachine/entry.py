@@ -50,6 +50,8 @@ class Delivery(NamedTuple):
         task.total_observed_checkpoints = task_run.total_checkpoints
         if self.secret is not None:
             task.signature = signatures.of_task_run(self.secret, self.key, task_run)
+        if task_run.permits:
+            task.is_limited = True
         return answer.SerializeToString()
 
 

@@ -179,6 +179,11 @@ class TaskContext:
                 )
             )
 
+    @property
+    def is_limited(self) -> bool:
+        """Whether the task or its call has a `limit`, so that each attempt has a permit of its own."""
+        return self._scheduled.is_limited
+
     def log(self, entry: object) -> None:
         """Adds a line to the log output that is stored with the attempt."""
         self._log.append(str(entry))
@@ -187,6 +192,11 @@ class TaskContext:
     def log_output(self) -> str:
         """The lines that were passed to `log`, joined by newlines."""
         return "\n".join(self._log)
+
+
+async def stored_keys(context: TaskContext) -> list[str]:
+    """Returns the keys of the checkpoints that earlier attempts have stored."""
+    return [] if context._parts is None else await context._parts.stored_keys()
 
 
 _current: ContextVar[TaskContext | None] = ContextVar("task_context", default=None)
