@@ -317,6 +317,8 @@ LOG_LINE_BYTES_MAX = 2_000
 
 FAILURE_CONTENT_BYTES_MAX = 200_000
 FAILURE_CLASSES_MAX = 32
+FAILURE_ATTRIBUTES_BYTES_MAX = 2_000
+"""The JSON of the attributes of an exception from a task or a child workflow."""
 FAILURE_ORIGINS_BYTES_MAX = 2_000
 """The paths of a failure's classes. Without them, a parent workflow matches the classes by name."""
 FAILURE_CAUSES_MAX = 8

@@ -192,6 +192,18 @@ EXPLAINED_REPORTS: Final = Change(3)
 """The error for a report that is too large says what the limit applies to."""
 DUMPED_TUPLES: Final = Change(3)
 """`model_dump` gives a plain tuple for a named tuple."""
+ZONE_RULES: Final = Change(3)
+"""A module can carry the rules of time zones, with which programs compute local times."""
+CALENDAR: Final = Change(3)
+"""The functions `calendar.monthrange` and `calendar.isleap`."""
+DEQUES: Final = Change(3)
+"""`collections.deque`."""
+UNPACKED_KEYWORDS: Final = Change(3)
+"""The expressions `keywords` and `model` call a class with `**`."""
+FUNCTION_TABLES: Final = Change(3)
+"""The expressions `callable` and `which` let a run choose a function from a table."""
+ERROR_ATTRIBUTES: Final = Change(3)
+"""An exception has the attributes that its `__init__` has set, or that have arrived with its failure."""
 
 
 class UnknownVersion(Exception):

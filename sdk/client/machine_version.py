@@ -41,6 +41,9 @@ EXCEPTIONS: Final = "exceptions"
 LOCALS: Final = "locals"
 """The key of a module that has the types of the workflow's variables. The first language version lacks it."""
 
+ZONES: Final = "zones"
+"""The key of a module that has the rules of its time zones. The first language version lacks it."""
+
 _ACTIVATION_WAIT_S, _POLL_S = 10.0, 0.05
 """The leader raises the version shortly after a cluster starts, or after its last node is upgraded."""
 
@@ -99,6 +102,7 @@ def with_language(module: str, language: int) -> str:
     if language == PROGRAMS:
         document.pop(EXCEPTIONS, None)
         document.pop(LOCALS, None)
+        document.pop(ZONES, None)
     else:
         functions[_FUNCTION] = {"parameters": [], "body": [[_STATEMENT, language]]}
     return json.dumps(document, separators=(",", ":"))
