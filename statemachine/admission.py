@@ -171,7 +171,7 @@ _FIELDS_BY_LIMIT: Final = {
         ThreadSpec.nodes ThreadSpec.variable_defs ThreadSpec.interrupt_defs ThreadSpec.temporaries
         Node.outgoing_edges Node.failure_handlers Node.failure_edges Node.places Edge.variable_mutations
         TaskNode.variables StartThreadNode.variables StartMultipleThreadsNode.variables ThreadGroup.branches
-        WaitForThreadsNode.ThreadsToWaitFor.threads WaitForThreadsNode.per_thread_failure_handlers
+        WaitForThreadsNode.ThreadsToWaitFor.threads WaitForThreadsNode.per_thread_failure_handlers ThreadGroup.counts
         UserTaskNode.actions UTActionTrigger.UTATask.mutations RunChildWfNode.inputs Restart.inputs
         VariableAssignment.FormatString.args InlineStructBuilder.fields MapBuilder.entries
         InlineStruct.fields InlineStructDef.fields

@@ -80,7 +80,9 @@ _ADDED_IN_2: Final = {
 _ADDED_IN_3: Final = {
     "InterruptDef": "concurrent",
     "PutCorrelatedEventRequest": "guid",
-    "Node": "shielded_if acquire blocks",
+    "Node": "shielded_if acquire blocks send_event",
+    "SendEventNode": "external_event_def_id correlation_key wf_run_id content",
+    "ThreadGroup": "counts is_task_group",
     "ThreadSpec": "deadline",
     "ClassOrigins": "paths namesakes incomplete",
     "LHTaskError": "origins attributes",

@@ -204,6 +204,12 @@ FUNCTION_TABLES: Final = Change(3)
 """The expressions `callable` and `which` let a run choose a function from a table."""
 ERROR_ATTRIBUTES: Final = Change(3)
 """An exception has the attributes that its `__init__` has set, or that have arrived with its failure."""
+COMPUTED_GROUPS: Final = Change(3)
+"""A thread group can be a TaskGroup, and can have a computed number of threads for each of its branches."""
+CHOSEN_CHILD_IDS: Final = Change(3)
+"""A child workflow with a chosen id replaces a finished one from before a rewind, a restart or a replacement."""
+SENT_EVENTS: Final = Change(3)
+"""A SEND_EVENT node sends an external event to a correlation key or a run."""
 
 
 class UnknownVersion(Exception):
