@@ -273,6 +273,9 @@ SHARED_MS = 10_000
 
 GROUP_THREADS_MAX = 100_000
 
+EVENT_RECIPIENT_BYTES_MAX = 4_096
+"""The key or the run id to which a workflow sends an event."""
+
 THREADS_KEPT_MAX = 1_000_000
 """The stored threads of one WfRun, running or ended. Those that `steps_kept` has dropped do not count."""
 

@@ -281,7 +281,7 @@ def _switch(earlier: Tracer) -> None:
     switch.abandon(last, cursor.cut)
     if last.failure is not None and failures.REWOUND in last.failure.classes:
         _hide_cancellation(last)
-    kept.keep_repair(run, KeptRepair())
+    kept.keep_repair(run, KeptRepair(abandoned_from=cursor.cut.position, abandoned_through=last.position))
     switch.install(earlier, [main])
     switch.continue_thread(run, main, cursor)
     _end_rewind(run, main)
