@@ -94,6 +94,7 @@ from konik.sdk.values.typedefs import Var
 if TYPE_CHECKING:
     from konik.sdk.builder import ThreadBuilder, Workflow
     from konik.sdk.client.async_client import Client
+    from konik.sdk.client.changes import Change, SubscriptionStatus, SyncChange
     from konik.sdk.client.environment import from_environment
     from konik.sdk.client.incidents import Incident, Resolution, StepCount
     from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
@@ -106,6 +107,7 @@ __all__ = [
     "AddressError",
     "AlreadyExists",
     "Cause",
+    "Change",
     "Client",
     "Clock",
     "CompleteLater",
@@ -154,6 +156,8 @@ __all__ = [
     "StepCount",
     "Stream",
     "StreamReader",
+    "SubscriptionStatus",
+    "SyncChange",
     "SyncClient",
     "SyncRun",
     "SyncSchedule",
@@ -210,6 +214,7 @@ __all__ = [
 ]
 
 _LAZY = {
+    "Change": "client.changes",
     "Client": "client.async_client",
     "Clock": "clock",
     "Incident": "client.incidents",
@@ -217,6 +222,8 @@ _LAZY = {
     "LimitStatus": "client.limits",
     "Resolution": "client.incidents",
     "StepCount": "client.incidents",
+    "SubscriptionStatus": "client.changes",
+    "SyncChange": "client.changes",
     "SyncClient": "client.sync_client",
     "SyncRun": "client.sync_client",
     "SyncSchedule": "client.sync_client",

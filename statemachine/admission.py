@@ -75,6 +75,8 @@ _FIELDS_BY_LIMIT: Final = {
         RunWfRequest.headers[] CompleteTaskRequest.signature StreamChunk.name ReadStreamRequest.name
         GetStreamAddressRequest.name
         RetryDelay.closes_limit PollTaskRequest.queue GetLimitKeyRequest.permit
+        PutSubscriptionRequest.name DeleteSubscriptionRequest.name AwaitChangesRequest.name AwaitChangesRequest.id
+        AcknowledgeChangesRequest.name AcknowledgeChangesRequest.id
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
@@ -157,7 +159,7 @@ _FIELDS_BY_LIMIT: Final = {
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
-        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks RunWfRequest.headers
+        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks RunWfRequest.headers PutSubscriptionRequest.kinds
     """,
     LIST_ITEMS_MAX: """
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys

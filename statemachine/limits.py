@@ -513,6 +513,22 @@ TIME_MS_MAX = 253_402_300_799_999
 MESSAGE_CHARACTERS_MAX = 1_000
 """The message of a rejection. It travels in a header, and may quote the request."""
 
+# --- The change feed ------------------------------------------------------------------------------------------------
+
+SUBSCRIPTIONS_MAX = 10
+"""Subscriptions of one tenant. Each stores its own copy of a change."""
+
+FEED_BYTES_DEFAULT = 256 << 20
+FEED_BYTES_MIN = 1 << 10
+FEED_BYTES_MAX = 16 << 30
+"""What one subscription may store in one partition: the default, and the bounds of the setting."""
+
+FEED_ROW_BYTES_MAX = 16 << 10
+"""The changes that are stored under one key, unless it is only one."""
+
+FEED_PAGE_BYTES_MAX = 1 << 20
+"""After this many bytes of changes, an answer or a deletion ends."""
+
 # --- Schedules ------------------------------------------------------------------------------------------------------
 
 SCHEDULE_ON_TIME_MS = 60_000

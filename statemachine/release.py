@@ -117,6 +117,10 @@ _ADDED_IN_3: Final = {
     "RetryDelay": "delay_ms closes_limit",
     "TaskNode": "permits queue",
     "Ticket": "queue",
+    "AcknowledgeChangesRequest": "name id cursor",
+    "DeleteSubscriptionRequest": "name",
+    "FeedCursor": "first_slot end_slot position",
+    "PutSubscriptionRequest": "name kinds max_bytes unless_known",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

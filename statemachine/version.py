@@ -152,6 +152,8 @@ PERMITS: Final = Change(3)
 """Tasks and blocks can be under limits on concurrency and rate."""
 TASK_TOKENS: Final = Change(3)
 """A task can be finished from outside, with a signature whose key outlasts the term."""
+CHANGE_FEED: Final = Change(3)
+"""A tenant can have subscriptions, for which each entry stores its changes."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

@@ -70,6 +70,7 @@ class EngineClient(Client):
     ) -> None:
         super().__init__(clock=clock, interceptors=interceptors)
         self._engine, self._adapt = engine, adapt
+        self._feed_readers.poll_interval_s = 0  # A pause would move the test's clock.
 
     async def call(
         self,

@@ -17,6 +17,7 @@ from grpc_health.v1 import health_pb2
 from grpc_reflection.v1alpha import reflection, reflection_pb2
 
 from konik.api.pb import (
+    changes_pb2,
     cluster_pb2,
     limits_pb2,
     overview_pb2,
@@ -34,6 +35,7 @@ WIRE_PACKAGE: Final = "littlehorse"
 
 # Services that are published under their own package names.
 ADDITIONS: Final = (
+    changes_pb2.DESCRIPTOR,
     cluster_pb2.DESCRIPTOR,
     limits_pb2.DESCRIPTOR,
     overview_pb2.DESCRIPTOR,

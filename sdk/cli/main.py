@@ -41,6 +41,7 @@ from konik.sdk.cli.commands.runs import list_runs, tail
 from konik.sdk.cli.commands.schedule import app as schedule
 from konik.sdk.cli.commands.show import record_run, show
 from konik.sdk.cli.commands.status import status
+from konik.sdk.cli.commands.subscription import app as subscription
 from konik.sdk.cli.errors import in_one_line
 
 GROUP = "konik.commands"
@@ -163,6 +164,7 @@ app.add_typer(backups, name="backups")
 app.add_typer(incidents, name="incidents")
 app.add_typer(leader, name="leader")
 app.add_typer(limit, name="limit")
+app.add_typer(subscription, name="subscription")
 app.add_typer(member, name="member")
 app.add_typer(partition, name="partition")
 app.add_typer(schedule, name="schedule")

@@ -17,7 +17,7 @@ from google.protobuf.message_factory import GetMessageClass
 from konik.api.inputs.documents import parse_json
 from konik.api.inputs.quantities import parse_boolean, parse_integer, parse_number, parse_seconds
 from konik.api.inputs.times import parse_time
-from konik.api.pb import limits_pb2, runs_pb2, schedule_control_pb2, service_pb2
+from konik.api.pb import changes_pb2, limits_pb2, runs_pb2, schedule_control_pb2, service_pb2
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.ids import wf_run_id
@@ -30,6 +30,7 @@ METHODS: dict[str, MethodDescriptor] = {
         (runs_pb2, "Runs"),
         (schedule_control_pb2, "Schedules"),
         (limits_pb2, "Limits"),
+        (changes_pb2, "Changes"),
     )
     for method in file.DESCRIPTOR.services_by_name[service].methods
 }

@@ -3,7 +3,7 @@
 import logging
 import random
 from collections.abc import AsyncGenerator, AsyncIterator, Coroutine, Iterable, Mapping, Sequence
-from datetime import timedelta
+from datetime import timedelta functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, Unpack, overload
 from uuid import UUID
 
@@ -28,9 +28,11 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import completion, incidents, limits, migrations
+from konik.sdk.client import completion changes, incidents, limits, migrations
+from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans
+from konik.sdk.client.feed_reader import Readers
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
 from konik.sdk.client.machine_version import require_version
@@ -445,6 +447,42 @@ class Client(Connection):
     async def step_counts(self, workflow: "WorkflowFunction[..., Any] | str") -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
         return await incidents.step_counts(self, workflow)
+
+    def changes(self, name: str, *, follow: bool = True) -> AsyncGenerator[Change]:
+        """Yields the changes of a subscription that are not acknowledged: at least once, and in order for each run.
+
+        A subscription that does not exist is created, with all kinds. The iterator waits for further changes, also
+        through outages. With `follow=False` it ends when it has caught up, and an outage raises Unavailable. Raises
+        NotFound if the subscription is deleted meanwhile.
+        """
+        return self._feed_readers.changes(name, follow)
+
+    async def subscribe(self, name: str, kinds: Iterable[Kind] | None = None, *, max_bytes: int | None = None) -> None:
+        """Creates a subscription that collects the tenant's changes from now on, or replaces its settings.
+
+        `kinds` defaults to all. Beyond `max_bytes` in a partition, by default 256 MiB, the oldest changes become a gap.
+        """
+        await changes.subscribe(self, name, kinds, max_bytes)
+
+    async def unsubscribe(self, name: str) -> None:
+        """Deletes a subscription with its changes. Raises NotFound."""
+        await changes.unsubscribe(self, name)
+
+    async def subscriptions(self) -> list[SubscriptionStatus]:
+        """Returns each subscription with its backlog, in the order of their names."""
+        await self._feed_readers.flush()
+        return await changes.statuses(self)
+
+    @cached_property
+    def _feed_readers(self) -> Readers:
+        return Readers(self)
+
+    async def close(self) -> None:
+        """Sends the acknowledgements of changes, and closes this event loop's connections. Calls in flight fail."""
+        try:
+            await self._feed_readers.close()
+        finally:
+            await super().close()
 
     async def limits(self) -> list[LimitStatus]:
         """Returns each limit with its settings and its backlog, in the order of their names."""

@@ -27,6 +27,9 @@ PERMITS: Final = 3
 HEADERS: Final = 3
 """The first version of the state machine that passes headers to tasks."""
 
+CHANGE_FEED: Final = 3
+"""The first version of the state machine that has subscriptions."""
+
 LANGUAGE: Final = 3
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

@@ -17,6 +17,7 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.changes import Kind, SubscriptionStatus, SyncChange
 from konik.sdk.client.deployment.plans import require_migrate
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
@@ -321,6 +322,22 @@ class SyncClient:
     def step_counts(self, workflow: WorkflowFunction[..., Any] | str) -> list[StepCount]:
         """Returns how many runs wait, retry or have failed at each step of the workflow."""
         return self.wait_for(self._client.step_counts(workflow))
+
+    def changes(self, name: str, *, follow: bool = True) -> Iterator[SyncChange]:
+        """Yields the changes of a subscription that are not acknowledged, like `Client.changes`."""
+        return (SyncChange(each, self.wait_for) for each in self.iterate(self._client.changes(name, follow=follow)))
+
+    def subscribe(self, name: str, kinds: Iterable[Kind] | None = None, *, max_bytes: int | None = None) -> None:
+        """Creates a subscription to the tenant's changes, or replaces its settings, like `Client.subscribe`."""
+        self.wait_for(self._client.subscribe(name, kinds, max_bytes=max_bytes))
+
+    def unsubscribe(self, name: str) -> None:
+        """Deletes a subscription with its changes. Raises NotFound."""
+        self.wait_for(self._client.unsubscribe(name))
+
+    def subscriptions(self) -> list[SubscriptionStatus]:
+        """Returns each subscription with its backlog, in the order of their names."""
+        return self.wait_for(self._client.subscriptions())
 
     def limits(self) -> list[LimitStatus]:
         """Returns each limit with its settings and its backlog, in the order of their names."""

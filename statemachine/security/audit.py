@@ -15,7 +15,16 @@ from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
-from konik.api.pb import bulk_job_pb2, ids_pb2, limits_pb2, runs_pb2, schedule_control_pb2, security_pb2, service_pb2
+from konik.api.pb import (
+    bulk_job_pb2,
+    changes_pb2,
+    ids_pb2,
+    limits_pb2,
+    runs_pb2,
+    schedule_control_pb2,
+    security_pb2,
+    service_pb2,
+)
 from konik.api.pb.cluster_pb2 import AuditRecord
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.repairs_pb2 import RepairAction
@@ -41,6 +50,7 @@ _CONTRACT: Final = {
     **runs_pb2.DESCRIPTOR.services_by_name["Runs"].methods_by_name,
     **schedule_control_pb2.DESCRIPTOR.services_by_name["Schedules"].methods_by_name,
     **limits_pb2.DESCRIPTOR.services_by_name["Limits"].methods_by_name,
+    **changes_pb2.DESCRIPTOR.services_by_name["Changes"].methods_by_name,
 }
 
 

@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 from google.protobuf.message import Message
 
 from konik.api.pb.bulk_migration_pb2 import PreviewMigrationRequest
+from konik.api.pb.changes_pb2 import FeedCursor
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ScheduledWfRunId, WfRunId
 from konik.api.pb.limits_pb2 import OverrideLimitRequest
@@ -115,6 +116,11 @@ def _bulk_jobs(tenant: str, request: Message) -> Route:
     return Route(Reach.SLOT, slots.of_bulk_jobs(tenant))
 
 
+def _first_slot(tenant: str, cursor: FeedCursor) -> int:
+    """The partition refuses a cursor whose slots do not exist."""
+    return min(cursor.first_slot, slots.COUNT - 1)
+
+
 _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     # WfRuns and their parts.
     _run_wf: "RunWf",
@@ -148,6 +154,9 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _by(slots.of_schedule): "GetScheduledWfRun PauseSchedule ResumeSchedule TriggerSchedule CancelBackfill",
     _by(slots.of_schedule, "id"): "BackfillSchedule RefreshTimeZone DeleteScheduledWfRun",
     _bulk_jobs: "CreateBulkJob ResolveIncident MigrateWfRuns GetBulkJob SearchBulkJob DeleteBulkJob",
+    # The change feed, which each partition keeps for its own slots.
+    _by(_first_slot, "after"): "AwaitChanges",
+    _by(_first_slot, "cursor"): "AcknowledgeChanges",
     # Changes and searches of definitions, and what only partition 0 records: workers, and the use of quotas.
     _always(DEFINITIONS): """
         PutWfSpec DeleteWfSpec SearchWfSpec MigrateWfSpec
@@ -158,6 +167,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         PutWorkflowEventDef DeleteWorkflowEventDef SearchWorkflowEventDef PutLimit DeleteLimit
         PutTenant SearchTenant PutPrincipal DeletePrincipal SearchPrincipal PutQuota DeleteQuota SearchQuota
         RegisterTaskWorker GetTaskWorkerGroup ListQuotaUsageMetrics GetMachineVersion
+        PutSubscription DeleteSubscription
     """,
     # Reads of one definition, of which every partition has a copy.
     _always(ANY): """
@@ -171,7 +181,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         SearchExternalEvent SearchWorkflowEvent SearchCorrelatedEvent ListIncidents ListIncidentRuns
         CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues GetTaskTimes
         ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow
-        GetWfSpecMetricsWindow GetTaskDefMetricsWindow PollTask ListLimits ListLimitKeys
+        GetWfSpecMetricsWindow GetTaskDefMetricsWindow PollTask ListLimits ListLimitKeys ListSubscriptions
     """,
 }
 
