@@ -1,16 +1,11 @@
 """A blocking client for programs without an event loop. It runs a `Client` in a background thread."""
 
-import asyncio
-import threading
 from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator, Mapping
-from concurrent.futures import CancelledError, Future
 from contextlib import suppress
 from datetime import datetime, timedelta
 from types import TracebackType
 from typing import Any, Generic, Literal, ParamSpec, Self, TypeVar, Unpack, overload
 from uuid import UUID
-
-import grpc
 
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
@@ -22,6 +17,7 @@ from konik.sdk.client.deployment.plans import require_migrate
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
 from konik.sdk.client.long_polls import Published
+from konik.sdk.client.loop_thread import LoopThread
 from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import INSTEAD_OF_CANCEL, Run
@@ -30,14 +26,12 @@ from konik.sdk.client.searches import RunFilters
 from konik.sdk.client.starts import WithOptions
 from konik.sdk.client.stream_readers import ADDRESS_LIFETIME, OnReset, SyncStreamReader
 from konik.sdk.deprecation import warn_deprecated
-from konik.sdk.errors import ClientClosed
 from konik.sdk.language.limits import Limit, Rate
 from konik.sdk.language.primitives import Event, Request, WorkflowEvent
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.options import takes_options
-from konik.sdk.transport.statuses import client_closed
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -48,20 +42,12 @@ V = TypeVar("V")
 class SyncClient:
     """A blocking version of `Client`: `with SyncClient("localhost:2023") as client: …`.
 
-    It takes the arguments of `Client`, and is thread-safe.
+    It takes the arguments of `Client`, is thread-safe, and works on both sides of a fork.
     """
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         self._client = Client(*args, **kwargs)
-        self._calls: set[Future[Any]] = set()
-        """The unfinished calls. They would never return once the loop has stopped."""
-        self._is_closed = False
-        self._lock = threading.RLock()
-        """Keeps `close` from missing a call that the loop has already started."""
-        self._loop = asyncio.new_event_loop()
-        self._loop.set_exception_handler(_on_loop_error)
-        self._thread = threading.Thread(target=self._loop.run_forever, name="konik client", daemon=True)
-        self._thread.start()
+        self._thread = LoopThread()
 
     def __enter__(self) -> Self:
         return self
@@ -73,16 +59,7 @@ class SyncClient:
 
     def close(self) -> None:
         """Closes the connections. Calls in other threads, and later calls, raise Unavailable."""
-        with self._lock:
-            if self._is_closed:
-                return
-            self._is_closed = True
-            for call in self._calls.copy():
-                call.cancel()
-        asyncio.run_coroutine_threadsafe(self._client.close(), self._loop).result()
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join()
-        self._loop.close()
+        self._thread.close(self._client.close)
 
     @property
     def client(self) -> Client:
@@ -91,19 +68,7 @@ class SyncClient:
 
     def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
         """Runs an async call and returns its result: `client.wait_for(client.client.get_wf_run(id))`."""
-        with self._lock:
-            if self._is_closed:
-                call.close()
-                raise ClientClosed("SyncClient", grpc.StatusCode.CANCELLED, "the client is closed")
-            future = asyncio.run_coroutine_threadsafe(call, self._loop)
-            self._calls.add(future)
-        future.add_done_callback(self._calls.discard)
-        try:
-            return future.result()
-        except CancelledError:
-            if self._is_closed:
-                raise client_closed("SyncClient") from None
-            raise
+        return self._thread.wait_for(call)
 
     def iterate(self, items: AsyncIterator[T]) -> Iterator[T]:
         """Runs an async iterator, and yields its items."""
@@ -533,9 +498,3 @@ class SyncSchedule(Generic[R]):
     def end(self) -> None:
         """Deletes the schedule, if it still exists. Runs that have already started continue."""
         self._client.wait_for(self._schedule.end())
-
-
-def _on_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-    """gRPC wakes all event loops through one socket, and those that find it already read raise a harmless error."""
-    if not (isinstance(context.get("exception"), BlockingIOError) and "PollerCompletionQueue" in context["message"]):
-        loop.default_exception_handler(context)

@@ -28,9 +28,10 @@ from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.clock import Clock, SystemClock, seconds
 from konik.sdk.errors import SettingError, TokenError
 from konik.sdk.transport import sizes
-from konik.sdk.transport.channels import listed, open_channel
+from konik.sdk.transport.channels import listed
 from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Pause, Servers, attempts
 from konik.sdk.transport.metadata_alias import also_a_tuple
+from konik.sdk.transport.pool import ChannelPool
 from konik.sdk.transport.statuses import client_closed
 
 if TYPE_CHECKING:
@@ -85,7 +86,7 @@ class Connection:
         self._timeout_s = seconds(timeout_s)
         self._clock = clock or SystemClock()
         self._chance = chance or secrets.SystemRandom()
-        self._channels: dict[asyncio.AbstractEventLoop, dict[str, grpc.aio.Channel]] = {}
+        self._channels = ChannelPool(credentials)
         self._cluster_time: _ClusterTime | None = None
         self._token_source = token if callable(token) else None
         self._headers = _tenant_header(tenant) + (() if callable(token) else _token_header(token))
@@ -100,8 +101,7 @@ class Connection:
 
     async def close(self) -> None:
         """Closes the connections of the running event loop. Calls in flight fail."""
-        for channel in self._channels.pop(asyncio.get_running_loop(), {}).values():
-            await channel.close(None)
+        await self._channels.close()
 
     @property
     def servers(self) -> Servers:
@@ -132,18 +132,7 @@ class Connection:
 
     def channel(self, address: str) -> Any:
         """Returns the running event loop's `grpc.aio.Channel` to this server, and opens it on first use."""
-        channels = self._loop_channels()
-        if address not in channels:
-            channels[address] = open_channel(address, self._credentials)
-        return channels[address]
-
-    def _loop_channels(self) -> dict[str, grpc.aio.Channel]:
-        """Returns the running loop's channels, since a channel works in one loop only. Drops those of closed loops."""
-        loop = asyncio.get_running_loop()
-        if loop not in self._channels:
-            for ended in [known for known in list(self._channels) if known.is_closed()]:
-                self._channels.pop(ended, None)
-        return self._channels.setdefault(loop, {})
+        return self._channels.for_task(address)
 
     async def call(
         self,
@@ -168,6 +157,16 @@ class Connection:
         identity = order if reads else await self._new_identity(limit_s)
         return await self._send(name, request, answer, identity, limit_s, first, repeatable=reads or bool(identity))
 
+    async def _new_request_id(self) -> str:
+        """Returns a request id for `_call_once`. A caller that stores it can repeat a command in another process."""
+        self._cluster_time = None  # An id with an old time would expire early.
+        return " ".join(value for _, value in await self._new_identity(self._timeout_s))
+
+    async def _call_once(self, name: str, request: Message, answer: type[Answer], request_id: str) -> Answer:
+        """Sends a command, or gets the first answer to it again. Raises OutcomeUnknown once the id has expired."""
+        identity = tuple(zip((REQUEST_ID, REQUEST_TIME), request_id.split(), strict=True))
+        return await self._send(name, request, answer, identity, self._timeout_s)
+
     async def _send(
         self,
         name: str,
@@ -187,13 +186,15 @@ class Connection:
             self._chance,
             repeatable=repeatable,
         )
-        payload, step = request.SerializeToString(), next(policy)
+        # The cluster compares the bytes of a repeated command, and the order of a map differs between processes.
+        payload, step = request.SerializeToString(deterministic=True), next(policy)
         while True:
             if isinstance(step, Pause):
                 await self._clock.sleep(step.seconds)
                 step = next(policy)
                 continue
-            outcome = await self._try(step.server, name, payload, identity, step.timeout_s)
+            with self._channels.in_use():
+                outcome = await self._try(step.server, name, payload, identity, step.timeout_s)
             if isinstance(outcome, FailedTry):
                 if outcome.code is grpc.StatusCode.RESOURCE_EXHAUSTED and len(payload) > sizes.RECEIVED_BYTES_MAX:
                     outcome = replace(outcome, message=sizes.too_large(request.DESCRIPTOR.name, len(payload)))
@@ -207,7 +208,7 @@ class Connection:
     async def _try(
         self, server: str, name: str, payload: bytes, identity: Metadata, timeout_s: float
     ) -> "_Success | FailedTry":
-        method = self.channel(server).unary_unary(OWN_PATHS.get(name, SERVICE + name), None, None)
+        method = self._channels.get(server).unary_unary(OWN_PATHS.get(name, SERVICE + name), None, None)
         started_at, started_wall = self._clock.monotonic(), time.time()
         try:
             async with asyncio.timeout(timeout_s):
