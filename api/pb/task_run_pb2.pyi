@@ -137,34 +137,38 @@ class TaskNodeReference(_message.Message):
     def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ...) -> None: ...
 
 class LHTaskError(_message.Message):
-    __slots__ = ("type", "message", "classes", "text", "origins")
+    __slots__ = ("type", "message", "classes", "text", "origins", "attributes")
     TYPE_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CLASSES_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
+    ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
     type: _enums_pb2.LHErrorType
     message: str
     classes: _containers.RepeatedScalarFieldContainer[str]
     text: str
     origins: _values_pb2.ClassOrigins
-    def __init__(self, type: _Optional[_Union[_enums_pb2.LHErrorType, str]] = ..., message: _Optional[str] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ...) -> None: ...
+    attributes: str
+    def __init__(self, type: _Optional[_Union[_enums_pb2.LHErrorType, str]] = ..., message: _Optional[str] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., attributes: _Optional[str] = ...) -> None: ...
 
 class LHTaskException(_message.Message):
-    __slots__ = ("name", "message", "content", "classes", "origins", "masked")
+    __slots__ = ("name", "message", "content", "classes", "origins", "masked", "attributes")
     NAME_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
     CLASSES_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
     MASKED_FIELD_NUMBER: _ClassVar[int]
+    ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
     name: str
     message: str
     content: _values_pb2.VariableValue
     classes: _containers.RepeatedScalarFieldContainer[str]
     origins: _values_pb2.ClassOrigins
     masked: bool
-    def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., classes: _Optional[_Iterable[str]] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., masked: bool = ...) -> None: ...
+    attributes: str
+    def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., classes: _Optional[_Iterable[str]] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., masked: bool = ..., attributes: _Optional[str] = ...) -> None: ...
 
 class Checkpoint(_message.Message):
     __slots__ = ("id", "value", "logs", "created_at")
