@@ -159,7 +159,8 @@ _FIELDS_BY_LIMIT: Final = {
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
-        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks RunWfRequest.headers PutSubscriptionRequest.kinds
+        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks RunWfRequest.headers
+        PutSubscriptionRequest.kinds
     """,
     LIST_ITEMS_MAX: """
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys

@@ -3,7 +3,8 @@
 import logging
 import random
 from collections.abc import AsyncGenerator, AsyncIterator, Coroutine, Iterable, Mapping, Sequence
-from datetime import timedelta functools import cached_property
+from datetime import timedelta
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, Unpack, overload
 from uuid import UUID
 
@@ -28,7 +29,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import completion changes, incidents, limits, migrations
+from konik.sdk.client import changes, completion, incidents, limits, migrations
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans

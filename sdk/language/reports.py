@@ -11,6 +11,7 @@ from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException
 from konik.sdk.errors import TaskException, ValueConversionError
 from konik.sdk.language.class_paths import origins_of
 from konik.sdk.language.completion import CompleteLater
+from konik.sdk.language.error_attributes import attributes_of
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import hints_of
@@ -55,7 +56,7 @@ def raised(error: BaseException) -> ReportTaskRun:
     report = failure(FUNCTION, summary(error))
     report.error.classes.extend(_classes(error))
     report.error.origins.CopyFrom(origins_of(type(error)))
-    report.error.text = _text(error)
+    report.error.text, report.error.attributes = _text(error), attributes_of(error)
     return report
 
 
@@ -90,6 +91,7 @@ def _business_exception(error: TaskException) -> ReportTaskRun:
     exception.masked = masks_whole_value(declared)
     exception.classes.extend(_classes(error))
     exception.origins.CopyFrom(origins_of(type(error)))
+    exception.attributes = attributes_of(error)
     return ReportTaskRun(status=TaskStatus.TASK_EXCEPTION, exception=exception)
 
 

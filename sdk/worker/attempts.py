@@ -87,6 +87,8 @@ class Runnable(Protocol):
 
     def arguments(self, scheduled: ScheduledTask, context: TaskContext) -> list[Any]: ...
 
+    def invoke(self, arguments: list[Any]) -> Any: ...
+
 
 async def run(
     task: Runnable,
@@ -113,7 +115,7 @@ async def run(
                 stage = FUNCTION
                 try:
                     with tracing.attempt_span(scheduled):
-                        result = task.function(*arguments)
+                        result = task.invoke(arguments)
                         if task.is_async:
                             result = await cancellation.guard(result)
                 except CompleteLater as later:  # It is no error, so no interceptor sees it.
