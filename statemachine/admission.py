@@ -72,7 +72,7 @@ _FIELDS_BY_LIMIT: Final = {
         RepairAction.Assign.variables[] RepairAction.Assign.typed[]
         PutLimitRequest.name OverrideLimitRequest.name OverrideLimitRequest.key DeleteLimitRequest.name
         ListLimitsRequest.name ListLimitKeysRequest.name LimitId.name LimitId.key PermitRequest.limit
-        RunWfRequest.headers[] CompleteTaskRequest.signature StreamChunk.name ReadStreamRequest.name
+        Header.name CompleteTaskRequest.signature StreamChunk.name ReadStreamRequest.name
         GetStreamAddressRequest.name
         RetryDelay.closes_limit PollTaskRequest.queue GetLimitKeyRequest.permit
         PutSubscriptionRequest.name DeleteSubscriptionRequest.name AwaitChangesRequest.name AwaitChangesRequest.id
@@ -113,7 +113,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWfRunRequest.bookmark SearchWfSpecRequest.bookmark SearchWorkflowEventDefRequest.bookmark
         SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
         PreviewMigrationRequest.bookmark ListLimitsRequest.bookmark ListLimitKeysRequest.bookmark
-        ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[]
+        ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] Header.value
     """,
     # First the data, and then the references.
     STORED_BYTES_MAX: """

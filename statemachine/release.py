@@ -113,7 +113,7 @@ _ADDED_IN_3: Final = {
     "ReportTaskRun": "retry_after completes_within_ms",
     "CompleteTaskRequest": "report signature",
     "RunWfRequest": "headers",
-    "RunWfRequest.HeadersEntry": "key value",
+    "Header": "name value",
     "RetryDelay": "delay_ms closes_limit",
     "TaskNode": "permits queue",
     "Ticket": "queue",

@@ -111,13 +111,6 @@ class TaskAttempt(_message.Message):
 
 class TaskRunSource(_message.Message):
     __slots__ = ("task_node", "user_task_trigger", "wf_spec_id", "trace_parent", "headers")
-    class HeadersEntry(_message.Message):
-        __slots__ = ("key", "value")
-        KEY_FIELD_NUMBER: _ClassVar[int]
-        VALUE_FIELD_NUMBER: _ClassVar[int]
-        key: str
-        value: str
-        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     TASK_NODE_FIELD_NUMBER: _ClassVar[int]
     USER_TASK_TRIGGER_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
@@ -127,8 +120,8 @@ class TaskRunSource(_message.Message):
     user_task_trigger: _user_task_pb2.UserTaskTriggerReference
     wf_spec_id: _ids_pb2.WfSpecId
     trace_parent: str
-    headers: _containers.ScalarMap[str, str]
-    def __init__(self, task_node: _Optional[_Union[TaskNodeReference, _Mapping]] = ..., user_task_trigger: _Optional[_Union[_user_task_pb2.UserTaskTriggerReference, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    headers: _containers.RepeatedCompositeFieldContainer[_values_pb2.Header]
+    def __init__(self, task_node: _Optional[_Union[TaskNodeReference, _Mapping]] = ..., user_task_trigger: _Optional[_Union[_user_task_pb2.UserTaskTriggerReference, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ...) -> None: ...
 
 class TaskNodeReference(_message.Message):
     __slots__ = ("node_run_id",)

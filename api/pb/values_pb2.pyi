@@ -183,3 +183,11 @@ class ClassOrigins(_message.Message):
     namesakes: _containers.RepeatedScalarFieldContainer[str]
     incomplete: bool
     def __init__(self, paths: _Optional[_Iterable[str]] = ..., namesakes: _Optional[_Iterable[str]] = ..., incomplete: bool = ...) -> None: ...
+
+class Header(_message.Message):
+    __slots__ = ("name", "value")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    value: str
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...

@@ -62,7 +62,7 @@ async def start_run(client: "ApiClient", request: RunWfRequest) -> WfRun:
     """Starts a run, within the client's interceptors."""
     with ExitStack() as stack:
         interceptors = client._interceptors  # pyright: ignore[reportPrivateUsage]
-        request.headers.update(enter_start(stack, interceptors, request.wf_spec_name))
+        request.headers.extend(enter_start(stack, interceptors, request.wf_spec_name))
         return await _start(client, request)
 
 

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, ExitStack, nullcontext
 from typing import Any, cast
 
+from konik.api.pb.values_pb2 import Header
 from konik.sdk.errors import SettingError
 from konik.sdk.language.task_context import TaskContext
 
@@ -39,7 +40,7 @@ def checked_interceptors(interceptors: Iterable[Interceptor]) -> tuple[Intercept
     return found
 
 
-def enter_start(stack: ExitStack, interceptors: Iterable[Interceptor], workflow: str) -> dict[str, str]:
+def enter_start(stack: ExitStack, interceptors: Iterable[Interceptor], workflow: str) -> list[Header]:
     """Enters each `around_start`, and returns the headers. Raises SettingError unless they are strings."""
     headers: dict[Any, Any] = {}
     for each in interceptors:
@@ -47,7 +48,7 @@ def enter_start(stack: ExitStack, interceptors: Iterable[Interceptor], workflow:
     for name, value in headers.items():
         if not (isinstance(name, str) and isinstance(value, str)):
             raise SettingError(f"the header {name!r} is {type(value).__name__}; names and values must be strings")
-    return headers
+    return [Header(name=name, value=value) for name, value in headers.items()]
 
 
 async def enter_task(stack: AsyncExitStack, interceptors: Iterable[Interceptor], context: TaskContext) -> None:

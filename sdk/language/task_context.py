@@ -55,7 +55,7 @@ class TaskContext:
     @property
     def headers(self) -> Mapping[str, str]:
         """The headers that interceptors have given to the run, or to the run that has started it as a child."""
-        return MappingProxyType(dict(self._scheduled.source.headers))
+        return MappingProxyType({each.name: each.value for each in self._scheduled.source.headers})
 
     @property
     def is_async(self) -> bool:

@@ -69,13 +69,13 @@ def _new_run(request: RunWfRequest, id: WfRunId | None = None) -> WfRun:
     """Returns a run with what it passes on from its caller. Raises INVALID_ARGUMENT if that is too large."""
     wf_run = WfRun(id=id, trace_parent=request.trace_parent)
     if headers := request.headers:
-        size = sum(len(name.encode()) + len(value.encode()) for name, value in headers.items())
+        size = sum(len(each.name.encode()) + len(each.value.encode()) for each in headers)
         if len(headers) > limits.HEADERS_MAX or size > limits.HEADERS_BYTES_MAX:
             raise invalid(
                 f"the run has {len(headers)} headers of {size:,} bytes; "
                 f"the limits are {limits.HEADERS_MAX} headers and {limits.HEADERS_BYTES_MAX:,} bytes"
             )
-        wf_run.headers.update(headers)
+        wf_run.headers.extend(headers)
     return wf_run
 
 

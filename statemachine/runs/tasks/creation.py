@@ -54,7 +54,7 @@ def schedule(run: Run, task_run: TaskRun, *, may_be_held: bool = False) -> None:
     if trace_parent := run.wf_run.trace_parent:
         task_run.source.trace_parent = trace_parent
     if headers := run.wf_run.headers:
-        task_run.source.headers.update(headers)
+        task_run.source.headers.extend(headers)
     if run.plan.semantics.follows_masks and any(each.masked for each in task_run.input_variables):
         task_run.masked = version.MASKED_TASKS.is_active(run.context.txn)
     key = run.prefix + task_run_part(task_run.id.task_guid)
