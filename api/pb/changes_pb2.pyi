@@ -1,5 +1,6 @@
 import datetime
 
+from google.protobuf import empty_pb2 as _empty_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import output_topic_pb2 as _output_topic_pb2
 from konik.api.pb import wf_run_pb2 as _wf_run_pb2

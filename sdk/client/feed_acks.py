@@ -47,7 +47,7 @@ class Acknowledger:
 
     def on_stored(self, slots: Slots, position: int) -> None:
         """Records a position that the cluster has, which may be another reader's."""
-        self._stored[slots] = max(position, self._stored.get(slots, 0))
+        self._stored[slots] = position
         if self.unsent.get(slots, math.inf) <= position:
             del self.unsent[slots]
 

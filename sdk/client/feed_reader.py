@@ -48,7 +48,7 @@ class Readers:
                     for change in reader.changes(slots, batch):
                         yield change
         finally:
-            reader.is_within_batch = False
+            reader.is_closed = True
             await _flush_quietly(reader.acks)
             self._open.discard(reader.acks)
 
@@ -86,10 +86,11 @@ class _Reader:
         self._client, self._name, self._id = client, name, id
         self._follow, self._poll_interval_s = follow, poll_interval_s
         self.acks = Acknowledger(client, name, id)
-        self.is_within_batch = False
-        """Whether further changes are at hand. An acknowledgement can then wait for the next one."""
+        self.is_closed = False
+        self._is_within_batch = False
+        """Whether the latest batch has changes that are not yielded yet."""
         self._positions = {ALL_SLOTS: 0}
-        """The position after the last complete batch of each range. The ranges cover all slots."""
+        """The position after the latest batch of each range. The ranges cover all slots."""
         self._due = {ALL_SLOTS: 0.0}
         """The ranges that are still being read, each with the earliest time of its next poll."""
         self._yielded = self._acknowledged = 0
@@ -109,7 +110,7 @@ class _Reader:
             self.acks.add(self._positions.items())  # After a split, the partition has skipped the other half's changes.
         for number, message in enumerate(messages, 1):
             self._yielded += 1
-            self.is_within_batch = number < len(messages)
+            self._is_within_batch = number < len(messages)
             yield Change(message, partial(self._ack, self._yielded, before, slots, message.position))
 
     def _divide(self, asked: Slots, end: int) -> Slots:
@@ -123,9 +124,10 @@ class _Reader:
     async def _ack(self, number: int, before: dict[Slots, int], slots: Slots, position: int) -> None:
         """Acknowledges the first `number` changes. `before` has the positions at the start of the last one's batch."""
         self._acknowledged = max(self._acknowledged, number)
-        is_latest = number == self._yielded and not self.is_within_batch
+        is_latest = number == self._yielded and not self._is_within_batch
         self.acks.add((self._positions if is_latest else before | {slots: position}).items())
-        if not self.is_within_batch or self._client.clock.monotonic() - self.acks.flushed_at >= ACK_INTERVAL_S:
+        is_another_coming = self._is_within_batch and not self.is_closed
+        if not is_another_coming or self._client.clock.monotonic() - self.acks.flushed_at >= ACK_INTERVAL_S:
             await self.acks.flush()
 
     async def batches(self, first: pb.ChangeBatch) -> AsyncGenerator[tuple[Slots, pb.ChangeBatch]]:

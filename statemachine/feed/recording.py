@@ -140,9 +140,12 @@ def _event(context: Context, table: Table[Any], raw: bytes) -> bytes:
     event = table.parse(raw)
     key = tables.external_event_def_key(context.tenant, event.id.external_event_def_id.name)
     definition = context.definition(tables.EXTERNAL_EVENT_DEFS, key)
-    if definition is not None and not definition.hides_content:
-        return raw
-    event.content.CopyFrom(MASK)
+    if definition is None or definition.hides_content:
+        event.content.CopyFrom(MASK)
+    if table is tables.EXTERNAL_EVENTS and (id := event.id.wf_run_id).HasField("parent_wf_run_id"):
+        # A sender may split a chosen id such as `order_17`, whose first part a reader would take for the root.
+        if (wf_run := context.load(WF_RUNS, tables.wf_run_key(context.tenant, id))) is not None:
+            id.CopyFrom(wf_run.id)
     return canonical(event)
 
 

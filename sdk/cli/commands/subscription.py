@@ -1,19 +1,21 @@
-"""`konik subscription` shows and deletes the subscriptions of the change feed."""
+"""`konik subscription` shows, creates and deletes the subscriptions of the change feed."""
 
-from typing import Annotated
+from typing import Annotated, cast
 
 import typer
 from rich.filesize import decimal
 from rich.table import Column, Table
 from rich.text import Text
 
+from konik.api.inputs.quantities import parse_bytes
 from konik.api.pb.changes_pb2 import SubscriptionSummary
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, as_dict, print_all
 from konik.sdk.cli.values import moment
 from konik.sdk.client import changes
 
-app = typer.Typer(no_args_is_help=True, add_completion=False, help="Show and delete subscriptions to the change feed.")
+app = typer.Typer(no_args_is_help=True, add_completion=False, help="Manage subscriptions to the change feed.")
 
 
 @app.command("list")
@@ -21,6 +23,23 @@ def list_(output: Output = Format.TABLE, server: Server = None, certificates: Ce
     """List the subscriptions, with how many changes wait for each."""
     found = ask_cluster(server, certificates, changes.summaries)
     print_all(output, map(as_dict, found), lambda: _table(found))
+
+
+@app.command("set")
+def set_(
+    name: Annotated[str, typer.Argument(help="The subscription's name.")],
+    kind: Annotated[list[str] | None, typer.Option(help="Collect only this kind, such as wf_run. Repeatable.")] = None,
+    max_bytes: Annotated[str | None, typer.Option(help="What it may store in each partition. Default: 256MiB.")] = None,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Create a subscription, or replace its settings. It collects the changes from now on."""
+    try:
+        size = None if max_bytes is None else parse_bytes(max_bytes)
+    except ValueError as error:
+        raise UsageError(f"--max-bytes: {error}") from None
+    kinds = cast("list[changes.Kind] | None", kind or None)  # `subscribe` checks them.
+    ask_cluster(server, certificates, lambda client: client.subscribe(name, kinds, max_bytes=size))
 
 
 @app.command()
