@@ -1,0 +1,252 @@
+"""The model and tool calls of one task attempt, and the results that earlier attempts have stored for them.
+
+Each finished call is a checkpoint with the key `KIND NUMBER NAME`, which the console shows. Its value is JSON with the
+hash of the request, by which a later attempt recognises the call. The hash is not in the key, because a short secret
+can be guessed from its hash, and only values can be sealed.
+
+A permit covers one attempt. With a limit, an attempt therefore calls the model once, and ends before the next call.
+"""
+
+import asyncio
+import json
+import re
+from collections import Counter
+from collections.abc import Callable, Coroutine
+from concurrent.futures import CancelledError
+from contextvars import ContextVar
+from hashlib import blake2b
+from typing import Any, Final, Literal, NoReturn, Self, TypedDict, TypeVar
+
+from konik.sdk.errors import WorkerError
+from konik.sdk.language.retries import RetryAfter
+from konik.sdk.language.streams import Stream
+from konik.sdk.language.task_context import TaskContext, stored_keys, task_context
+
+T = TypeVar("T")
+
+Kind = Literal["model", "tool", "graph"]
+
+NAME_CHARACTERS_MAX: Final = 100
+SHOWN_CHARACTERS_MAX: Final = 2_000
+PIECE_CHARACTERS_MAX: Final = 8_000
+"""Fits a stream's piece, even if JSON escapes every character."""
+UNMATCHED_MODEL_CALLS_MAX: Final = 10
+"""With a limit, an agent whose requests differ in every attempt would call the model for ever."""
+
+_KEY: Final = re.compile(r"(?:model|tool|graph) (\d+) .*", re.DOTALL)
+
+_is_in_call: ContextVar[bool] = ContextVar("is_in_call", default=False)
+
+
+class Record(TypedDict):
+    """The value of a checkpoint. Only the console reads `arguments` and `shown`."""
+
+    id: str
+    kind: Kind
+    arguments: str
+    shown: str
+    data: Any
+
+
+class NextPermit(RetryAfter):
+    def __str__(self) -> str:
+        return "the agent's next model call needs a permit of its own"
+
+
+def is_in_call() -> bool:
+    """Whether the caller runs inside a model or tool call. Its own calls are then part of that one."""
+    return _is_in_call.get()
+
+
+def to_json(value: object) -> str:
+    """Returns compact JSON that UTF-8 can encode."""
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace").decode()
+
+
+def write(stream: Stream[str] | None, text: str) -> None:
+    """Writes a string of any length to the stream, if there is one."""
+    if stream is not None:
+        for start in range(0, len(text), PIECE_CHARACTERS_MAX):
+            stream.write(text[start : start + PIECE_CHARACTERS_MAX])
+
+
+class Journal:
+    """The calls of all agents that one attempt runs."""
+
+    def __init__(self, context: TaskContext, annotation: Any) -> None:
+        self.unmatched: dict[str, Record] = {}
+        """The stored records that no call of this attempt has taken, by id."""
+        self._annotation, self._is_limited = annotation, context.is_limited
+        self._loop = asyncio.get_running_loop()
+        self._loading = self._loop.create_task(self._load())
+        self._number = 0
+        """The number in the latest key."""
+        self._repeats = Counter[str]()
+        self._running: set[Call] = set()
+        self._has_stored_call = False
+        self._changed = asyncio.Event()
+        self._stop_reason: BaseException | None = None
+        self._is_over = False
+
+    @classmethod
+    async def open(cls, annotation: Any) -> "Journal":
+        """Returns the journal of the current attempt. `annotation` is the type of its checkpoints."""
+        if is_in_call():
+            raise WorkerError("a tool's result is stored as a whole; run an agent inside it with the framework itself")
+        context = task_context()
+        if "journal" not in vars(context):  # It refers to the context, so a weak dictionary would keep both.
+            vars(context)["journal"] = cls(context, annotation)
+        journal: Journal = vars(context)["journal"]
+        if journal._annotation != annotation:
+            raise WorkerError("the agents of one task differ in their option `checkpoints`; pass the same to each")
+        await journal._loading
+        return journal
+
+    async def _load(self) -> None:
+        for key in await stored_keys(task_context()):
+            if match := _KEY.fullmatch(key):
+                record: Record = json.loads(await self._checkpoint(key, ""))
+                self.unmatched[record["id"]] = record
+                self._number = max(self._number, int(match[1]))
+
+    async def _checkpoint(self, key: str, value: str) -> str:
+        async def agent_call() -> str:
+            return value
+
+        agent_call.__annotations__["return"] = self._annotation
+        return await task_context().checkpoint(key, agent_call)
+
+    def identify(self, *request: object) -> str:
+        """Returns the hash of a request, and how often this attempt has made it before."""
+        digest = blake2b(repr(request).encode(errors="backslashreplace"), digest_size=16).hexdigest()
+        self._repeats[digest] += 1
+        return f"{digest}.{self._repeats[digest]}"
+
+    async def begin(self, kind: Kind, name: str, *request: object) -> "Call":
+        """Returns a call, to be used in `with`. It waits for ever if the call belongs to the next attempt."""
+        call = Call(self, kind, name, self.identify(kind, *request))
+        call.record = self.unmatched.pop(call.id, None)
+        if call.record is None:
+            if kind == "model" and self._is_limited:
+                # A call that fails passes the permit on. Otherwise no attempt would reach a fallback model.
+                await self._until(lambda: all(each.kind != "model" for each in self._running))
+                if self._has_stored_call:  # Even a tool: after slow ones, old permits would be used in a burst.
+                    await self._stop(NextPermit(0))
+            if self._stop_reason is not None:
+                await self._stop(self._stop_reason)
+            self._running.add(call)
+        return call
+
+    async def save(self, name: str, record: Record) -> None:
+        """Stores a record. A failure ends the attempt, so that no framework takes it for the error of a tool."""
+        self._number += 1
+        try:
+            await self._checkpoint(f"{record['kind']} {self._number} {name[:NAME_CHARACTERS_MAX]}", to_json(record))
+        except Exception as error:
+            self._running = {each for each in self._running if each.id != record["id"]}
+            await self._stop(error)
+        self._has_stored_call |= record["kind"] != "graph"
+
+    def on_call_ended(self, call: "Call") -> None:
+        """Any thread may call this."""
+        digest, _, repeat = call.id.partition(".")
+        if call.record is None and self._repeats[digest] == int(repeat):  # A retry of the call gets the same id.
+            self._repeats[digest] -= 1
+
+        def forget() -> None:
+            self._running.discard(call)
+            self._changed.set()
+
+        if not self._loop.is_closed():
+            self._loop.call_soon_threadsafe(forget)
+
+    def wait_for(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        """Runs a coroutine in the attempt's event loop, and blocks the calling thread until it completes."""
+        if asyncio._get_running_loop() is self._loop:
+            coroutine.close()
+            raise WorkerError("a blocking call would stop the worker's event loop; await its async variant instead")
+        try:
+            return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()
+        except CancelledError:
+            raise asyncio.CancelledError from None  # `except Exception` must not catch it.
+
+    async def supervise(self, agent: Coroutine[Any, Any, T]) -> T:
+        """Runs an agent's loop until it ends, or the attempt has to end. Calls that are running finish first."""
+        running = self._loop.create_task(agent)
+        running.add_done_callback(lambda _: self._changed.set())
+        try:
+            await self._until(lambda: (running.done() or self._stop_reason is not None) and not self._running)
+            if running.done() and not self._is_over:  # Another agent of the task may have ended the attempt.
+                return running.result()
+            raise self._checked_stop_reason()
+        finally:
+            running.cancel()
+            self._is_over = self._stop_reason is not None
+            self._changed.set()
+            await asyncio.gather(running, return_exceptions=True)
+
+    def _checked_stop_reason(self) -> BaseException:
+        assert self._stop_reason is not None
+        unmatched = sum(each["kind"] == "model" for each in self.unmatched.values())
+        if isinstance(self._stop_reason, NextPermit) and unmatched >= UNMATCHED_MODEL_CALLS_MAX:
+            return WorkerError(
+                f"{unmatched} stored model calls match no request of this attempt, so the agent would never finish; "
+                "compute values that vary, such as the time in a message, in the workflow"
+            )
+        return self._stop_reason
+
+    async def _stop(self, reason: BaseException) -> NoReturn:
+        """Raises `reason` from `supervise`. Raised here, it could be caught by the framework."""
+        self._stop_reason = self._stop_reason or reason
+        self._changed.set()
+        await self._until(lambda: self._is_over)
+        raise asyncio.CancelledError
+
+    async def _until(self, condition: Callable[[], bool]) -> None:
+        while not condition():
+            self._changed.clear()
+            await self._changed.wait()
+
+
+class Call:
+    """One model or tool call. If it has no `record`, make the call and `store` its result."""
+
+    def __init__(self, journal: Journal, kind: Kind, name: str, id: str) -> None:
+        self.kind: Kind = kind
+        self.id, self._journal, self._name = id, journal, name
+        self.record: Record | None = None
+        self._written = 0
+
+    def __enter__(self) -> Self:
+        self._token = _is_in_call.set(True)
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        _is_in_call.reset(self._token)
+        self._journal.on_call_ended(self)
+
+    async def store(self, data: object, shown: str, arguments: str = "") -> None:
+        """Stores the result as `data`, which must be JSON."""
+        record = Record(id=self.id, kind=self.kind, arguments=_cut(arguments), shown=_cut(shown), data=data)
+        await self._journal.save(self._name, record)
+        self.record = record
+
+    def on_piece(self, stream: Stream[str] | None, piece: str) -> None:
+        """Passes on a piece of a model's answer. A model that answers keeps the attempt from timing out."""
+        self._written += len(piece)
+        write(stream, piece)
+        task_context().heartbeat()
+
+    def on_answer(self, stream: Stream[str] | None, text: str) -> None:
+        """Writes a model's whole answer, unless it has come in pieces. A retry has reset the stream."""
+        if not self._written:
+            write(stream, text)
+
+
+def describe_answer(text: str, tools: list[str]) -> str:
+    """Returns what the console shows of a model's response."""
+    return "\n".join(filter(None, [text, tools and f"Calls {', '.join(tools)}"]))
+
+
+def _cut(text: str) -> str:
+    return text if len(text) <= SHOWN_CHARACTERS_MAX else f"{text[:SHOWN_CHARACTERS_MAX]}…"

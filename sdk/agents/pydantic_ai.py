@@ -1,0 +1,205 @@
+"""Runs an agent of pydantic-ai in a task. It needs the extra `pydantic-ai`."""
+
+import json
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from typing import Any, cast
+
+from pydantic import TypeAdapter
+from pydantic_ai import DeferredToolRequests, ModelRetry, RunContext, ToolDenied
+from pydantic_ai.agent import AbstractAgent
+from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
+from pydantic_ai.conversation import Conversation
+from pydantic_ai.exceptions import ToolFailed
+from pydantic_ai.messages import (
+    ModelMessage,
+    ModelMessagesTypeAdapter,
+    ModelRequest,
+    ModelResponse,
+    PartDeltaEvent,
+    PartStartEvent,
+    TextPart,
+    TextPartDelta,
+    ToolReturn,
+    ToolReturnPart,
+    UserContent,
+    UserPromptPart,
+)
+from pydantic_ai.models import CompletedStreamedResponse, Model, ModelRequestParameters, StreamedResponse
+from pydantic_ai.models.wrapper import WrapperModel
+from pydantic_ai.settings import ModelSettings
+from pydantic_ai.toolsets import AbstractToolset, ToolsetTool, WrapperToolset
+from pydantic_core import to_jsonable_python
+
+from konik.sdk.agents.journal import Journal, describe_answer, to_json
+from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, approvals_of
+from konik.sdk.errors import WorkerError
+from konik.sdk.language.streams import Stream
+
+__all__ = ["run"]
+
+_CONVERSATION = TypeAdapter(Conversation)
+
+
+async def run(
+    agent: AbstractAgent[Any, Any],
+    message: str | Sequence[UserContent] | None,
+    previous: Turn[Any, str] | None = None,
+    *,
+    stream: Stream[str] | None = None,
+    checkpoints: Any = str,
+    **options: Any,
+) -> Turn[Any, str]:
+    """Runs the agent until it answers or needs approval. A retry of the task repeats no call whose result is stored.
+
+    It continues the `previous` turn. The model's text is written to `stream`. `checkpoints` is the annotation of the
+    stored results, such as `Annotated[str, Sealed()]`. The other options, such as `deps`, go to `agent.run`.
+    """
+    state = previous and previous.state
+    conversation = _CONVERSATION.validate_json(state) if state else None
+    requests = conversation and conversation.deferred_tool_requests or DeferredToolRequests()
+    if approvals := approvals_of(message, previous, [call.tool_call_id for call in requests.approvals]):
+        decisions = zip(requests.approvals, approvals, strict=True)
+        options["deferred_tool_results"] = requests.build_results(
+            approvals={call.tool_call_id: _decision(approval) for call, approval in decisions}
+        )
+    journal = await Journal.open(checkpoints)
+    durability = _Durability(journal, journal.identify(message, state), stream)
+    options["capabilities"] = [*(options.get("capabilities") or ()), durability]
+    result = await journal.supervise(agent.run(message, conversation=conversation, **options))
+    state = _CONVERSATION.dump_json(result.conversation).decode()
+    if not isinstance(waiting := result.output, DeferredToolRequests):
+        return Turn(result.output, [], state)
+    if waiting.calls:
+        raise WorkerError(f"the tool {waiting.calls[0].tool_name} was deferred, but only approvals can pause an agent")
+    arguments = {call.tool_call_id: call.args_as_dict() for call in waiting.approvals} | waiting.validated_args
+    pending = [ToolCall(c.tool_call_id, c.tool_name, to_json(arguments[c.tool_call_id])) for c in waiting.approvals]
+    return Turn(None, pending, state)
+
+
+def _decision(approval: ToolApproval) -> bool | ToolDenied:
+    return ToolDenied(approval.comment) if approval.comment and not approval.approved else approval.approved
+
+
+@dataclass
+class _Durability(AbstractCapability[Any]):
+    """Wraps the model and the tools of one `agent.run`. The agent's own hooks run around them, in every attempt."""
+
+    journal: Journal
+    scope: str
+    """Identifies the message and the conversation."""
+    stream: Stream[str] | None
+
+    def get_ordering(self) -> CapabilityOrdering:
+        return CapabilityOrdering(position="outermost")  # Other capabilities may add tools, or replace the request.
+
+    def get_wrapper_model(self, model: Model) -> Model:
+        return _Model(model, self)
+
+    def get_wrapper_toolset(self, toolset: AbstractToolset[Any]) -> AbstractToolset[Any]:
+        return _Toolset(toolset, self)
+
+
+class _Model(WrapperModel):
+    def __init__(self, wrapped: Model, durability: _Durability) -> None:
+        super().__init__(wrapped)
+        self._durability = durability
+
+    async def request(
+        self,
+        messages: list[ModelMessage],
+        model_settings: ModelSettings | None,
+        model_request_parameters: ModelRequestParameters,
+        run_context: RunContext[Any] | None = None,
+    ) -> ModelResponse:
+        journal, scope, stream = self._durability.journal, self._durability.scope, self._durability.stream
+        request = (messages, model_settings, model_request_parameters)
+        parts = [each for each in messages[-1].parts if isinstance(each, ToolReturnPart)]
+        results = [(each.tool_call_id, each.model_response_str()) for each in parts]
+        with await journal.begin("model", self.model_name, scope, results) as call:
+            if call.record is not None:
+                response = cast(ModelResponse, _load(call.record["data"]))
+            elif stream is None and run_context is None:
+                response = await self.wrapped.request(*request)
+            else:
+                async with self.wrapped.request_stream(*request, run_context) as events:
+                    async for event in events:
+                        call.on_piece(stream, _piece(event))
+                response = events.get()
+            text = "".join(each.content for each in response.parts if isinstance(each, TextPart))
+            if call.record is None:
+                await call.store(_dump(response), describe_answer(text, [c.tool_name for c in response.tool_calls]))
+            call.on_answer(stream, text)
+            return response
+
+    @asynccontextmanager
+    async def request_stream(
+        self,
+        messages: list[ModelMessage],
+        model_settings: ModelSettings | None,
+        model_request_parameters: ModelRequestParameters,
+        run_context: RunContext[Any] | None = None,
+    ) -> AsyncGenerator[StreamedResponse]:
+        """The agent's own event handlers get a response once it is stored."""
+        response = await self.request(messages, model_settings, model_request_parameters, run_context)
+        yield CompletedStreamedResponse(response, model_request_parameters=model_request_parameters, replay_events=True)
+
+
+def _piece(event: object) -> str:
+    match event:
+        case PartStartEvent(part=TextPart(content=text)) | PartDeltaEvent(delta=TextPartDelta(content_delta=text)):
+            return text
+        case _:
+            return ""
+
+
+@dataclass
+class _Toolset(WrapperToolset[Any]):
+    durability: _Durability
+
+    async def call_tool(
+        self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: ToolsetTool[Any]
+    ) -> Any:
+        journal, scope = self.durability.journal, self.durability.scope
+        response = next(each for each in reversed(ctx.messages) if isinstance(each, ModelResponse))
+        # The validated arguments can differ between attempts, for instance by a default factory.
+        sent = [each.args for each in response.tool_calls if each.tool_call_id == ctx.tool_call_id]
+        with await journal.begin("tool", name, scope, ctx.tool_call_id, name, sent) as call:
+            if call.record is not None:
+                return _outcome(call.record["data"])
+            arguments = to_json(to_jsonable_python(tool_args, serialize_unknown=True, bytes_mode="base64"))
+            try:
+                result = await self.wrapped.call_tool(name, tool_args, ctx, tool)
+            except (ModelRetry, ToolFailed) as error:  # The model gets these, like a result.
+                kind = "retry" if isinstance(error, ModelRetry) else "failed"
+                await call.store({kind: error.message}, error.message, arguments)
+                raise
+            is_whole = isinstance(result, ToolReturn)
+            whole: ToolReturn[Any] = result if is_whole else ToolReturn(result)
+            part = ToolReturnPart(name, whole.return_value, metadata=whole.metadata)
+            request = ModelRequest([part, *([UserPromptPart(whole.content)] if whole.content else [])])
+            data = {"result": _dump(request), "is_whole": is_whole, "tools": whole.tools}
+            await call.store(data, part.model_response_str(), arguments)
+            return result
+
+
+def _outcome(data: dict[str, Any]) -> Any:
+    """Returns or raises what the tool did. A result comes back as it would from a saved conversation."""
+    if "retry" in data:
+        raise ModelRetry(data["retry"])
+    if "failed" in data:
+        raise ToolFailed(data["failed"])
+    part, *prompts = cast(Any, _load(data["result"]).parts)
+    if not data["is_whole"]:
+        return part.content
+    content = prompts[0].content if prompts else None
+    return ToolReturn(part.content, content=content, metadata=part.metadata, tools=data["tools"])
+
+
+def _dump(message: ModelMessage) -> object:
+    return json.loads(ModelMessagesTypeAdapter.dump_json([message]))
+
+
+def _load(data: object) -> ModelMessage:
+    return ModelMessagesTypeAdapter.validate_json(to_json(data))[0]

@@ -1,0 +1,170 @@
+"""What every adapter promises, with the real framework, its real client and a local server."""
+
+import asyncio
+import itertools
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from konik.api.pb.queries_pb2 import ListUserTaskRunRequest, UserTaskRunList
+from konik.sdk import RunFailed, WorkerError
+from konik.sdk.agents import ToolApproval
+from konik.testing import worker
+from tests.integrations.agents.model_server import THINKING
+from tests.integrations.agents.support import FRAMEWORKS, Shop, cluster_with, limited, support, tokens
+
+pytestmark = pytest.mark.thorough
+
+MINUTE = timedelta(minutes=1)
+
+
+@pytest.fixture(params=FRAMEWORKS)
+def framework(request, server):
+    return FRAMEWORKS[request.param]
+
+
+@pytest.fixture
+def shop():
+    return Shop()
+
+
+def notes(cluster, run):
+    forms = cluster.engine.get("ListUserTaskRuns", ListUserTaskRunRequest(wf_run_id=run.id), UserTaskRunList)
+    return sorted(each.notes.replace(" ", "") for each in forms.results)
+
+
+@pytest.mark.parametrize("stream", [tokens, None])
+def test_a_turn_continues_the_conversation(framework, shop, server, stream):
+    run = cluster_with(framework(shop), stream=stream).start(support, ["hello thére", "again"])
+    assert run.result == ["You said: hello thére", "You said: again"]
+    assert server.requests[1] == [("user", "hello thére"), ("assistant", "You said: hello thére"), ("user", "again")]
+    pieces = ["You ", "said: ", "hello ", "thére", "You ", "said: ", "again"]
+    assert run.stream(tokens) == (pieces if stream else [])
+
+
+def test_tools_run_concurrently(framework, shop):
+    shop.barrier = asyncio.Barrier(3)
+    run = cluster_with(framework(shop)).start(support, ["lookup 1, lookup 2, lookup 3"])
+    assert run.result[0].count("found") == 3
+
+
+def test_each_tool_that_needs_approval_is_a_form_and_no_task_runs_meanwhile(framework, shop, server):
+    cluster = cluster_with(framework(shop))
+    run = cluster.start(support, ["lookup 1, refund 2, refund 3", "thanks"])
+    cluster.skip(timedelta(days=30))
+    assert (shop.calls, len(cluster.calls), run.status) == (["lookup 1"], 1, "RUNNING")
+    (first,) = notes(cluster, run)
+    cluster.answer(ToolApproval(True), user="ada")
+    cluster.answer(ToolApproval(False, "too late"), user="ada")
+    assert notes(cluster, run) == ['refund{"order":"2"}', 'refund{"order":"3"}']
+    assert shop.calls == ["lookup 1", f"refund {first[-3]}"]
+    assert f"refunded {first[-3]}" in run.result[0] and ("too late" in run.result[0] or "denied" in run.result[0])
+    assert len(server.requests) == 3
+    assert "".join(run.stream(tokens)) == THINKING + "".join(run.result)
+
+
+@pytest.mark.parametrize("stream", [tokens, None])
+def test_a_crash_after_any_checkpoint_repeats_nothing_and_changes_nothing(framework, server, monkeypatch, stream):
+    put = worker._Checkpoints.put
+
+    def outcome(crash_after):
+        count = itertools.count(1)
+
+        async def put_and_crash(self, request):
+            answer = await put(self, request)
+            if next(count) == crash_after:
+                raise WorkerError("the worker has died")
+            return answer
+
+        monkeypatch.setattr(worker._Checkpoints, "put", put_and_crash)
+        server.requests.clear()
+        cluster = cluster_with(framework(shop := Shop()), stream=stream)
+        run = cluster.start(support, ["lookup 1, lookup 2; refund 3, lookup 4"])
+        cluster.skip(MINUTE)
+        cluster.answer(ToolApproval(True), user="ada")
+        cluster.skip(MINUTE)
+        return len(cluster.calls), (run.result, sorted(shop.calls), server.requests[:], "".join(run.stream(tokens)))
+
+    _, expected = outcome(crash_after=None)
+    assert expected[1] == ["lookup 1", "lookup 2", "lookup 4", "refund 3"] and len(expected[2]) == 3
+    for number in itertools.count(1):
+        attempts, found = outcome(crash_after=number)
+        assert found == expected, number
+        if attempts == 2:
+            break
+    assert number > 7
+
+
+def test_only_the_model_call_that_failed_is_repeated(framework, shop, server):
+    statuses = iter([None, 500, None])
+    server.on_request = lambda body: next(statuses)
+    cluster = cluster_with(framework(shop))
+    run = cluster.start(support, ["lookup 1"])
+    cluster.skip(MINUTE)
+    assert "".join(run.stream(tokens)) == THINKING + run.result[0]
+    assert (shop.calls, len(server.requests), len(cluster.calls)) == (["lookup 1"], 2, 2)
+
+
+def test_a_rate_counts_each_model_call_of_all_runs(framework, shop, server):
+    cluster = cluster_with(framework(shop))
+    runs = [cluster.start(limited, f"lookup {n}1, lookup {n}2; lookup {n}3") for n in (1, 2)]
+    for minute in range(6):
+        assert len(server.requests) == minute + 1
+        assert cluster.incidents() == []
+        cluster.skip(MINUTE)
+    assert sorted(shop.calls) == [f"lookup {n}" for n in (11, 12, 13, 21, 22, 23)]
+    assert ["".join(run.stream(tokens)) for run in runs] == [2 * THINKING + run.result for run in runs]
+
+
+def test_the_model_call_after_an_approved_tool_gets_a_fresh_permit(framework, shop, server):
+    cluster = cluster_with(framework(shop))
+    run = cluster.start(limited, "refund 1")
+    cluster.skip(MINUTE)
+    assert (shop.calls, len(server.requests)) == (["refund 1"], 1)
+    cluster.skip(MINUTE)
+    assert (shop.calls, run.result) == (["refund 1"], "refunded 1")
+
+
+def test_concurrent_agents_in_one_task_share_its_permit(framework, shop, server):
+    adapter = framework(shop)
+
+    async def both(message, previous, **options):
+        first, second = await asyncio.gather(adapter(message, previous), adapter(message, previous))
+        assert first.output == second.output
+        return first
+
+    cluster = cluster_with(both)
+    run = cluster.start(limited, "lookup 1")
+    assert len(server.requests) == 1
+    for _ in range(6):
+        before = len(server.requests)
+        cluster.skip(MINUTE)
+        assert len(server.requests) <= before + 1
+    assert "found" in run.result and (shop.calls, len(server.requests)) == (["lookup 1"] * 2, 4)
+
+
+def test_a_request_that_differs_in_every_attempt_does_not_call_the_model_for_ever(framework, shop, server):
+    adapter, numbers = framework(shop), itertools.count()
+    cluster = cluster_with(lambda message, previous, **options: adapter(f"lookup {next(numbers)}", previous))
+    run = cluster.start(limited, "")
+    cluster.skip(60 * MINUTE)
+    with pytest.raises(RunFailed, match="match no request of this attempt"):
+        _ = run.result
+    assert len(server.requests) == 14
+
+
+def test_approvals_must_fit_the_pending_calls(framework, shop):
+    adapter = framework(shop)
+    with pytest.raises(WorkerError, match="got no message"):
+        asyncio.run(adapter(None))
+    turn = asyncio.run(adapter("refund 1"))
+    with pytest.raises(WorkerError, match="the call of refund waits for approval"):
+        asyncio.run(adapter(None, turn))
+    turn.pending[0].approval = ToolApproval(True)
+    with pytest.raises(WorkerError, match="must finish its pending calls"):
+        asyncio.run(adapter("hello", turn))
+    with pytest.raises(WorkerError, match="were changed"):
+        asyncio.run(adapter(None, replace(turn, pending=[])))
+    assert shop.calls == []
+    assert asyncio.run(adapter(None, turn)).output == "refunded 1"

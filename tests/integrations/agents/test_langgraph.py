@@ -1,0 +1,180 @@
+"""Features of LangGraph that keep working when an attempt replays them."""
+
+import asyncio
+import operator
+import threading
+from datetime import timedelta
+from functools import partial
+from typing import Annotated, TypedDict
+
+import pytest
+
+from konik.sdk import WorkerError
+from konik.sdk.agents import ToolApproval
+from tests.integrations.agents.support import (
+    Shop,
+    cluster_with,
+    finished,
+    langchain_model,
+    limited,
+    support_graph,
+    tokens,
+)
+
+pytestmark = pytest.mark.thorough
+
+
+class Notes(TypedDict):
+    notes: Annotated[list[str], operator.add]
+
+
+def adapter(*nodes, state=None, **options):
+    """A graph that runs these nodes one after the other."""
+    from langgraph.graph import START, MessagesState, StateGraph
+
+    from konik.sdk.agents.langgraph import run
+
+    graph = StateGraph(state or MessagesState).add_sequence([(f"n{at}", node) for at, node in enumerate(nodes)])
+    return partial(run, graph.add_edge(START, "n0").compile(**options))
+
+
+def test_a_finished_node_does_not_run_again_and_each_call_within_a_node_takes_a_permit(server):
+    model, searches = langchain_model(), []
+
+    def search(state):
+        searches.append(1)
+
+    def write(state):
+        drafts = model.batch(["a", "b"], {"tags": ["nostream"]})
+        return {"messages": list(model.stream(" ".join(each.text for each in drafts)))}
+
+    async def polish(state):
+        return {"messages": [each async for each in model.astream(state["messages"][-1].text[-1])]}
+
+    cluster = cluster_with(adapter(search, write, polish))
+    run = cluster.start(limited, "hello")
+    for minute in range(4):
+        assert len(server.requests) == minute + 1
+        cluster.skip(timedelta(minutes=1))
+    assert (run.result, searches, len(server.requests)) == ("You said: b", [1], 4)
+    assert "".join(run.stream(tokens)) == "You said: You said: a You said: b" + "You said: b"
+
+
+def test_more_plain_tools_than_threads_do_not_block_each_other(server):
+    from langchain_core.tools import tool
+    from langgraph.prebuilt import ToolNode
+
+    barrier = threading.Barrier(2, timeout=30)
+
+    @tool
+    def lookup(order: str) -> str:
+        """Finds an order."""
+        barrier.wait()
+        return order
+
+    def ask(state):
+        return {"messages": [langchain_model().invoke(state["messages"])]}
+
+    run = finished(adapter(ask, ToolNode([lookup]), ask), ", ".join(f"lookup {n}" for n in range(40)))
+    assert run.result == " | ".join(map(str, range(40)))
+
+
+def test_a_tool_keeps_its_own_approval_when_a_stored_one_is_skipped(server):
+    from langchain_core.tools import tool
+    from langgraph.types import interrupt
+
+    refunded = []
+
+    @tool
+    def refund(order: str) -> str:
+        """Refunds an order."""
+        if interrupt(order) and interrupt(f"{order}, really?"):
+            refunded.append(order)
+        return order
+
+    def refund_all(state):
+        return {"notes": [refund.invoke({"order": order}) for order in "123"] + [interrupt("done?")]}
+
+    run, asked = partial(adapter(refund_all, state=Notes), resume=lambda approval: approval.comment), []
+    turn = asyncio.run(run({"notes": []}))
+    for answer in ("yes", "yes", "", "yes", "yes", "done"):
+        (call,) = turn.pending
+        call.approval = ToolApproval(True, answer)
+        asked.append(f"{call.name} {call.arguments}")
+        turn = asyncio.run(run(None, turn))
+    questions = ["1", "1, really?", "2", "3", "3, really?"]
+    assert asked == [*(f'refund "{each}"' for each in questions), 'n0 "done?"']
+    assert (refunded, turn.output) == (["1", "3"], {"notes": ["1", "2", "3", "done"]})
+
+
+@pytest.mark.parametrize("place", ["node", "tool"])
+def test_a_subgraph_can_pause(server, place):
+    from langchain_core.tools import tool
+
+    shop = Shop()
+    subgraph = support_graph(shop).compile()
+
+    @tool
+    async def delegate(message: str) -> str:
+        """Asks the support agent."""
+        return (await subgraph.ainvoke({"messages": [message]}))["messages"][-1].text
+
+    async def call_tool(state):
+        return {"messages": [("ai", await delegate.ainvoke(state["messages"][-1].text))]}
+
+    run = finished(adapter(subgraph if place == "node" else call_tool), "lookup 1; refund 2")
+    assert run.result.endswith("refunded 2")
+    assert (shop.calls, len(server.requests)) == (["lookup 1", "refund 2"], 3)
+
+
+def test_the_prebuilt_agent_waits_for_several_approvals_at_once(server):
+    from langgraph.prebuilt import create_react_agent
+
+    from konik.sdk.agents.langgraph import run
+
+    shop = Shop()
+    tools = list(support_graph(shop).nodes["tools"].runnable.tools_by_name.values())
+    with pytest.warns(DeprecationWarning):
+        graph = create_react_agent(langchain_model(), tools)
+    turn = asyncio.run(run(graph, "refund 1, refund 2, lookup 3"))
+    for call in turn.pending:
+        call.approval = ToolApproval("2" in call.arguments)
+    assert asyncio.run(run(graph, None, turn)).output == 'denied | refunded 2 | {"found": "3"}'
+    assert shop.calls == ["lookup 3", "refund 2"]
+
+
+def test_the_state_does_not_grow_with_the_graphs_history(server):
+    run, turn, sizes = (
+        adapter(lambda state: None, adapter(lambda state: None, state=Notes).args[0], state=Notes),
+        None,
+        [],
+    )
+    for _ in range(4):
+        turn = asyncio.run(run({"notes": []}, turn))
+        sizes.append(len(turn.state))
+    assert max(sizes[1:]) - min(sizes[1:]) < 20
+
+
+def test_models_and_tools_work_as_before_outside_the_adapter(server):
+    adapter(lambda state: None)
+    assert [each.text for each in langchain_model().stream("a b") if each.text] == ["You ", "said: ", "a ", "b"]
+    assert asyncio.run(langchain_model().ainvoke("c")).text == "You said: c"
+
+
+def test_what_cannot_be_continued_is_refused(server):
+    from langgraph.channels import DeltaChannel
+
+    with pytest.raises(WorkerError, match="breakpoint before n0"):
+        asyncio.run(adapter(lambda state: None, interrupt_before=["n0"])("hello"))
+
+    class Deltas(TypedDict):
+        notes: Annotated[list[str], DeltaChannel(lambda notes, writes: sum(writes, notes))]
+
+    with pytest.raises(WorkerError, match="the channel notes needs the graph's whole history"):
+        asyncio.run(adapter(lambda state: {"notes": ["a"]}, state=Deltas)({"notes": []}))
+
+    async def blocking(state):
+        langchain_model().invoke("hello")
+
+    with pytest.raises(WorkerError, match="await its async variant"):
+        asyncio.run(adapter(blocking)("hello"))
