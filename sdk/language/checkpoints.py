@@ -146,6 +146,14 @@ class Parts:
                     self._saved = await self._load()
             return _result(part, self._find(part) or await self._save(part, await part.call()))
 
+    async def stored_keys(self) -> list[str]:
+        """Returns the keys of the checkpoints that earlier attempts have stored."""
+        async with self._loading:
+            if self._saved is None:
+                self._saved = await self._load()
+        names = [str(identity[1]) for identity in self._saved if identity[0] == "any of"]
+        return [name.removeprefix("key ") for name in names if name.startswith("key ")]
+
     @contextmanager
     def _running(self, part: Part) -> Generator[None]:
         has_failed = True
