@@ -77,6 +77,13 @@ class ValueConversionError(KonikError):
     """A Python value cannot be converted to a VariableValue, or a VariableValue to the requested type."""
 
 
+class ValueAccessError(KonikError):
+    """A `Stored` or `Sealed` value cannot be read or written.
+
+    Its key or its object is missing, it was changed, or the object store has failed. A task that meets it is retried.
+    """
+
+
 class TaskException(KonikError):
     """A business error that a task raises for its workflow to handle. It is not retried.
 

@@ -4,7 +4,6 @@ A backup is named after the time when it was taken. It appears under that name o
 """
 
 import hashlib
-import os
 import re
 import tempfile
 from collections.abc import Generator, Iterator
@@ -17,6 +16,7 @@ from typing import Any, BinaryIO, Protocol
 
 from konik.sdk.admin.backup import OnProgress, atomic_file, no_progress
 from konik.sdk.errors import KonikError, SettingError
+from konik.sdk.transport.buckets import client_options, first_line
 
 _NAME = re.compile(r"konik-\d{8}T\d{12}Z\.backup")
 CHUNK_BYTES = 64 << 10
@@ -34,26 +34,6 @@ PART_BYTES_MIN = 5 << 20
 PARTS_MAX = 10_000
 UPLOAD_BUFFER_BYTES = 20 << 20
 """Parts are uploaded concurrently as long as they fit into this much memory."""
-
-_VARIABLE_PREFIXES = {"s3": "AWS", "gcs": "GOOGLE", "azure": "AZURE"}
-_CLIENT_OPTIONS = (
-    "allow_http",
-    "allow_invalid_certificates",
-    "connect_timeout",
-    "default_content_type",
-    "http1_only",
-    "http2_only",
-    "http2_keep_alive_interval",
-    "http2_keep_alive_timeout",
-    "http2_keep_alive_while_idle",
-    "pool_idle_timeout",
-    "pool_max_idle_per_host",
-    "proxy_ca_certificate",
-    "proxy_excludes",
-    "proxy_url",
-    "randomize_addresses",
-    "user_agent",
-)
 
 
 class NotStored(KonikError):
@@ -146,12 +126,12 @@ class Bucket:
         self._url, self._errors = url.rstrip("/"), (exceptions.BaseError, FileNotFoundError)
         connect: Any = partial(from_url, url, retry_config={"max_retries": RETRIES_MAX})
         try:
-            options = _client_options(parse_scheme(url))
+            options = client_options(parse_scheme(url))
             self._store = connect(client_options=options | {"timeout": DOWNLOAD_TIMEOUT, "read_timeout": STALL_TIMEOUT})
             # The read timeout also runs while a request is being sent, so uploads need a client without it.
             self._uploads = connect(client_options=options | {"timeout": PART_TIMEOUT})
         except (ValueError, exceptions.BaseError) as error:
-            raise SettingError(f"{url} is not a valid backup location: {_first_line(error)}") from error
+            raise SettingError(f"{url} is not a valid backup location: {first_line(error)}") from error
 
     def names(self) -> list[str]:
         with self._translating_errors():
@@ -223,21 +203,10 @@ class Bucket:
         try:
             yield
         except self._errors as error:
-            raise NotStored(f"{self._url}: {_first_line(error)}") from error
-
-
-def _client_options(provider: str) -> dict[str, object]:
-    """The HTTP options from variables such as AWS_ALLOW_HTTP. obstore ignores them all once it is given one option."""
-    prefix = _VARIABLE_PREFIXES.get(provider)
-    return {option: value for option in _CLIENT_OPTIONS if (value := os.environ.get(f"{prefix}_{option.upper()}"))}
+            raise NotStored(f"{self._url}: {first_line(error)}") from error
 
 
 def _chunks(file: BinaryIO, size: int, progress: OnProgress) -> Iterator[bytes]:
     while chunk := file.read(CHUNK_BYTES):
         progress(file.tell(), size)
         yield chunk
-
-
-def _first_line(error: BaseException) -> str:
-    """obstore's message without the debug dump that follows it."""
-    return str(error).partition("\n")[0]

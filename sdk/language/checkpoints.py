@@ -21,7 +21,7 @@ from collections.abc import Callable, Coroutine, Generator, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from enum import Enum
-from functools import partial
+from functools import cached_property, partial
 from hashlib import blake2b
 from itertools import islice
 from pathlib import PurePath
@@ -32,11 +32,13 @@ from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointRe
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError, WorkerError
-from konik.sdk.values import inference
+from konik.sdk.values import envelopes, inference, transfers
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.narrowing import class_of, is_subclass
+from konik.sdk.values.object_names import DEFAULT_TENANT, Owner
 from konik.sdk.values.records import is_record, record_of
+from konik.sdk.values.schema import holds_envelope
 
 T = TypeVar("T")
 
@@ -51,6 +53,9 @@ _ADVICE: Final = "Give each of them a key, as in checkpoint(key, function, …)"
 class Checkpoints(Protocol):
     """The calls that a running attempt makes to the cluster."""
 
+    @property
+    def tenant(self) -> str: ...
+
     async def put(self, request: PutCheckpointRequest) -> PutCheckpointResponse: ...
 
     async def get(self, id: CheckpointId) -> Checkpoint: ...
@@ -62,6 +67,16 @@ class Checkpoints(Protocol):
     def beat(self, heartbeat: ReportTaskRun) -> None:
         """Sends a heartbeat, unless one was sent recently. Raises WorkerError if the attempt is over."""
         ...
+
+
+async def converted_in(scheduled: ScheduledTask, checkpoints: Checkpoints | None, convert: Callable[[], T]) -> T:
+    """Converts the values of an attempt without blocking an event loop. `Stored` ones belong to its root run."""
+
+    async def owner() -> Owner:
+        tenant = DEFAULT_TENANT if checkpoints is None else checkpoints.tenant
+        return transfers.run_owner(tenant, scheduled.task_run_id.wf_run_id)
+
+    return await transfers.converted(convert, owner)
 
 
 @dataclass(slots=True)
@@ -107,10 +122,19 @@ class Parts:
         self._callers: dict[str, object] = {}
         self._ambiguous: set[str] = set()
 
+    @cached_property
+    def _digest_key(self) -> bytes:
+        """Keeps the cluster from testing guesses of a sealed input against the digest of a part's arguments.
+
+        It comes from the inputs' own key, so a rotation between two attempts does not change it.
+        """
+        key = envelopes.key_in(each.value for each in self._scheduled.variables)
+        return b"" if key is None else key.digest("checkpoints", self._scheduled.task_run_id.task_guid.encode())
+
     def begin(self, key: str | None, step: Callable[..., Any], args: Any, kwargs: Any) -> Part:
         """Identifies a part. Call it at once, because the order in which coroutines start is not that of the calls."""
         call, caller = partial(step, *args, **kwargs), _caller()
-        name = _name(call) if key is None else f"key {key}"
+        name = _name(call, self._digest_key) if key is None else f"key {key}"
         with self._lock:
             part = Part(call, name, key is not None, self._begun, self._repeats.get(name, 0))
             if part.has_key and part.repeat:
@@ -144,7 +168,8 @@ class Parts:
             async with self._loading:
                 if self._saved is None:
                     self._saved = await self._load()
-            return _result(part, self._find(part) or await self._save(part, await part.call()))
+            saved = self._find(part) or await self._save(part, await part.call())
+            return await transfers.converted(partial(_result, part, saved))
 
     async def stored_keys(self) -> list[str]:
         """Returns the keys of the checkpoints that earlier attempts have stored."""
@@ -205,7 +230,8 @@ class Parts:
         return None if found is None or found.is_taken else found
 
     async def _save(self, part: Part, result: object) -> _Saved:
-        value, inferred = _encoded(result, _returns(part))
+        encode = partial(_encoded, result, _returns(part))
+        value, inferred = await converted_in(self._scheduled, self._checkpoints, encode)
         known = {
             "repeat": part.repeat or None,
             "position": part.position,
@@ -256,8 +282,8 @@ def _twins(part: Part) -> str:
     return f"concurrent checkpoints call {_function(part.call)} with arguments that look alike"
 
 
-def _name(call: "partial[Any]") -> str:
-    digest = blake2b(digest_size=8)
+def _name(call: "partial[Any]", key: bytes) -> str:
+    digest = blake2b(digest_size=8, key=key)
     for text in islice(_contents([call.args, call.keywords]), DIGESTED_VALUES_MAX):
         digest.update(text.encode(errors="backslashreplace") + b"\0")
     return f"{_function(call)} {digest.hexdigest()}"
@@ -286,7 +312,9 @@ def _returns(part: Part) -> Any:
     """The annotation of a part's result, or `object` if there is none that can be read."""
     try:
         declared = typing.get_type_hints(part.call.func, include_extras=True).get("return", object)
-    except (NameError, TypeError):
+    except (NameError, TypeError) as error:
+        if "Sealed" in str(getattr(part.call.func, "__annotations__", {}).get("return")):
+            raise WorkerError(f"the result of {_function(part.call)} cannot be sealed: {error}") from None
         return object
     return object if declared is Any else declared
 
@@ -295,6 +323,8 @@ def _encoded(result: object, declared: Any) -> tuple[VariableValue, inference.De
     """Returns the value to store, and its inferred type unless it can be read as the declared one."""
     value = to_value(result, declared)
     if declared is not object:
+        if holds_envelope(declared):  # An inferred type would store it as plain data.
+            return value, None
         with suppress(ValueConversionError):
             from_value(value, declared)
             return value, None

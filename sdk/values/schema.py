@@ -16,6 +16,7 @@ from typing import Any
 from uuid import UUID
 
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
+from konik.sdk.values import transfers
 from konik.sdk.values.codec.choices import Enumeration, has_missing_hook, is_portable
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
@@ -86,6 +87,12 @@ def is_masked(annotation: Any) -> bool:
     """Whether the type, or any type inside it, is masked. pydantic's secrets are."""
     with _reading(annotation):
         return _is_masked(shape_of(annotation, Dialect.VARIABLE))
+
+
+def holds_envelope(annotation: Any) -> bool:
+    """Whether the type, or any type inside it, is `Stored` or `Sealed`."""
+    with _reading(annotation):
+        return shape_of(annotation, Dialect.VARIABLE).holds_envelope
 
 
 def _is_masked(root: Shape) -> bool:
@@ -200,7 +207,7 @@ def _field(slot: Slot, describer: "_Describer") -> dict[str, Any]:
     # Everybody who may read the WfSpec can read a default.
     is_public = default is None or default in ("", [], {}) or not _is_masked(shape)
     if default is not MISSING and is_public:
-        with suppress(ValueConversionError):
+        with suppress(ValueConversionError), transfers.defining():
             entry["default"] = shape.write(default)
     return entry
 

@@ -118,7 +118,7 @@ def struct_definition(kind: type) -> PutStructDefRequest:
         defined.field_type.masked = remarks(field.type).masked
         defined.is_nullable = may_be_none(field.type)
         default = field.factory() if field.factory is not None else field.default
-        if default is not MISSING and default is not None:
+        if default is not MISSING and default is not None and not shape.holds_envelope:
             defined.default_value.CopyFrom(within_struct(default))
     return request
 

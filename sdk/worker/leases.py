@@ -11,6 +11,7 @@ from konik.api.pb.ids_pb2 import CheckpointId
 from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.owners import tenant_of
 from konik.sdk.errors import FailedPrecondition, KonikError, WorkerError
 
 log = logging.getLogger(__name__)
@@ -37,6 +38,10 @@ class Lease:
         self._started_at = self._last_heartbeat_at = self._loop.time()
         self.expires_at = self._started_at + timeout_s + TIMEOUT_MARGIN_S
         """The loop time by which the cluster has timed the attempt out, and will ignore its report."""
+
+    @property
+    def tenant(self) -> str:
+        return tenant_of(self._client)
 
     def _renew(self) -> None:
         self.expires_at = self._loop.time() + self._timeout_s + TIMEOUT_MARGIN_S

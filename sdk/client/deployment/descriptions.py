@@ -3,6 +3,7 @@
 Types have the grammar in `statemachine/programs/codec/linker.py`, with these differences:
 
     ["choice", name, [document...], Members?]   a Literal, or with `Members` an enum
+    ["opaque", markers, content]                a `Stored` or `Sealed` type
     ["back"]                                    an enclosing type, inside a recursive one
     "utf-8 bytes"                               bytes inside a pydantic model
     "unknown"                                   a type whose description was not stored
@@ -22,9 +23,11 @@ from konik.sdk.values.codec.choices import Choice, Enumeration, has_missing_hook
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary
+from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson
 from konik.sdk.values.codec.wrappers import Converted
+from konik.sdk.values.markers import MARKINGS
 from konik.sdk.values.narrowing import is_list, is_plain_dict
 from konik.sdk.values.records import STRUCTS, validation_of
 
@@ -110,9 +113,16 @@ def _class_ids(described: TypeJson) -> Iterator[str]:
             pass
 
 
+def is_marking(name: str) -> bool:
+    """Whether this name of an opaque type is that of `Stored` or `Sealed`."""
+    return any(name == each.title for each in MARKINGS.values())
+
+
 def type_text(described: TypeJson) -> str:
     """A type as an annotation."""
     match described:
+        case ["opaque", name, content] if is_marking(name):
+            return f"{name}[{type_text(content)}]"
         case ["opaque", name, [kind, *_] as carrier] if kind != "record" and "any" not in carrier:
             return f"{name} of {type_text(carrier)}"
         case ["record" | "opaque", name, *_]:
@@ -159,7 +169,10 @@ class Describer:
         if shape in self._open:
             return ["back"]
         self._open.append(shape)
-        described = self._other(shape)
+        if isinstance(shape, Enveloped):
+            described = ["opaque", shape.marking.title, self(shape.content)]
+        else:
+            described = self._other(shape)
         self._open.pop()
         return described
 

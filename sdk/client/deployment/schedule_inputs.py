@@ -17,6 +17,7 @@ from konik.sdk.client.schedule_ids import is_hidden
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import from_value
+from konik.sdk.values.envelopes import envelopes_in
 
 _TYPE_NAMES: Final = {"utc_timestamp": "TIMESTAMP"}
 
@@ -44,7 +45,7 @@ def _unreadable(schedule: ScheduledWfRun, spec: Spec, hints: Mapping[str, Any]) 
     for name, value in sorted(given.items()):
         if name not in inputs:
             yield f"it gives {name!r}, which is no longer an input"
-        elif not is_hidden(value) and (problem := _misfit(value, declared[name].var_def, hints)):
+        elif not _is_closed(value) and (problem := _misfit(value, declared[name].var_def, hints)):
             yield f"its value for {name!r} does not fit: {problem}"
 
 
@@ -65,8 +66,13 @@ def _misread(schedule: ScheduledWfRun, writer: Contract, reader: Contract, hints
     """A value that was not read, because it is masked or its classes are unknown, must fit by its type."""
     for name, value in sorted(schedule.variables.items()):
         if (key := ("input", name)) in writer.types and key in reader.types:
-            written = writer.types[key] if is_hidden(value) else restricted(writer.types[key], from_value(value))
-            was_read = name in hints and not is_hidden(value)
+            written = writer.types[key] if _is_closed(value) else restricted(writer.types[key], from_value(value))
+            was_read = name in hints and not _is_closed(value)
             for problem in forward(written, reader.types[key], "its type"):
                 if problem.is_silent or not was_read:
                     yield f"its value for {name!r} may be misread: {problem.text}"
+
+
+def _is_closed(value: VariableValue) -> bool:
+    """Whether only its type shows what the value may be. A deploy needs neither the keys nor the object store."""
+    return is_hidden(value) or any(envelopes_in(value))

@@ -7,14 +7,23 @@ import typing
 import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from contextvars import ContextVar
 from functools import cached_property
 from typing import Any, NamedTuple, Union
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.annotations import may_be_none
 from konik.sdk.values.codec.scalars import Integer, Plain
-from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, type_name, walk
+from konik.sdk.values.codec.shape import (
+    IS_PROBING,
+    Compiler,
+    Describer,
+    Dialect,
+    Document,
+    Shape,
+    TypeJson,
+    type_name,
+    walk,
+)
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 from konik.sdk.values.records import MISSING, STRUCTS, Field, field_types, library_of, record_of
 
@@ -23,8 +32,6 @@ CLASS_KEY = "$class"
 
 FINAL_KEY = "$final"
 """Marks a value whose fields the constructor would change again, as one that hashes a password does."""
-
-_IS_PROBING = ContextVar("is_probing", default=False)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -104,7 +111,7 @@ class RecordShape(Shape):
 
     def dump(self, value: Any) -> Document:
         document = self._dump_fields(value)
-        if not self._has_validator or _IS_PROBING.get() or not self.would_change(value):
+        if not self._has_validator or IS_PROBING.get() or not self.would_change(value):
             return document
         if self.form != "object" or self.is_native:
             hook = record_of(self.kind).validator
@@ -121,7 +128,7 @@ class RecordShape(Shape):
         """Whether making the value again from its own fields gives other fields."""
         shape = self.compile(self.annotation, Dialect.JSON) if self.is_native else self
         assert isinstance(shape, RecordShape)
-        probing = _IS_PROBING.set(True)
+        probing = IS_PROBING.set(True)
         try:
             document = shape.dump(value)
             return bool(shape.dump(shape.read(document, exact=False)) != document)
@@ -130,7 +137,7 @@ class RecordShape(Shape):
             # check fails at the receiver, which reports it.
             return False
         finally:
-            _IS_PROBING.reset(probing)
+            IS_PROBING.reset(probing)
 
     def _dump_fields(self, value: Any) -> Document:
         document = dict(self.tag)
@@ -160,8 +167,10 @@ class RecordShape(Shape):
         """Lets the constructor check the fields, and then puts back the values that it has changed."""
         made = self.read(document, exact)
         for slot, item in self._given(document):
-            if slot.shape.is_decoded and slot.shape.write(getattr(made, slot.field.name)) != item:
-                _assign(made, slot.field.name, self._read_field(slot, item, exact))
+            shape, name = slot.shape, slot.field.name
+            # Two envelopes of one value differ, so they cannot be compared.
+            if shape.is_decoded and (shape.holds_envelope or shape.write(getattr(made, name)) != item):
+                _assign(made, name, self._read_field(slot, item, exact))
         return made
 
     def distance(self, document: Mapping[str, Document]) -> tuple[int, int]:

@@ -5,15 +5,17 @@ import enum
 import typing
 from typing import Annotated, Any, Literal, cast
 
-from konik.sdk.values.annotations import PORTABLE, Var, constraints_of, is_alias, is_union, resolved
+from konik.sdk.values.annotations import PORTABLE, Var, constraints_of, is_alias, is_union, may_be_none, resolved
 from konik.sdk.values.codec import libraries
 from konik.sdk.values.codec.choices import Choice, Enumeration, has_plain_values
 from konik.sdk.values.codec.classes import NamedTupleShape, RecordShape
 from konik.sdk.values.codec.containers import AbstractArray, Array, Dictionary, FixedTuple, TypedDictionary, Untyped
+from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.codec.shape import Dialect, Shape
 from konik.sdk.values.codec.unions import Alternatives
 from konik.sdk.values.codec.wrappers import Alias, Converted, Remarked, Unsupported, subclass_shape
+from konik.sdk.values.markers import marking_in
 from konik.sdk.values.narrowing import class_of, is_subclass
 from konik.sdk.values.records import STRUCTS, library_of
 from konik.sdk.values.registry import SHAPES, converter_of
@@ -75,11 +77,15 @@ def _compile(annotation: Any, dialect: Dialect) -> Shape:
 def _annotated(annotation: Any, dialect: Dialect) -> Shape:
     inner, notes = shape_of(annotation.__origin__, dialect), annotation.__metadata__
     constraints, check = {}, None
-    if dialect is Dialect.PYDANTIC:
+    if marking := marking_in(notes):  # Programs cannot check the constraints of its content.
+        inner = Enveloped(marking, shape_of(annotation.__origin__, Dialect.VARIABLE), dialect)
+        if may_be_none(annotation.__origin__):  # None stays outside, so that a workflow can test for it.
+            inner = Alternatives([inner, shape_of(None, dialect)], dialect, shape_of)
+    elif dialect is Dialect.PYDANTIC:
         if any(map(libraries.changes_format, notes)):
             inner = Unsupported(annotation, dialect, shape_of, [inner])
         constraints = {name: bound for name, bound in constraints_of(notes).items() if name in PORTABLE}
-    elif dialect is Dialect.MSGSPEC:
+    if dialect is Dialect.MSGSPEC:
         check = libraries.msgspec_check(annotation)
     is_masked = any(isinstance(note, Var) and note.masked for note in notes)
     return Remarked(inner, is_masked, constraints, check) if is_masked or constraints or check else inner

@@ -137,7 +137,7 @@ class FixedTuple(Shape):
 
     def dump(self, value: tuple[Any, ...]) -> Document:
         if len(value) != len(self.items):
-            return self.compile(tuple, self.dialect).dump(value)
+            return self.write_undeclared(value)
         return [shape.write(item) for shape, item in zip(self.items, value, strict=True)]
 
     def read(self, document: Document, exact: bool) -> Any:
@@ -244,7 +244,7 @@ class TypedDictionary(Shape):
 
     def dump(self, value: dict[Any, Any]) -> Document:
         if not all(type(key) is str for key in value):
-            return self.compile(dict, self.dialect).dump(value)
+            return self.write_undeclared(value)
         return {key: self.fields.get(key, self._other).write(item) for key, item in value.items()}
 
     def read(self, document: Document, exact: bool) -> Any:

@@ -45,7 +45,7 @@ def library_shape(kind: Any, dialect: Dialect, compile: Compiler) -> Shape | Non
     pydantic, msgspec = sys.modules.get("pydantic"), sys.modules.get("msgspec")
     if msgspec is not None and issubclass(kind, msgspec.Struct) and _needs_msgspec(kind):
         carrier = compile(list if kind.__struct_config__.array_like else dict, dialect)
-        return Converted(
+        return LibraryWritten(
             kind, carrier, msgspec.to_builtins, lambda data: msgspec_convert(data, kind), is_selective=True
         )
     if pydantic is None or not hasattr(kind, "__get_pydantic_core_schema__"):
@@ -58,7 +58,7 @@ def library_shape(kind: Any, dialect: Dialect, compile: Compiler) -> Shape | Non
     if not issubclass(kind, pydantic.BaseModel) or kind is pydantic.BaseModel:
         return Unsupported(kind, dialect, compile) if dialect is Dialect.PYDANTIC else None
     if kind.__pydantic_decorators__.model_serializers:
-        return Converted(
+        return LibraryWritten(
             kind, compile(Any, dialect), _dump_model, lambda data: _validate(kind, data), is_selective=True
         )
     return (RootModelShape if issubclass(kind, pydantic.RootModel) else ModelShape)(kind, dialect, compile)
@@ -115,6 +115,32 @@ def _validate(model: Any, data: object, *, strict: bool | None = None) -> Any:
         raise ValueConversionError(f"{model.__name__} refuses its fields: {places}") from None
 
 
+class LibraryWritten(Converted):
+    """A record that only its library can write. The library would ignore `Stored` and `Sealed` on its fields."""
+
+    @cached_property
+    def _marked_field(self) -> str | None:
+        fields = record_of(self.kind).fields.values()
+        return next((each.name for each in fields if self.compile(each.type, Dialect.JSON).holds_envelope), None)
+
+    @property
+    def is_sendable(self) -> bool:  # type: ignore[override]
+        return self._marked_field is None
+
+    def dump(self, value: Any) -> Document:
+        if (problem := self.problem()) is not None:
+            raise ValueConversionError(problem)
+        return super().dump(value)
+
+    def problem(self) -> str | None:
+        if self._marked_field is None:
+            return None
+        return (
+            f"{self.name} is serialized by its library, which would send its Stored or Sealed field "
+            f"{self._marked_field} as plain data; mark the whole {self.name} instead"
+        )
+
+
 class Delegated(Shape):
     """A field that pydantic writes and reads itself, because of its type or its serializer."""
 
@@ -159,6 +185,8 @@ class ModelShape(RecordShape):
     def _field_shape(self, field: Field, annotation: Any) -> Shape:
         declared = super()._field_shape(field, annotation)
         inside = list(walk(declared, _parts_outside_models))
+        if any(shape.is_envelope for shape in inside):  # pydantic would write the content.
+            return declared
         if self._has_serializer(field, inside):
             return Delegated(f"{self.name}.{field.name}", declared, None)
         foreign = next((shape for shape in inside if isinstance(shape, Unsupported)), None)

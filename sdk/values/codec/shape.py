@@ -3,6 +3,8 @@
 import enum
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextvars import ContextVar
+from functools import cached_property
 from typing import Any, Protocol, TypeAlias
 
 from konik.sdk.errors import ValueConversionError
@@ -14,6 +16,9 @@ TypeJson: TypeAlias = Any
 """The description of a type that the cluster's programs read."""
 
 _NAME_BYTES_MAX = 200
+
+IS_PROBING = ContextVar("is_probing", default=False)
+"""Whether documents are only written to be read back and compared, so that they never leave the process."""
 
 
 class Dialect(enum.Enum):
@@ -57,6 +62,8 @@ class Shape(ABC):
     values: Sequence[Any] = ()
     """All its values, if the form is `choice`."""
     is_masked = False
+    is_envelope = False
+    """Whether its values are `Stored` or `Sealed`."""
     is_sendable = True
     """False if `problem` concerns every value."""
     is_decoded = True
@@ -67,8 +74,22 @@ class Shape(ABC):
 
     def write(self, value: object) -> Document:
         """The document of a value. Python does not enforce annotations, so a value of another class is written too."""
-        kind = type(value)
-        return self.dump(value) if kind is self.kind else self.compile(kind, self.dialect).dump(value)
+        return self.dump(value) if type(value) is self.kind else self.write_undeclared(value)
+
+    def write_undeclared(self, value: object) -> Document:
+        """Writes a value by its own class, unless that would send a `Stored` or `Sealed` part as plain data."""
+        own = self.compile(type(value), self.dialect)
+        if self.holds_envelope and value is not None and not own.holds_envelope:
+            raise ValueConversionError(
+                f"{self.name} has a Stored or Sealed part, which this {own.name} would send as plain data. "
+                "Pass a value of the declared type"
+            )
+        return own.dump(value)
+
+    @cached_property
+    def holds_envelope(self) -> bool:
+        """Whether it or a part of it is `Stored` or `Sealed`. Raises NameError like `parts`."""
+        return any(shape.is_envelope for shape in walk(self))
 
     @abstractmethod
     def dump(self, value: Any) -> Document:

@@ -1,0 +1,62 @@
+"""The shape of a `Stored` or `Sealed` type."""
+
+from collections.abc import Iterable
+from typing import Any, TypedDict
+
+from konik.sdk.errors import ValueConversionError
+from konik.sdk.values.codec.shape import IS_PROBING, Describer, Dialect, Document, Shape, TypeJson, opaque
+from konik.sdk.values.codec.wrappers import Converted, unwrapped
+from konik.sdk.values.envelopes import content_of, enclose, marking_of_envelope
+from konik.sdk.values.markers import MARKINGS, Marking
+
+_CARRIERS: dict[Marking, Any] = {
+    marking: TypedDict("Envelope", {key: str})  # type: ignore[operator]
+    for key, marking in MARKINGS.items()
+}
+
+
+class Enveloped(Converted):
+    """Writes a value as `content` does, and puts it into an envelope.
+
+    An envelope is a JSON object, so a run that mistakes it for a string fails instead of computing with it.
+    """
+
+    is_envelope = True
+
+    def __init__(self, marking: Marking, content: Shape, dialect: Dialect) -> None:
+        # A StructDef has maps, but no JSON objects.
+        carrier = content.compile(dict[str, str] if dialect is Dialect.STRUCT else _CARRIERS[marking], dialect)
+        self.marking, self.content = marking, _without_none(content)
+        super().__init__(self.content.kind, carrier, self.dump, self._open, is_selective=True)
+
+    def write(self, value: object) -> Document:
+        return None if value is None else self.dump(value)
+
+    def dump(self, value: Any) -> Document:
+        if IS_PROBING.get():
+            return self.content.write(value)
+        return enclose(self.marking, lambda: self.content.write(value))
+
+    def read(self, document: Document, exact: bool) -> Any:
+        return self.content.read(document if IS_PROBING.get() else self._open(document), exact)
+
+    def _open(self, document: Document) -> Document:
+        if (found := marking_of_envelope(document)) is not self.marking:
+            raise ValueConversionError(f"{self.name} is expected, not a {found.title or 'plain'} value")
+        return content_of(document)
+
+    def describe(self, describer: Describer) -> TypeJson:
+        return opaque(self, ["typeddict", {self.marking.key: "str"}, [self.marking.key]])
+
+    def parts(self) -> Iterable[Shape]:
+        return (self.content,)
+
+    @property
+    def name(self) -> str:
+        return f"{self.marking.title}[{self.content.name}]"
+
+
+def _without_none(shape: Shape) -> Shape:
+    """`Annotated[str | None, Sealed()]` has the envelopes of `Annotated[str, Sealed()]`."""
+    members = [each for each in shape.parts() if unwrapped(each).form != "null"] if shape.form == "union" else []
+    return members[0] if len(members) == 1 else shape

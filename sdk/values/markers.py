@@ -1,0 +1,73 @@
+"""`Stored` and `Sealed`, which keep a value's content out of the cluster.
+
+The cluster gets an *envelope* in place of such a value: a JSON object whose only key names the markers.
+"""
+
+import enum
+import types
+import typing
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Annotated, Any
+
+from konik.sdk.values.annotations import is_union, resolved
+
+
+@dataclass(frozen=True)
+class Stored:
+    """Keeps a large value in an object store or a directory: `Annotated[bytes, Stored()]`.
+
+    Tasks and clients get the value itself. The cluster holds a reference, which a workflow can only pass on.
+    """
+
+
+@dataclass(frozen=True)
+class Sealed:
+    """Encrypts a value with your key before it leaves the process: `Annotated[str, Sealed()]`.
+
+    Tasks and clients get the value itself. The cluster holds the ciphertext, which a workflow can only pass on.
+    """
+
+
+class Marking(enum.Flag):
+    """The markers of a type."""
+
+    PLAIN = 0
+    STORED = enum.auto()
+    SEALED = enum.auto()
+
+    @property
+    def title(self) -> str:
+        """Its name in messages and in the descriptions of types."""
+        return "+".join(str(each.name).title() for each in self)
+
+    @property
+    def key(self) -> str:
+        """The key of its envelopes."""
+        return "$" + self.title.lower()
+
+
+MARKINGS = {each.key: each for each in (Marking.STORED, Marking.SEALED, Marking.STORED | Marking.SEALED)}
+"""By the keys of their envelopes."""
+
+
+def marking_in(notes: Iterable[object]) -> Marking:
+    """The markers in the metadata of an `Annotated` type. A marker without its parentheses counts too."""
+    found = Marking.PLAIN
+    for note in notes:
+        if note is Stored or isinstance(note, Stored):
+            found |= Marking.STORED
+        elif note is Sealed or isinstance(note, Sealed):
+            found |= Marking.SEALED
+    return found
+
+
+def marking_of(annotation: Any) -> Marking:
+    """The outermost markers of an annotation, which may be optional."""
+    if annotation is None or isinstance(annotation, type):
+        return Marking.PLAIN
+    annotation = resolved(annotation)
+    if typing.get_origin(annotation) is Annotated:
+        return marking_in(annotation.__metadata__) or marking_of(annotation.__origin__)
+    members = [each for each in typing.get_args(annotation) if each is not types.NoneType]
+    return marking_of(members[0]) if is_union(annotation) and len(members) == 1 else Marking.PLAIN

@@ -1,0 +1,94 @@
+"""The paths of stored values: `TENANT/KIND/OWNER…/HOUR-DIGEST`.
+
+An object's owner is the root run, the schedule or the keyed event for which it was written. `HOUR` is the time of
+writing. The collector removes only objects of past hours, and writers use only the current one, so a removal cannot
+meet a new run that has the id and the content of a deleted one.
+"""
+
+import re
+import time
+from datetime import UTC, datetime
+from typing import Final, Literal, NamedTuple
+
+from konik.sdk.errors import ValueConversionError
+
+DEFAULT_TENANT: Final = "default"
+HOUR_S: Final = 3_600
+SEGMENT_CHARACTERS_MAX: Final = 230
+"""A file name has at most 255 bytes, and the collector's records put an hour before a segment."""
+
+_SEGMENT: Final = r"(?:[a-z0-9_-]|=[0-9a-f]{2})++|="
+_HOUR_FORMAT: Final = "%Y%m%d%H"
+_PATH: Final = re.compile(
+    rf"(?P<tenant>{_SEGMENT})/(?P<owner>(?:runs|schedules|events/(?:{_SEGMENT}))/(?:{_SEGMENT}))/"
+    r"(?P<hour>2\d{9})-(?P<digest>[0-9a-f]{64})"
+)
+
+now = time.time
+"""The wall clock that dates objects. Tests replace it."""
+
+
+def segment(text: str) -> str:
+    """Encodes a name as one part of a path. Capitals are escaped too, because some file systems ignore case."""
+    encoded = re.sub(r"[^a-z0-9_-]", lambda found: "=" + found[0].encode().hex("="), text) or "="
+    if len(encoded) > SEGMENT_CHARACTERS_MAX:
+        raise ValueConversionError(
+            f"{text[:40]!r}… is too long to name a Stored value. Use an id or key of at most {SEGMENT_CHARACTERS_MAX} "
+            "characters, where each byte other than a-z, 0-9, '-' and '_' counts as three"
+        )
+    return encoded
+
+
+def text_of(encoded: str) -> str:
+    """The reverse of `segment`."""
+    raw = re.sub(rb"=([0-9a-f]{2})?", lambda found: bytes.fromhex((found[1] or b"").decode()), encoded.encode())
+    return raw.decode(errors="replace")
+
+
+def hour_text(time_s: float) -> str:
+    return datetime.fromtimestamp(time_s, UTC).strftime(_HOUR_FORMAT)
+
+
+def hour_start_s(text: str) -> float:
+    """The reverse of `hour_text`. Raises ValueError."""
+    return datetime.strptime(text, _HOUR_FORMAT).replace(tzinfo=UTC).timestamp()
+
+
+class Owner(NamedTuple):
+    """The root run, schedule or keyed event for which objects are written."""
+
+    tenant: str
+    kind: Literal["runs", "schedules", "events"]
+    names: tuple[str, ...]
+    """The id of a run or a schedule, or the name and the key of an event."""
+
+    @property
+    def folder(self) -> str:
+        """Raises ValueConversionError for a name that is too long."""
+        return "/".join([segment(self.tenant), self.kind, *map(segment, self.names)])
+
+    def path_for(self, digest: bytes) -> str:
+        """The path of an object that is written now."""
+        return f"{self.folder}/{hour_text(now())}-{digest.hex()}"
+
+
+class ObjectName(NamedTuple):
+    """A parsed path."""
+
+    path: str
+    owner: Owner
+    hour_s: float
+    """The start of the hour in which it was written."""
+    digest: bytes
+
+
+def parse(path: str) -> ObjectName | None:
+    """Returns None for a path that `Owner.path_for` cannot have made."""
+    if (found := _PATH.fullmatch(path)) is None:
+        return None
+    kind, *names = found["owner"].split("/")
+    owner = Owner(text_of(found["tenant"]), kind, tuple(map(text_of, names)))  # type: ignore[arg-type]
+    try:
+        return ObjectName(path, owner, hour_start_s(found["hour"]), bytes.fromhex(found["digest"]))
+    except ValueError:
+        return None
