@@ -14,6 +14,7 @@ from konik.sdk.errors import (
     RunFailed,
     TaskException,
     TaskFailed,
+    ValueAccessError,
     ValueConversionError,
 )
 from konik.sdk.language.class_paths import class_path
@@ -54,7 +55,7 @@ def content_of(failure: RecordedFailure, namespace: Namespace) -> Any:
     """Returns the failure's content, as the type that its class declares if the class is known and that fits."""
     kind = _class_of(failure, namespace)
     if kind is not None and issubclass(kind, Failure) and not failure.masked:
-        with suppress(ValueConversionError, NameError):
+        with suppress(ValueAccessError, ValueConversionError, NameError):
             return from_value(failure.content, get_type_hints(kind, include_extras=True)["content"])
     return from_value(failure.content)
 

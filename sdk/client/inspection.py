@@ -10,7 +10,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.sdk.errors import ValueConversionError
+from konik.sdk.errors import ValueAccessError, ValueConversionError
 from konik.sdk.values.conversion import from_value
 
 if TYPE_CHECKING:
@@ -32,8 +32,8 @@ async def main_variables(client: "ApiClient", run: WfRunId) -> list[Variable]:
 def values_of(variables: Iterable[Variable], types: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the variables of the main thread by name, each as its type in `types`.
 
-    A value that does not fit is returned as JSON would give it. That happens to masked values, and to values from
-    another version of the workflow.
+    A value that does not fit is returned as JSON would give it. That happens to masked values, to values from
+    another version of the workflow, and to envelopes that this process cannot open.
     """
     own = (each for each in variables if each.id.thread_run_number == 0)
     return {each.id.name: value_of(each.value, each.masked, types.get(each.id.name, object)) for each in own}
@@ -43,7 +43,7 @@ def value_of(value: VariableValue, is_masked: bool, wanted: Any) -> Any:
     """Returns one value of `values_of`."""
     try:
         return from_value(value, object if is_masked else wanted)
-    except ValueConversionError:
+    except (ValueAccessError, ValueConversionError):
         return from_value(value)
 
 

@@ -3,10 +3,8 @@
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
-from uuid import uuid4
 
 from konik.api.pb.ids_pb2 import WfRunId
-from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.ids import PARENT_SEPARATOR, wf_run_id, wf_run_id_text
 from konik.sdk.values import transfers
@@ -46,20 +44,6 @@ async def for_key(client: "ApiClient", event: str, key: str, convert: Callable[[
 async def for_run(client: "ApiClient", run: WfRunId | str, convert: Callable[[], T]) -> T:
     """Converts values that are sent to a run."""
     return await converted(client, convert, partial(owner_of, client, run))
-
-
-async def for_start(client: "ApiClient", id: str | None, build: Callable[[], RunWfRequest]) -> RunWfRequest:
-    """Builds the request that starts a run. If it has objects and no `id`, it gets a random one to name them."""
-    generated = RunWfRequest()
-
-    async def owner() -> Owner:
-        if id is None:
-            generated.id = uuid4().hex
-        return await owner_of(client, generated.id if id is None else id)
-
-    request = await converted(client, build, owner)
-    request.MergeFrom(generated)
-    return request
 
 
 async def owner_of(client: "ApiClient", run: WfRunId | str) -> Owner:

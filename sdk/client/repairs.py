@@ -21,7 +21,9 @@ from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.forms import form_name
 from konik.sdk.names import step_label
 from konik.sdk.values.conversion import to_value
+from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.records import is_record
+from konik.sdk.values.schema import holds_envelope
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import Callee, Event
@@ -53,7 +55,8 @@ def assignment(values: Mapping[str, object], types: Mapping[str, Any]) -> Repair
             action.assign.variables[name].CopyFrom(to_value(value, types.get(name, object)))
         except ValueConversionError as error:
             raise ValueConversionError(f"variable {name!r}: {error}") from error
-        if not isinstance(value, bool | int | float | str | list | dict | tuple | datetime | NoneType):
+        is_plain = isinstance(value, bool | int | float | str | list | dict | tuple | datetime | NoneType)
+        if not is_plain or any(envelopes_in(action.assign.variables[name])):
             action.assign.typed.append(name)
     return action
 
@@ -75,6 +78,8 @@ def _problems(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, An
     expected = variable_types(spec.module)
     for name, value in values.items():
         declared = types.get(name, object)
+        if holds_envelope(declared):  # A client has only its own type for the content of an envelope.
+            continue
         if is_hidden(sent := to_value(value, declared)) and (name in masked or not sent.HasField("str")):
             yield f"{name} is masked, and the asterisks would replace its value. Pass the real value, or leave it out"
         if name in expected and not isinstance(value, VariableValue):

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, cast, get_args
 
 from google.protobuf.empty_pb2 import Empty
@@ -18,7 +19,7 @@ from konik.api.pb.run_requests_pb2 import DeleteScheduledWfRunRequest, RunWfRequ
 from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest, RefreshTimeZoneRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleOptions, ScheduleState, TimeZone
-from konik.sdk.client import schedule_ids, time_zones
+from konik.sdk.client import owners, schedule_ids, time_zones
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.client.searches import every_page
@@ -26,6 +27,9 @@ from konik.sdk.errors import PermissionDenied, WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.values.codec.containers import INSTEAD
 from konik.sdk.values.codec.times import require_aware
+from konik.sdk.values.envelopes import envelopes_in
+from konik.sdk.values.object_names import Owner
+from konik.sdk.values.transfers import owned_by
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
@@ -140,6 +144,12 @@ def _firing(firing: schedules_pb2.Firing) -> Firing:
     )
 
 
+NEEDS_ID = (
+    "a schedule with a Stored or Sealed input needs an id, because equal inputs do not look alike to the cluster. "
+    "Write every(…, id='…'), or pass --id"
+)
+
+
 class _ScheduledTime:
     """Not a real datetime, so that it cannot be sent as a value by mistake."""
 
@@ -208,13 +218,31 @@ class Repeated(Generic[P, R]):
         run = self._request(*bound.args, **bound.kwargs)
         for name in timed:
             del run.variables[name]
+        if self._id is None and any(any(envelopes_in(each)) for each in run.variables.values()):
+            raise WorkflowError(NEEDS_ID)
         return self._timing.request(run, self._id, *timed)
 
     async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> "Schedule[R]":
         """Creates or updates the schedule with these arguments, like `client.start`."""
-        request = await _in_thread(self.request, *args, **kwargs)
+        request = await _in_thread(schedule_request, client, self, *args, **kwargs)
         await require_version(client, f"the schedule of {request.wf_spec_name}")
         return Schedule(client, await put_schedule(client, request, self.workflow), self.workflow)
+
+
+def schedule_request(
+    client: "ApiClient", repeated: Repeated[P, Any], /, *args: P.args, **kwargs: P.kwargs
+) -> ScheduleWfRequest:
+    """Like `Repeated.request`. It also uploads the `Stored` inputs, and blocks meanwhile."""
+    id = repeated._id  # pyright: ignore[reportPrivateUsage]
+    with owned_by(partial(schedule_owner, client, id)):
+        return repeated.request(*args, **kwargs)
+
+
+def schedule_owner(client: "ApiClient", id: str | None) -> Owner:
+    """Raises WorkflowError for a schedule without an id."""
+    if id is None:
+        raise WorkflowError(NEEDS_ID)
+    return Owner(owners.tenant_of(client), "schedules", (id,))
 
 
 async def put_schedule(

@@ -5,6 +5,7 @@ import inspect
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Hashable, Iterator
+from contextlib import suppress
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import MappingProxyType, ModuleType
@@ -18,7 +19,7 @@ from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language.class_paths import RAISED_BY_CLUSTER, STANDARD, class_path
 from konik.sdk.language.primitives import Failure
 from konik.sdk.names import dashed
-from konik.sdk.values import schema
+from konik.sdk.values import schema, transfers
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
@@ -137,7 +138,9 @@ class Module:
         try:
             if schema.round_trip_problem(type(value)) is not None:
                 raise NotData(problem)
-            return ["constant", to_value(value).SerializeToString(deterministic=True).hex(), self.describe(type(value))]
+            with transfers.defining():
+                encoded = to_value(value).SerializeToString(deterministic=True)
+            return ["constant", encoded.hex(), self.describe(type(value))]
         except (TaskSignatureError, ValueConversionError):
             raise NotData(problem) from None
 
@@ -160,6 +163,9 @@ class Module:
         """Its constructor has run, and neither a run nor a worker may change it by running that again."""
         kind = type(value)
         record, shape = record_of(kind), shape_of(kind, Dialect.JSON)
+        for name, field in record.fields.items():
+            if has_content(getattr(value, name, None), field.type):
+                raise NotData(f"a constant {kind.__name__}, because its field {name} is Stored or Sealed")
         fields = {name: self.constant(getattr(value, name)) for name in record.fields}
         id, is_model = self.class_id(kind), library_of(kind) == "pydantic"
         assert isinstance(shape, RecordShape), "only such a class has an id"
@@ -178,6 +184,18 @@ class Module:
         except NotData:
             return False
         return True
+
+
+def has_content(value: object, annotation: Annotation) -> bool:
+    """Whether a constant of this type has a part that is `Stored` or `Sealed`. A WfSpec would show that part."""
+    with suppress(TaskSignatureError):
+        if schema.holds_envelope(annotation):
+            try:
+                with transfers.defining():
+                    to_value(value, annotation)
+            except ValueConversionError:
+                return True
+    return False
 
 
 def _is_valid(model: Any) -> bool:

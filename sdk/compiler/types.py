@@ -13,6 +13,7 @@ from decimal import Decimal
 from typing import Annotated, Any, Literal, TypeGuard, Union
 from uuid import UUID
 
+from konik.sdk.values.markers import marking_in, marking_of
 from konik.sdk.values.records import is_record
 
 Annotation = Any
@@ -23,11 +24,11 @@ _PLAIN = (str, int, float, bool, bytes, list, dict)
 
 
 def unwrapped(annotation: Annotation) -> Annotation:
-    """The annotation without `Annotated` and `| None`. None for any other union."""
+    """The annotation without `Annotated` and `| None`. None for any other union, and for an envelope."""
     origin: Any = typing.get_origin(annotation)
     arguments: tuple[object, ...] = typing.get_args(annotation)
     if origin is Annotated:
-        return unwrapped(arguments[0])
+        return None if marking_in(arguments[1:]) else unwrapped(arguments[0])
     if origin in (Union, types.UnionType):
         members = [each for each in arguments if each is not types.NoneType]
         return unwrapped(members[0]) if len(members) == 1 else None
@@ -49,7 +50,8 @@ def class_of(annotation: Annotation) -> Any:
 def common(annotations: Iterable[Annotation]) -> Annotation:
     """The annotation that all of these share, apart from None."""
     first, *others = [each for each in annotations if each is not types.NoneType] or [None]
-    return first if all(class_of(each) is class_of(first) for each in others) else None
+    is_shared = all(class_of(each) is class_of(first) and marking_of(each) is marking_of(first) for each in others)
+    return first if is_shared else None
 
 
 def element_of(annotation: Annotation) -> Annotation:

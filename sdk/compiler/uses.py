@@ -15,6 +15,7 @@ from konik.sdk.compiler.module import own_members
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.values.annotations import is_union, resolved
+from konik.sdk.values.markers import Marking, marking_in
 from konik.sdk.values.narrowing import is_subclass
 from konik.sdk.values.records import Field, field_types, is_record, record_of
 
@@ -77,7 +78,10 @@ def reach_of(annotation: Annotation, kind: type, operation: Operation) -> Reach:
 
 
 def classes_in(annotation: Annotation, operation: Operation) -> Iterator[type]:
-    """The classes that the operation visits in a value of this type. `object` stands for a part that is not known."""
+    """The classes that the operation visits in a value of this type.
+
+    `object` stands for a part that is not known, and `Marking` for one that is `Stored` or `Sealed`.
+    """
     pending: list[Any] = [object if annotation is None else annotation]
     seen: list[Any] = []
     while pending:
@@ -89,7 +93,9 @@ def classes_in(annotation: Annotation, operation: Operation) -> Iterator[type]:
             continue
         origin: Any = typing.get_origin(each)
         arguments, kind = typing.get_args(each), origin or each
-        if origin is Annotated or origin is Literal or is_union(each):
+        if origin is Annotated and marking_in(arguments[1:]):
+            yield Marking
+        elif origin is Annotated or origin is Literal or is_union(each):
             pending += (
                 arguments[:1] if origin is Annotated else map(type, arguments) if origin is Literal else arguments
             )

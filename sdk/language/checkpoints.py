@@ -32,6 +32,7 @@ from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointRe
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError, WorkerError
+from konik.sdk.ids import task_run_id_text
 from konik.sdk.values import envelopes, inference, transfers
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.conversion import from_value, to_value
@@ -129,7 +130,7 @@ class Parts:
         It comes from the inputs' own key, so a rotation between two attempts does not change it.
         """
         key = envelopes.key_in(each.value for each in self._scheduled.variables)
-        return b"" if key is None else key.digest("checkpoints", self._scheduled.task_run_id.task_guid.encode())
+        return b"" if key is None else key.digest("checkpoints", task_run_id_text(self._scheduled.task_run_id).encode())
 
     def begin(self, key: str | None, step: Callable[..., Any], args: Any, kwargs: Any) -> Part:
         """Identifies a part. Call it at once, because the order in which coroutines start is not that of the calls."""

@@ -18,8 +18,12 @@ _BYTES_MAX: Final = {
     "PutRequestRequest": 4 << 20,
     "RepairWfRunRequest": 4 << 20,
 }
+_WITH_VALUES: Final = {*_BYTES_MAX, "ReportTaskRun", "CompleteTaskRequest", "CompleteUserTaskRunRequest"}
+
+USE_STORED: Final = "Declare a large value as Annotated[T, Stored()]"
 
 
 def too_large(request: str, size: int) -> str:
     """Returns the message with which a node refuses a request of this type and size."""
-    return f"the {request} has {size:,} bytes; the limit is {_BYTES_MAX.get(request, _DEFAULT_BYTES_MAX):,}"
+    message = f"the {request} has {size:,} bytes; the limit is {_BYTES_MAX.get(request, _DEFAULT_BYTES_MAX):,}"
+    return f"{message}. {USE_STORED}" if request in _WITH_VALUES else message

@@ -19,6 +19,7 @@ from konik.sdk.client.deployment.descriptions import (
     Member,
     Members,
     Record,
+    is_marking,
     type_text,
 )
 from konik.sdk.client.deployment.overlaps import ARRAYS, TEXT, Overlaps
@@ -146,6 +147,8 @@ class _Comparison:
                 return self._alternatives(_members(written), _members(read))
             case _, ["checked", other, _]:
                 return [*self._compare(written, other), _MISFIT]
+            case _ if _marking(written) != _marking(read):  # A reader of dicts would take an envelope for its content.
+                return [_SILENT_MISFIT if self._overlaps.exists(written, read) else _MISFIT]
             case _, "any":  # An old reader has always got plain JSON.
                 return self._as_json(written) if self._is_reader_new and self._by_meaning else []
             case ["choice", name, _, given], ["choice", _, _, wanted]:
@@ -462,3 +465,8 @@ def _is_within(given: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
         return bool(has == needs)
 
     return all(name in given and is_met(name) for name in wanted)
+
+
+def _marking(described: TypeJson) -> str | None:
+    """The markers of a `Stored` or `Sealed` type."""
+    return str(described[1]) if _kind(described) == "opaque" and is_marking(described[1]) else None

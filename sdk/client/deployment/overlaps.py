@@ -7,7 +7,7 @@ towards an overlap. `sdk/values/codec/unions.py` asks the same of a program's cl
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
-from konik.sdk.client.deployment.descriptions import UNKNOWN, UTF8_BYTES, Classes
+from konik.sdk.client.deployment.descriptions import UNKNOWN, UTF8_BYTES, Classes, is_marking
 from konik.sdk.values.codec.shape import TypeJson
 
 _FREE_TEXT: Final = ("str", "bytes", UTF8_BYTES, "run_id")
@@ -102,6 +102,8 @@ class Overlaps:
 def _form(described: TypeJson, classes: Classes) -> TypeJson:
     """Reduces a type to what its documents show: `_Keys`, a list, a tuple, a union, a choice or a scalar."""
     match described:
+        case ["opaque", name, _] if is_marking(name):
+            return _form(["typeddict", {f"${name}": "str"}, [f"${name}"]], classes)
         case ["checked", inner, _] | ["opaque", _, inner]:
             return _form(inner, classes)
         case ["opaque", _]:

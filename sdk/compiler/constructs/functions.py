@@ -12,6 +12,7 @@ from typing import Any
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.names import declare, hints_of
+from konik.sdk.compiler.envelopes import mismatch
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import unique
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, Scope, type_of
@@ -75,6 +76,9 @@ def _refuse_recursion(tree: Definition, node: ast.AST, to: Translator) -> None:
 def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     source, hints = source_at(function, node, to), hints_of(function)
     bound = bind(signature_of(function), arguments, node, to)
+    for name, operand in bound.items():
+        if hints.get(name) not in (Any, object) and (problem := mismatch(type_of(operand), hints.get(name))):
+            raise to.refuse(node, f"{name!r} of {function.__name__} {problem}")
     static = {
         name: each for name, each in bound.items() if isinstance(each, Known) and not to.module.is_data(each.value)
     }

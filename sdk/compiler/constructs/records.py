@@ -3,7 +3,7 @@
 import ast
 import enum
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from datetime import date, time, timedelta
 from decimal import Decimal
 from functools import partial
@@ -16,8 +16,9 @@ from konik.sdk.compiler.constructs.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.functions import call_function
 from konik.sdk.compiler.constructs.names import refuse_metaclass
 from konik.sdk.compiler.constructs.options import add_default, default_of
+from konik.sdk.compiler.envelopes import mismatch
 from konik.sdk.compiler.ir import Code
-from konik.sdk.compiler.module import own_members, unique
+from konik.sdk.compiler.module import has_content, own_members, unique
 from konik.sdk.compiler.operands import Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translator import NeedsInlining, Translator
@@ -62,6 +63,7 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
         problem = f"{kind.__name__}.{argument} is an InitVar, which is not supported"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     given = _given(kind, arguments, node, to)
+    _check_envelopes(kind, given, node, to)
     if make is not None and library_of(kind) == "pydantic" and _needs_pydantic(make, given):
         return _built_now(make, kind, to.refuse(node, f"only a @task can build this {kind.__name__}"), node, to)
     for name, operand in given.items():
@@ -91,6 +93,15 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
             return _built_now(make if to.steps == steps else None, kind, refusal, node, to)
         made = instance
     return Computed(ir.last_of(*first, made), kind, make)
+
+
+def _check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to: Translator) -> None:
+    """A `Stored` or `Sealed` field needs a value that has arrived as such. Neither a default nor pydantic makes one."""
+    for name, field in record_of(kind).fields.items():
+        if name in given and (problem := mismatch(type_of(given[name]), field.type)) is not None:
+            raise to.refuse(node, f"{kind.__name__}.{name} {problem}")
+        if name not in given and field.default is not MISSING and has_content(field.default, field.type):
+            raise to.refuse(node, f"{kind.__name__}.{name} is Stored or Sealed, and its default is plain. Pass a value")
 
 
 def _model_default(
@@ -150,6 +161,7 @@ def _pydantic_dataclass(
     if validation.validator is not None and not is_deferred and not validation.runs_afterwards:
         raise refusal
     given = _given(kind, arguments, node, to)
+    _check_envelopes(kind, given, node, to)
     first, codes = _in_field_order(kind, given, node, to)
     for name, field in validation.fields.items():
         if name in given:
