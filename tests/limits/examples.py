@@ -158,7 +158,8 @@ def world():
         cluster.fail_task("work")
     for id, name in [("python-run", "python"), ("run", "wf"), ("form", "forms"), ("waiter", "waiting")]:
         cluster.start(id, name)
-    tasks = [cluster.poll("work").task_run_id for _ in range(2)]
+    polled = [cluster.poll("work") for _ in range(2)]
+    tasks = [each.task_run_id for each in polled]
     cluster.call("PutWfSpec", builder(WAIT, WAIT, name="waiting"))
     way = {"main": {"new_thread_name": "main", "node_migrations": {"1-node": {"new_node_name": "2-node"}}}}
     plan = {"name": "plan", "old_wfSpec": {"name": "waiting"}, "revision": 1, "thread_migrations": way}
@@ -217,6 +218,10 @@ def world():
         ("ReportTask", {"task_run_id": tasks[1], "status": "TASK_SUCCESS"}),
         ("ReportTask", {"task_run_id": tasks[0], "status": "TASK_FAILED", "error": {"message": "m", "text": "t"}}),
         ("ReportTask", {"task_run_id": tasks[0], "status": "TASK_EXCEPTION", "exception": {"name": "lost"}}),
+        (
+            "CompleteTask",
+            {"report": {"task_run_id": tasks[1], "status": "TASK_SUCCESS"}, "signature": polled[1].signature},
+        ),
         ("PutCheckpoint", {"task_run_id": tasks[1]}),
         ("RegisterTaskWorker", {"task_worker_id": "worker", "task_def_id": {"name": "work"}}),
         ("PutExternalEvent", {"wf_run_id": {"id": "waiter"}, **paid}),

@@ -16,7 +16,7 @@ READERS = {
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "
     "CountNodeRun GetBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
     "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep "
-    "ListLimits ListLimitKeys GetLimitKey ListClaims",
+    "ListLimits ListLimitKeys GetLimitKey ListClaims ReadStream GetStreamAddress",
     "ACL_TASK": "GetTaskDef ListTaskRuns SearchTaskRun GetCheckpoint PollTask CountTaskRun GetTaskTimes",
     "ACL_TASK_WORKER_GROUP": "GetTaskWorkerGroup ListTaskQueues",
     "ACL_EXTERNAL_EVENT": "GetExternalEventDef GetExternalEvent GetCorrelatedEvent ListExternalEvents "
@@ -34,7 +34,7 @@ RUNNERS = {
     "ACL_WORKFLOW": "RunWf StopWfRun ResumeWfRun RescueThreadRun ScheduleWf DeleteScheduledWfRun "
     "PauseSchedule ResumeSchedule TriggerSchedule BackfillSchedule CancelBackfill RefreshTimeZone "
     "ResolveIncident ApplyWorkflowMigrationPlan AbortWfRun TerminateWfRun",
-    "ACL_TASK": "ReportTask PutCheckpoint",
+    "ACL_TASK": "ReportTask PutCheckpoint CompleteTask",
     "ACL_EXTERNAL_EVENT": "PutExternalEvent PutRequest PutCorrelatedEvent DeleteCorrelatedEvent",
 }
 WRITERS = {

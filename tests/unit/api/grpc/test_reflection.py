@@ -21,12 +21,14 @@ from konik.api.pb import service_pb2, values_pb2
 SERVICES = [
     "grpc.health.v1.Health",
     "grpc.reflection.v1alpha.ServerReflection",
+    "konik.v1.Changes",
     "konik.v1.Cluster",
     "konik.v1.Limits",
     "konik.v1.Overview",
     "konik.v1.Runs",
     "konik.v1.Schedules",
     "konik.v1.Splits",
+    "konik.v1.Streams",
     "konik.v1.Worker",
     "littlehorse.LittleHorse",
 ]

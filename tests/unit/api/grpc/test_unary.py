@@ -24,7 +24,7 @@ from tests.unit.api.conftest import PATHS, routed
 
 pytestmark = pytest.mark.asyncio
 
-UNARY = sorted((rpc.name, rpc.kind, rpc.request) for rpc in RPCS.values() if rpc.name != "PollTask")
+UNARY = sorted((rpc.name, rpc.kind, rpc.request) for rpc in RPCS.values() if rpc.kind is not Kind.STREAM)
 DENIED = refused(Code.PERMISSION_DENIED, "Tenant not allowed")
 MALFORMED = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"
 
