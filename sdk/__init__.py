@@ -43,6 +43,7 @@ from konik.sdk.errors import (
     Unauthenticated,
     Unavailable,
     Unimplemented,
+    ValueAccessError,
     ValueConversionError,
     WorkerError,
     WorkflowError,
@@ -88,7 +89,9 @@ from konik.sdk.model import (
     WfRunId,
 )
 from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.markers import Sealed, Stored
 from konik.sdk.values.registry import convert, struct
+from konik.sdk.values.settings import configure_values
 from konik.sdk.values.typedefs import Var
 
 if TYPE_CHECKING:
@@ -152,8 +155,10 @@ __all__ = [
     "SCHEDULED_TIME",
     "Schedule",
     "ScheduleStatus",
+    "Sealed",
     "SettingError",
     "StepCount",
+    "Stored",
     "Stream",
     "StreamReader",
     "SubscriptionStatus",
@@ -175,6 +180,7 @@ __all__ = [
     "Unauthenticated",
     "Unavailable",
     "Unimplemented",
+    "ValueAccessError",
     "ValueConversionError",
     "Var",
     "VariableType",
@@ -189,6 +195,7 @@ __all__ = [
     "WorkflowFunction",
     "WorkflowSyntaxError",
     "ask",
+    "configure_values",
     "convert",
     "first",
     "from_environment",

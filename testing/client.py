@@ -59,6 +59,7 @@ class EngineClient(Client):
     """A `Client` that opens no connection and never waits, so `run_blocking` can run its calls."""
 
     _long_poll_s = math.inf  # An engine has no failover, so `call` can be told the caller's whole timeout.
+    _may_block = True
 
     def __init__(
         self,
@@ -68,7 +69,7 @@ class EngineClient(Client):
         clock: Clock | None = None,
         interceptors: Sequence[Interceptor] = (),
     ) -> None:
-        super().__init__(clock=clock, interceptors=interceptors)
+        super().__init__(tenant=engine.tenant, clock=clock, interceptors=interceptors)
         self._engine, self._adapt = engine, adapt
         self._feed_readers.poll_interval_s = 0  # A pause would move the test's clock.
 

@@ -29,7 +29,7 @@ from konik.sdk import (
     WorkflowFunction,
 )
 from konik.sdk.arguments import require_event, require_workflow
-from konik.sdk.client import migrations
+from konik.sdk.client import migrations, owners
 from konik.sdk.client.deployment import plans
 from konik.sdk.client.deployment.registration import register_served, register_workflows
 from konik.sdk.client.deployment.specs import nodes_of, task_calls
@@ -38,7 +38,7 @@ from konik.sdk.client.long_polls import put_request, reply_of
 from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import TypedWorkflow, namespace_of, require_run_of
-from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule
+from konik.sdk.client.schedules import Repeated, ScheduleStatus, put_schedule, schedule_request
 from konik.sdk.client.searches import RunFilters
 from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import complete_form, form_name
@@ -243,7 +243,8 @@ class Cluster:
         """Starts a run, and advances it until it finishes or waits. With `buy.every(…)`, it creates a schedule."""
         require_workflow(workflow)
         if isinstance(workflow, Repeated):
-            created = self._do(put_schedule(self._client, workflow.request(*args, **kwargs), workflow.workflow))
+            request = schedule_request(self._client, workflow, *args, **kwargs)
+            created = self._do(put_schedule(self._client, request, workflow.workflow))
             return self._schedule(workflow.workflow, created.wf_spec_id.name, created.id.id)
         run = self._do(workflow.start(self._client, *args, **kwargs))
         return self._handle(workflow.workflow if isinstance(workflow, WithOptions) else workflow, id_of(run))
@@ -318,7 +319,8 @@ class Cluster:
 
         Raises TimeoutError if the handler waits, or the run is paused. The same `id` then fetches the reply later.
         """
-        sent = self._do(self._client.call("PutRequest", put_request(run.id, request, content, id), ExternalEvent))
+        message = finish(owners.for_run(self._client, run.id, lambda: put_request(run.id, request, content, id)))
+        sent = self._do(self._client.call("PutRequest", message, ExternalEvent))
         try:
             handler = finish(self._client.call("AwaitReply", sent.id, ThreadRun))
         except DeadlineExceeded as error:

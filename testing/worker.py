@@ -189,6 +189,10 @@ class _Checkpoints:
     def __init__(self, engine: Engine) -> None:
         self.engine = engine
 
+    @property
+    def tenant(self) -> str:
+        return self.engine.tenant
+
     async def put(self, request: PutCheckpointRequest) -> PutCheckpointResponse:
         with client_errors("PutCheckpoint"):
             return cast(PutCheckpointResponse, self.engine.call("PutCheckpoint", request, PutCheckpointResponse))

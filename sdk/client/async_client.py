@@ -29,7 +29,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import changes, completion, incidents, limits, migrations
+from konik.sdk.client import changes, completion, incidents, limits, migrations, owners
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans
@@ -47,6 +47,7 @@ from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, NotFound, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id
+from konik.sdk.language.completion import parse_token
 from konik.sdk.language.forms import complete_form, form_name, open_forms
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import Limit, Rate
@@ -356,14 +357,15 @@ class Client(Connection):
         it keeps that step. Pass the id of a webhook that may be repeated.
         """
         require_event(event)
-        await self.put_correlated_event(str(key), event.name, to_value(content, event.content), guid=id)
+        value = await owners.for_key(self, event.name, str(key), lambda: to_value(content, event.content))
+        await self.put_correlated_event(str(key), event.name, value, guid=id)
 
     async def interrupt(self, run: "Run[Any] | str", event: "Event[T]", content: T) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
         require_event(event)
-        await self.put_external_event(
-            run if isinstance(run, str) else run.id, event.name, to_value(content, event.content)
-        )
+        id = run if isinstance(run, str) else run.id
+        value = await owners.for_run(self, id, lambda: to_value(content, event.content))
+        await self.put_external_event(id, event.name, value)
 
     async def answer(self, run: "Run[Any] | str", form: object, user: str) -> None:
         """Completes a run's open form as `user`. Raises NotFound if the run has no open form of this class."""
@@ -382,7 +384,9 @@ class Client(Connection):
         nothing. Raises NotFound for an unknown token, FailedPrecondition if the task has finished in another way, and
         InvalidArgument or ValueConversionError for a result that does not fit. The task then keeps waiting.
         """
-        await self.call("CompleteTask", completion.request(token, result, task), Empty)
+        run = parse_token(token)[0].wf_run_id
+        request = await owners.for_run(self, run, lambda: completion.request(token, result, task))
+        await self.call("CompleteTask", request, Empty)
 
     def _read_stream(self, request: ReadStreamRequest, timeout_s: float) -> AsyncGenerator[StreamPieces]:
         return stream_calls.read(self, request, timeout_s, self._timeout_s)

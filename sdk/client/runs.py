@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast
 from uuid import UUID
 
@@ -19,7 +20,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
-from konik.sdk.client import migrations, repairs
+from konik.sdk.client import migrations, owners, repairs
 from konik.sdk.client.failures import Namespace, run_failed
 from konik.sdk.client.inspection import main_variables, values_of
 from konik.sdk.client.long_polls import (
@@ -124,13 +125,16 @@ class Run(Generic[R]):
         if run.status != COMPLETED:
             raise await self._failed(run)
         try:
-            return cast(R, from_value(run.thread_runs[0].output, self._returns))
+            return cast(R, await self._converted(lambda: from_value(run.thread_runs[0].output, self._returns)))
         except ValueConversionError:
             if not (run.thread_runs[0].output_masked or _has_masked_field(run.thread_runs[0].output)):
                 raise
             raise ValueConversionError(
                 f"the result of run {self.id} is masked, so clients cannot read it. Wait with ended() instead"
             ) from None
+
+    async def _converted(self, convert: Callable[[], V]) -> V:
+        return await owners.converted(self._client, convert)
 
     async def ended(self, timeout: timedelta | float | None = None) -> WfRun:
         """Waits until the run has finished with any status, and returns its WfRun. Raises TimeoutError."""
@@ -195,9 +199,9 @@ class Run(Generic[R]):
         """
         await self._read()
         if at is None:
-            return values_of(await main_variables(self._client, self._id), self._types)
+            return await self._converted(partial(values_of, await main_variables(self._client, self._id), self._types))
         _, found = await repairs.variables_at(self._client, self._id, at)
-        return repairs.values_before(found, self._types)
+        return await self._converted(partial(repairs.values_before, found, self._types))
 
     @property
     def _types(self) -> Mapping[str, Any]:
@@ -209,7 +213,7 @@ class Run(Generic[R]):
         Either all are assigned or none. Raises InvalidArgument for an unknown name or a value of another type, and
         ValueConversionError for a value that cannot be sent.
         """
-        action = repairs.assignment(values, self._types)
+        action = await owners.for_run(self._client, self._id, partial(repairs.assignment, values, self._types))
         with suppress(PermissionDenied):  # For a caller that may repair but not read, only the cluster checks.
             spec = await self._client.call("GetWfSpec", (await self._read()).wf_spec_id, WfSpec)
             repairs.require_fit(spec, values, self._types)
@@ -249,10 +253,11 @@ class Run(Generic[R]):
         Raises the handler's exception, which is also a HandlerFailed, and FailedPrecondition if the run has finished or
         has no such handler. Raises TimeoutError after `timeout`; the handler still runs.
         """
-        message, timeout = put_request(self._id, request, content, id), as_timedelta(timeout)
+        timeout = as_timedelta(timeout)
+        message = await owners.for_run(self._client, self._id, partial(put_request, self._id, request, content, id))
         await self._check()
         handler = await send_request(self._client, message, timeout)
-        return reply_of(handler, request, namespace_of(self._workflow))
+        return await self._converted(partial(reply_of, handler, request, namespace_of(self._workflow)))
 
     async def event(self, event: "WorkflowEvent[T]", timeout: timedelta | float | None = None) -> T:
         """Waits until the run has thrown the event, and returns its content. Raises TimeoutError after `timeout`."""
@@ -262,7 +267,7 @@ class Run(Generic[R]):
         deadline = deadline_of(self._client, timeout)
         await self._check(deadline)
         if thrown := await long_poll(self._client, "AwaitWorkflowEvent", request, ThrownEvent, self._id, deadline):
-            return from_value(thrown.content, event.content)
+            return await self._converted(lambda: from_value(thrown.content, event.content))
         raise TimeoutError(f"{self.id} has not thrown {event.name} within {timeout}")
 
     async def events(
@@ -373,7 +378,7 @@ class Run(Generic[R]):
 
     async def _failed(self, run: WfRun) -> RunFailed:
         if run.HasField("failure"):
-            return run_failed(self.id, run, namespace=namespace_of(self._workflow))
+            return await self._converted(partial(run_failed, self.id, run, namespace_of(self._workflow)))
         thread = run.thread_runs[0]
         at = NodeRunId(wf_run_id=self._id, thread_run_number=0, position=thread.current_node_position)
         step = await self._client.call("GetNodeRun", at, NodeRun)

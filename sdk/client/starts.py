@@ -2,8 +2,9 @@
 
 from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 from typing import TYPE_CHECKING, Final, Generic, Literal, ParamSpec, TypeVar
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.api.pb.run_requests_pb2 import (
@@ -13,9 +14,11 @@ from konik.api.pb.run_requests_pb2 import (
     IF_EXISTS_USE_RUNNING,
     RunWfRequest,
 )
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import tracing
 from konik.sdk.arguments import require_event
+from konik.sdk.client import owners
 from konik.sdk.client.machine_version import HEADERS, require_version
 from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.errors import WorkflowError
@@ -23,6 +26,8 @@ from konik.sdk.ids import id_text
 from konik.sdk.language.interceptors import enter_start
 from konik.sdk.names import is_a_name
 from konik.sdk.values.conversion import to_value
+from konik.sdk.values.object_names import Owner
+from konik.sdk.values.transfers import NeedsTransfer, without_transfers
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import Event
@@ -58,6 +63,20 @@ def set_id(request: RunWfRequest, id: str | UUID | None, if_exists: IfExists = "
         request.if_exists = _POLICIES[if_exists]
 
 
+async def for_start(client: "ApiClient", id: str | None, build: Callable[[], RunWfRequest]) -> RunWfRequest:
+    """Builds the request that starts a run. If it has objects and no `id`, it gets a random one to name them."""
+    generated = RunWfRequest()
+
+    async def owner() -> Owner:
+        if id is None:
+            generated.id = uuid4().hex
+        return await owners.owner_of(client, generated.id if id is None else id)
+
+    request = await owners.converted(client, build, owner)
+    request.MergeFrom(generated)
+    return request
+
+
 async def start_run(client: "ApiClient", request: RunWfRequest) -> WfRun:
     """Starts a run, within the client's interceptors."""
     with ExitStack() as stack:
@@ -88,6 +107,8 @@ class WithOptions(Generic[P, R]):
     def __init__(self, workflow: TypedWorkflow, request: Callable[P, RunWfRequest], options: RunWfRequest) -> None:
         """`request` builds the request from the arguments, and `options` has the fields that are added to it."""
         self.workflow, self._request, self._options = workflow, request, options
+        self._stored_content: Callable[[], VariableValue] | None = None
+        """Converts an event's content that has a `Stored` part, whose name depends on the run's id."""
 
     def with_event(self, event: "Event[T]", content: T, *, id: str | UUID | None = None) -> "WithOptions[P, R]":
         """Adds an event that is sent to the run atomically with its start, or to the existing run that is used.
@@ -100,20 +121,27 @@ class WithOptions(Generic[P, R]):
         if self._options.HasField("event_def_id"):
             raise WorkflowError("a run can be started with one event only; send the others afterwards")
         options = RunWfRequest(
-            event_def_id=ExternalEventDefId(name=event.name),
-            event_content=to_value(content, event.content),
-            event_guid=None if id is None else id_text(id),
+            event_def_id=ExternalEventDefId(name=event.name), event_guid=None if id is None else id_text(id)
         )
         options.MergeFrom(self._options)
-        return WithOptions(self.workflow, self._request, options)
+        extended = WithOptions[P, R](self.workflow, self._request, options)
+        convert = partial(to_value, content, event.content)
+        try:
+            options.event_content.CopyFrom(without_transfers(convert))
+        except NeedsTransfer:
+            extended._stored_content = convert
+        return extended
 
     def request(self, *args: P.args, **kwargs: P.kwargs) -> RunWfRequest:
         """The request that starts a run with these arguments."""
         request = self._request(*args, **kwargs)
         request.MergeFrom(self._options)
+        if self._stored_content is not None:
+            request.event_content.CopyFrom(self._stored_content())
         return request
 
     async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Starts a run with these arguments, like `client.start`."""
-        started = await start_run(client, self.request(*args, **kwargs))
+        request = await for_start(client, self._options.id or None, lambda: self.request(*args, **kwargs))
+        started = await start_run(client, request)
         return Run(client, started.id, self.workflow.returns, self.workflow)

@@ -13,7 +13,9 @@ from konik.sdk.language.class_paths import origins_of
 from konik.sdk.language.completion import CompleteLater
 from konik.sdk.language.error_attributes import attributes_of
 from konik.sdk.language.retries import RetryAfter
+from konik.sdk.transport.sizes import USE_STORED
 from konik.sdk.values.conversion import to_value
+from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.records import hints_of
 from konik.sdk.values.typedefs import masks_whole_value
 
@@ -87,7 +89,8 @@ def _business_exception(error: TaskException) -> ReportTaskRun:
     with suppress(NameError):
         declared = hints_of(type(error)).get("content", object)
     content = _require_size(to_value(error.content, declared))
-    exception = LHTaskException(name=error.name, message=error.message, content=content)
+    is_enclosed = error.message is error.content and any(envelopes_in(content))  # A Failure repeats a string.
+    exception = LHTaskException(name=error.name, message="" if is_enclosed else error.message, content=content)
     exception.masked = masks_whole_value(declared)
     exception.classes.extend(_classes(error))
     exception.origins.CopyFrom(origins_of(type(error)))
@@ -98,9 +101,7 @@ def _business_exception(error: TaskException) -> ReportTaskRun:
 def _require_size(value: Any) -> Any:
     size = value.ByteSize()
     if size > RESULT_BYTES_MAX:
-        raise ValueConversionError(
-            f"the result has {size} bytes, {RESULT_BYTES_MAX} at most; store it elsewhere and return a reference"
-        )
+        raise ValueConversionError(f"the result has {size} bytes, {RESULT_BYTES_MAX} at most. {USE_STORED}")
     return value
 
 

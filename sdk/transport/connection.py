@@ -69,6 +69,8 @@ class Connection:
 
     _long_poll_s = 60.0
     """How long one call waits for an answer that the node holds back."""
+    _may_block = False
+    """Whether it transfers `Stored` values without a thread. The test kit's calls must never suspend."""
 
     def __init__(
         self,
@@ -82,7 +84,7 @@ class Connection:
         chance: random.Random | None = None,
     ) -> None:
         self._servers = Servers(listed(servers))
-        self._credentials = credentials
+        self._credentials, self._tenant = credentials, tenant or "default"
         self._timeout_s = seconds(timeout_s)
         self._clock = clock or SystemClock()
         self._chance = chance or secrets.SystemRandom()

@@ -28,6 +28,8 @@ class ApiClient(Protocol):
     """Calls the cluster's API. `Client` implements it."""
 
     _long_poll_s: float
+    _may_block: bool
+    _tenant: str
     _interceptors: Sequence[Any]
 
     @property

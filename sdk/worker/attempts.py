@@ -10,17 +10,18 @@ import inspect
 import logging
 import time
 import traceback
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
+from functools import partial
 from types import TracebackType
 from typing import Any, Protocol, TypeVar
 
 from konik.api.pb.enums_pb2 import TaskStatus
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.sdk import tracing
-from konik.sdk.errors import TaskException, ValueConversionError, WorkerError
+from konik.sdk.errors import TaskException, ValueAccessError, ValueConversionError, WorkerError
 from konik.sdk.language import reports
-from konik.sdk.language.checkpoints import Checkpoints
+from konik.sdk.language.checkpoints import Checkpoints, converted_in
 from konik.sdk.language.completion import CompleteLater
 from konik.sdk.language.interceptors import Interceptor, enter_task
 from konik.sdk.language.rehearsal import running_task
@@ -100,18 +101,22 @@ async def run(
 ) -> ReportTaskRun:
     """Runs one attempt and returns its report. It never raises.
 
-    The coroutine suspends only inside an `async def` function, so for a plain function it can run in a thread.
+    The coroutine suspends only for an `async def` function, so for a plain function it can run in a thread.
     """
     cancellation, stage = cancellation or Cancellation(), FUNCTION
     context = TaskContext(
         scheduled, checkpoints, is_async=task.is_async, is_cancelled=cancellation.is_requested, sink=sink
     )
+
+    def converted(convert: Callable[[], T]) -> Awaitable[T]:
+        return converted_in(scheduled, checkpoints, convert)
+
     try:
         with activate(context), running_task():
             async with AsyncExitStack() as stack:
                 await enter_task(stack, interceptors, context)
                 stage = INPUT
-                arguments = task.arguments(scheduled, context)
+                arguments = await converted(partial(task.arguments, scheduled, context))
                 stage = FUNCTION
                 try:
                     with tracing.attempt_span(scheduled):
@@ -122,10 +127,10 @@ async def run(
                     outcome = reports.raised(later)
                 else:
                     stage = RESULT
-                    outcome = _success(task, result)
+                    outcome = await converted(partial(_success, task, result))
                     stage = FUNCTION
     except BaseException as error:
-        outcome = _failure(task, context, stage, error)
+        outcome = await _failure(task, context, stage, error, converted)
     if context.log_output:
         outcome.log_output.str = reports.storable(context.log_output, LOG_CHARACTERS_MAX)
     return _with_attempt_id(outcome, scheduled)
@@ -155,7 +160,13 @@ def _success(task: Runnable, result: object) -> ReportTaskRun:
     return reports.success(result, task.returns)
 
 
-def _failure(task: Runnable, context: TaskContext, stage: Stage, error: BaseException) -> ReportTaskRun:
+async def _failure(
+    task: Runnable,
+    context: TaskContext,
+    stage: Stage,
+    error: BaseException,
+    converted: Callable[[Callable[[], ReportTaskRun]], Awaitable[ReportTaskRun]],
+) -> ReportTaskRun:
     """Returns the report for an attempt that raised `error`, which may be any BaseException."""
     try:
         if context.is_cancelled and isinstance(error, asyncio.CancelledError | WorkerError):
@@ -166,9 +177,11 @@ def _failure(task: Runnable, context: TaskContext, stage: Stage, error: BaseExce
             return reports.raised(error)
         if isinstance(error, TaskException):
             try:
-                return reports.raised(error)
+                return await converted(partial(reports.raised, error))
             except Exception as unusable:  # The task may have given it any name, message and content.
                 stage, error = RESULT, unusable
+        if isinstance(error, ValueAccessError):  # A later attempt, or another worker, may succeed.
+            stage = FUNCTION
         if stage is not FUNCTION and isinstance(error, ValueConversionError):
             message = explanation = str(error)
         else:
