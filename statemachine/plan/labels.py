@@ -31,12 +31,16 @@ def label(node: Node) -> Label:
             name = node.user_task.user_task_def_name
         case "throw_event":
             name = node.throw_event.event_def_id.name
+        case "send_event":
+            name = node.send_event.external_event_def_id.name
         case "run_child_wf":
             name = node.run_child_wf.wf_spec_name
         case "acquire":
             name = "+".join(sorted({each.limit for each in node.acquire.permits}))
         case "start_multiple_threads" if node.start_multiple_threads.group.first:
             name = "first"
+        case "start_multiple_threads" if node.start_multiple_threads.group.is_task_group:
+            name = "TaskGroup"
         case _:
             name = _UNNAMED.get(kind, "")
     return Label(kind, name, node.compensates)

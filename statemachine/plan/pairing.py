@@ -7,6 +7,7 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.dataflow import branches_of, step_label
+from konik.statemachine.plan.labels import label
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.values.walk import walk
 
@@ -76,7 +77,7 @@ class _Structure:
         self._owners = {name: each.name for each in plan.threads.values() for name in each.spec.temporaries}
         self._pending: list[str] = []
         node = plan.entrypoint.nodes[step].node
-        self.parts: list[Any] = [node.start_multiple_threads.group.first, list(map(self._thread, branches_of(node)))]
+        self.parts: list[Any] = [label(node), list(map(self._thread, branches_of(node)))]
         for name in self._pending:  # The loop appends the branches of nested groups.
             self._add_thread(name, plan.threads[name].spec, plan.threads[name].entrypoint)
 

@@ -10,7 +10,7 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
-from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
+from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_WORKFLOW, RUN, WRITE_METADATA
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import version
 from konik.statemachine.commands.definitions.superseded import registered_before
@@ -34,8 +34,8 @@ def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
     """Stores the next version, or returns the latest one if it is equal, regardless of `allowed_updates`.
 
     With `unless_known`, it returns any version that has the request's fingerprint. A request without a fingerprint
-    gets the version with its code, if a deploy has superseded that. Raises INVALID_ARGUMENT, ALREADY_EXISTS or
-    FAILED_PRECONDITION.
+    gets the version with its code, if a deploy has superseded that. Raises INVALID_ARGUMENT, ALREADY_EXISTS,
+    FAILED_PRECONDITION or PERMISSION_DENIED.
     """
     definitions = StoredDefinitions(context)
     protects_deploys = version.SUPERSEDED_REGISTRATION.is_active(context.txn)
@@ -51,11 +51,19 @@ def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
         if latest.module and copy_sources(spec, latest):  # Failures should name the current lines.
             context.save(WF_SPECS, key, latest)
         return latest
+    _require_right_to_send(context, successor)
     set_timestamp(successor.created_at, context.now_ms)
     if version.LITTLEHORSE_DIALECTS.is_active(context.txn):
         successor.json_path_dialect = dialect_for(successor)
     store(context, successor)
     return successor
+
+
+def _require_right_to_send(context: Context, spec: WfSpec) -> None:
+    """A run has no principal, so the caller that registers its code must be allowed to send its events."""
+    nodes = (node for thread in spec.thread_specs.values() for node in thread.nodes.values())
+    for name in sorted({node.send_event.external_event_def_id.name for node in nodes if node.HasField("send_event")}):
+        context.require((ACL_EXTERNAL_EVENT, RUN), name)
 
 
 def store(context: Context, spec: WfSpec) -> None:

@@ -71,6 +71,17 @@ def next_repair(run: Run, after: int) -> tuple[int, KeptRepair] | None:
     return None if found is None else (int.from_bytes(found[0][len(prefix) :], "big"), KeptRepair.FromString(found[1]))
 
 
+def is_rewound(run: Run, position: int) -> bool:
+    """Returns whether a rewind has abandoned this position of thread 0."""
+    after = 0
+    while (found := next_repair(run, after)) is not None:
+        run.context.fuel += limits.FUEL_PER_VARIABLE
+        after, repair = found
+        if repair.abandoned_from <= position <= repair.abandoned_through:
+            return True
+    return False
+
+
 def assigned_since(run: Run, after: int, before: int = 2**64) -> list[str]:
     """Returns the variables that operators have set between two sequences."""
     names = set()

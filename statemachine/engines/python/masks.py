@@ -2,7 +2,8 @@
 
 from collections.abc import Iterable
 
-from konik.statemachine.runs import indexed_inputs
+from konik.statemachine.runs import failures, indexed_inputs
+from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 
@@ -18,3 +19,11 @@ def protect(run: Run, inputs: Iterable[str]) -> None:
         if variable is not None:
             variable.masked = True  # It is not flushed yet, so it has no index entries.
     indexed_inputs.update(run)
+
+
+def require_unmasked(run: Run, action: str) -> None:
+    """Raises NodeFailed in a run that is masked as a whole, before an action that would show its values elsewhere."""
+    if run.wf_run.masked:
+        advice = "Declare that input with Var(masked=True), so that only the values computed from it are masked"
+        message = f"a run that was given a masked input cannot {action}. {advice}"
+        raise NodeFailed(failures.technical("VAR_SUB_ERROR", message))

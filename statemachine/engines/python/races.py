@@ -47,8 +47,7 @@ def on_wait_began(at: At) -> None:
     """Asks a key in another partition to confirm the wait, if another branch may take an event."""
     run = at.run
     races = _races_of(at) if remote_waits.is_open(run.context, at.node_run) else []
-    is_open = any(sum(_may_take_events(run, each) for each in _group(run, race).branches) > 1 for race in races)
-    if is_open and version.ORDERED_TURNS.is_active(run.context.txn):
+    if any(_takers(run, race) > 1 for race in races) and version.ORDERED_TURNS.is_active(run.context.txn):
         wakeups.add(run, _of(wakeups.UNCONFIRMED, races[-1]), at.thread.number)
         run.context.send(_on_confirm, external_events.wait_request(at.node_run))
 
@@ -130,6 +129,13 @@ def _group(run: Run, node_run: NodeRun) -> ThreadGroup:
 
 def _may_take_events(run: Run, thread_spec: str) -> bool:
     return not _MAY_TAKE_EVENTS.isdisjoint(run.plan.threads[thread_spec].kinds)
+
+
+def _takers(run: Run, race: NodeRun) -> int:
+    """Returns how many threads of the race may take events."""
+    branches = _group(run, race).branches
+    counts = race.start_multiple_threads.group.counts or [1] * len(branches)
+    return sum(count for each, count in zip(branches, counts, strict=True) if _may_take_events(run, each))
 
 
 def _of(waits: bytes, race: NodeRun) -> bytes:

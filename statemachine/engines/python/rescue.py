@@ -319,6 +319,7 @@ def _wait_again(at: At) -> None:
     if node_run.HasField("start_multiple_threads"):
         node_run.start_multiple_threads.group.ClearField("deciding_thread")
         node_run.start_multiple_threads.group.stopping = False
+        node_run.start_multiple_threads.group.raised = 0
         wakeups.wake_all(run, threads.group_of(wakeups.FAILED, at.thread.number, node_run.id.position))
     elif (child := child_wf.child_of(at)) is not None and child.wf_run.status in FAILED:
         if child.plan.semantics is PYTHON:

@@ -107,6 +107,7 @@ def _check_node(name: str, node: Node, scope: ThreadScope, programs: Programs) -
         _check_length(place, "A place", limits.PLACE_BYTES_MAX)
     check_blocks(node)
     _check_current_version(node, scope, programs)
+    _check_language(node, programs.module.definitions.language)
     _check_edges(name, node, scope.thread)
     _check_assignments(node, programs)
     if kind == "nop":
@@ -127,6 +128,14 @@ def _check_current_version(node: Node, scope: ThreadScope, programs: Programs) -
         raise invalid("Only the entrypoint thread can restart, at an EXIT node without return_content")
     if unknown := sorted(node.exit.restart.inputs.keys() - programs.module.definitions.inputs):
         raise invalid(f"The restart passes {unknown[0]}, which is not an input")
+
+
+def _check_language(node: Node, language: int) -> None:
+    group = node.start_multiple_threads.group
+    if (group.counts or group.is_task_group) and not version.COMPUTED_GROUPS.is_in(language):
+        raise invalid(f"counts and is_task_group need language version {version.COMPUTED_GROUPS.version}")
+    if node.HasField("send_event") and not version.SENT_EVENTS.is_in(language):
+        raise invalid(f"SEND_EVENT needs language version {version.SENT_EVENTS.version}")
 
 
 def _check_edges(name: str, node: Node, thread: ThreadSpec) -> None:
@@ -185,6 +194,10 @@ def _check_group(node: Node, spec: WfSpec) -> None:
         raise invalid("In a WfSpec with a module, START_MULTIPLE_THREADS takes a group and no iterable or variables")
     if bool(start.group.branches) == start.group.HasField("count"):
         raise invalid("A thread group needs either branches or a count")
+    if len(start.group.counts) not in (0, len(start.group.branches)):
+        raise invalid("A thread group with counts needs one for each of its branches")
+    if start.group.is_task_group and (start.group.first or start.group.HasField("limit")):
+        raise invalid("A task group starts all its threads and waits for them, so it has neither first nor a limit")
     for name in (start.thread_spec_name, *start.group.branches):
         _require_thread(name, spec)
 

@@ -42,6 +42,7 @@ _KINDS: Final = {
     "wait_for_threads": Step.BRANCHES,
     "throw_event": Step.PUBLISH,
     "acquire": Step.LIMIT,
+    "send_event": Step.SEND,
 }
 
 _LABELS: Final = {
@@ -55,6 +56,7 @@ _LABELS: Final = {
     Step.BRANCHES: "branches",
     Step.PUBLISH: "publish",
     Step.LIMIT: "limit",
+    Step.SEND: "send",
 }
 
 
@@ -264,7 +266,7 @@ def describe(reader: Reader, node_run: NodeRun) -> Step:
             step.name = node.user_task.user_task_def_name
         case "throw_event":
             step.name = node.throw_event.event_def_id.name
-        case "acquire":
+        case "acquire" | "send_event":
             step.name = label(node).name
         case "entrypoint" if node_run.HasField("continuation") and node_run.continuation.awaits_permits:
             step.kind = Step.LIMIT

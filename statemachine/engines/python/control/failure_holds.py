@@ -20,7 +20,7 @@ from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python import node_runs, threads, turns, wakeups
+from konik.statemachine.engines.python import node_runs, task_groups, threads, turns, wakeups
 from konik.statemachine.engines.python.control import abort, deadline, handler_failures, interrupts
 from konik.statemachine.plan.compiled import PYTHON, NodePlan, Plan
 from konik.statemachine.runs import failures, wf_runs
@@ -79,6 +79,8 @@ def will_be_caught(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure
             return True
         if above.run is not run:
             failure = failures.of_child(above.run.plan, run.plan, failure)
+        elif thread.type == CHILD:
+            failure = task_groups.raised_at(above.plan, failure)
         run, thread = above.run, above.thread
         if is_caught(run.plan_of(thread), thread.thread_spec_name, above.plan.name, failure):
             return True
@@ -189,7 +191,8 @@ def lift_if_caught(at: At) -> None:
         if thread.type != CHILD:
             return
         thread = run.thread(thread.parent_thread_id)
-        node = run.node_run(thread).node_name
+        above = current_node(run, thread).plan
+        node, failure = above.name, task_groups.raised_at(above, failure)
     lift(at)
 
 

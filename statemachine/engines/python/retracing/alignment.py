@@ -14,7 +14,7 @@ from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.wf_runs import TERMINAL
 
 WAITS: Final = frozenset(("external_event", "sleep", "user_task", "wait_for_condition", "acquire"))
-_CALLS: Final = frozenset(("task", "throw_event"))
+_CALLS: Final = frozenset(("task", "throw_event", "send_event"))
 
 _LOOK_AHEAD: Final = 8
 

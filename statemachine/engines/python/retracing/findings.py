@@ -16,6 +16,7 @@ _DONE: Final = {
     "external_event": "waited for {}",
     "user_task": "asked for {}",
     "throw_event": "published {}",
+    "send_event": "sent {}",
     "run_child_wf": "started {}",
     "wait_for_child_wf": "waited for a child workflow",
     "sleep": "slept",

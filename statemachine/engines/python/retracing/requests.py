@@ -59,6 +59,9 @@ def _add_work(request: Request, plan: NodePlan, programs: Evaluator, ms: int) ->
             arguments += [value(each.key, programs) for each in node.acquire.permits]
         case "throw_event":
             arguments.append(value(node.throw_event.content, programs))
+        case "send_event":
+            send = node.send_event
+            arguments += [value(each, programs) for each in (send.correlation_key, send.wf_run_id, send.content)]
         case "exit":
             arguments.append(value(node.exit.return_content, programs))
             arguments += [value(node.exit.restart.inputs[name], programs) for name in sorted(node.exit.restart.inputs)]
@@ -68,8 +71,10 @@ def _add_work(request: Request, plan: NodePlan, programs: Evaluator, ms: int) ->
             arguments += [value(child.wf_spec_var, programs), value(child.child_id, programs), child.detached]
         case "start_multiple_threads":
             group = node.start_multiple_threads.group
-            count = len(group.branches) or value(group.count, programs).int
-            arguments += [count, group.first, min(value(group.limit, programs).int or count, count)]
+            counts = [value(each, programs).int for each in group.counts]
+            count = sum(counts) if counts else len(group.branches) or value(group.count, programs).int
+            shape = group.first, group.is_task_group, counts
+            arguments += [count, shape, min(value(group.limit, programs).int or count, count)]
         case "sleep":
             _add_sleep(request, node, programs, ms)
         case "user_task":

@@ -12,7 +12,7 @@ from konik.api.pb.retracing_pb2 import KeptRepair, Trace, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python import kept
+from konik.statemachine.engines.python import kept, task_groups
 from konik.statemachine.engines.python.control import failure_holds, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator
 from konik.statemachine.engines.python.retracing import findings, history, outcomes, requests
@@ -103,8 +103,8 @@ class Tracer:
             parent = self.cursors.get(thread.parent_thread_id)
             if parent is None or (parent.state, parent.position) != (AT_STEP, thread.group_position):
                 return None
-            start = self.node(parent).node.start_multiple_threads
-            return start.group.branches[thread.group_index] if start.group.branches else start.thread_spec_name
+            members = group.node_run_of(self.run, thread).start_multiple_threads.group
+            return group.spec_of(self.node(parent).node.start_multiple_threads, members, thread.group_index)
         event = thread.interrupt_trigger_id.external_event_def_id.name
         if event not in self.plan.entrypoint.interrupts:
             raise Untraceable(f"it has handled {event}, for which the new code has no handler")
@@ -230,7 +230,8 @@ class Tracer:
         if cursor.HasField("failure") and len(step.node_run.failures) == 1:
             found.CopyFrom(cursor.failure)
         elif raiser is not None and raiser in self.trace.failures:
-            found.CopyFrom(self.trace.failures[raiser])
+            raised = self.trace.failures[raiser]
+            found.CopyFrom(task_groups.raised_at(step.plan, raised, step.node_run) if raiser == deciding else raised)
             del self.trace.failures[raiser]
         else:
             found = outcomes.failure(step, self.plan)
@@ -252,7 +253,9 @@ class Tracer:
             cursor = self.cursors[thread.number]
             if self.catches(cursor, failure) if is_held else self._sink(thread.number, cursor, failure) is not None:
                 return True
-            thread = self.run.parent(thread) if is_error else None
+            is_member, thread = thread.type == CHILD, self.run.parent(thread) if is_error else None
+            if is_member and thread is not None:
+                failure = task_groups.raised_at(self.node(self.cursors[thread.number]), failure)
         return False
 
     def reacts_to_rescued_child(self, wait: PastStep) -> bool:

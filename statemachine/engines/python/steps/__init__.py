@@ -3,13 +3,14 @@
 from collections.abc import Mapping
 from typing import Final
 
-from konik.statemachine.engines.python.steps import acquire, child_wf, group, simple, task, waits
+from konik.statemachine.engines.python.steps import acquire, child_wf, group, send, simple, task, waits
 from konik.statemachine.engines.python.steps.step import StepType
 
 STEPS: Final[Mapping[str, StepType]] = {
     "entrypoint": simple.ENTRYPOINT,
     "exit": simple.EXIT,
     "throw_event": simple.THROW_EVENT,
+    "send_event": send.SEND_EVENT,
     "task": task.TASK,
     "sleep": waits.SLEEP,
     "external_event": waits.EXTERNAL_EVENT,

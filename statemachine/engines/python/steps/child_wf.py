@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python import current_version, kept, masks, wakeups
+from konik.statemachine.engines.python import child_ids, current_version, kept, masks, wakeups
 from konik.statemachine.engines.python.control import abort, discarding
 from konik.statemachine.engines.python.steps.step import StepType
 from konik.statemachine.plan.compiled import Plan
@@ -20,6 +20,9 @@ from konik.statemachine.values.value import MASK
 def _start(at: At) -> None:
     context, started = at.run.context, at.node_run.run_child_wf
     masked = [name for name, given in sorted(at.plan.node.run_child_wf.inputs.items()) if at.run.masks(given)]
+    language = at.run.plan.programs.module.definitions.language
+    if at.plan.node.run_child_wf.HasField("child_id") and version.CHOSEN_CHILD_IDS.is_in(language):
+        child_ids.make_available(at)
     try:
         start_child(at, _current_version if at.plan.node.run_child_wf.prefers_current else None)
     finally:
