@@ -93,6 +93,9 @@ def _options(node: Node) -> Iterator[str]:
     yield from (f"{name} {expression(getattr(node, name))}" for name in ("timeout", "deadline") if node.HasField(name))
     flags = {"shielded": node.shielded, "compensates": node.compensates, "detached": node.run_child_wf.detached}
     flags["current version"] = node.run_child_wf.prefers_current
+    flags["task group"] = node.start_multiple_threads.group.is_task_group
+    if node.run_child_wf.child_id.WhichOneof("source"):
+        yield f"id {expression(node.run_child_wf.child_id)}"
     yield from (name for name, is_set in flags.items() if is_set)
 
 
@@ -129,13 +132,17 @@ def _inputs(node: Node) -> str:
             return f"({', '.join(expression(each.key) for each in node.acquire.permits if each.HasField('key'))})"
         case "throw_event":
             return f"({expression(node.throw_event.content)})"
+        case "send_event":
+            send, recipient = node.send_event, str(node.send_event.WhichOneof("recipient"))
+            return f"({recipient}={expression(getattr(send, recipient))}, {expression(send.content)})"
         case "wait_for_condition":
             return f"({expression(node.wait_for_condition.condition)})"
         case "start_multiple_threads" if node.start_multiple_threads.HasField("group"):
             group = node.start_multiple_threads.group
             each = f"{expression(group.count)} times {node.start_multiple_threads.thread_spec_name}"
             limit = f", at most {expression(group.limit)} at once" if group.HasField("limit") else ""
-            return f"({', '.join(group.branches) or each}{limit})"
+            counted = [f"{expression(n)} times {name}" for n, name in zip(group.counts, group.branches, strict=False)]
+            return f"({', '.join(counted or group.branches) or each}{limit})"
         case "run_child_wf" | "exit" if not node.HasField("exit") or node.exit.HasField("restart"):
             inputs = sorted((node.exit.restart if node.HasField("exit") else node.run_child_wf).inputs.items())
             return f"({', '.join(f'{name}={expression(given)}' for name, given in inputs)})"

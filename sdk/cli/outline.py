@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
-from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WorkflowRetentionPolicy
+from konik.api.pb.wf_spec_pb2 import Node, ThreadGroup, ThreadSpec, WorkflowRetentionPolicy
 from konik.sdk.cli.values import duration
 from konik.sdk.names import step_label
 
@@ -69,7 +69,7 @@ class _Writer:
         for action in node.user_task.actions:
             yield f"reminder {action.task.task.task_def_id.name}: {policy_text(action.task.task)}"
         for index, branch in enumerate(_branches(node), start=1):
-            yield f"branch {index}" if node.start_multiple_threads.group.branches else "for each item"
+            yield _branch_title(node.start_multiple_threads.group, index)
             yield from _indented(self.thread(self._threads[branch]))
         if node.run_child_wf.prefers_current or node.HasField("exit"):
             yield "in the current version"
@@ -104,6 +104,13 @@ def _branches(node: Node) -> list[str]:
     return list(started.group.branches or filter(None, [started.thread_spec_name]))
 
 
+def _branch_title(group: ThreadGroup, number: int) -> str:
+    if group.is_task_group:
+        return "the block" if group.branches else "for each task"
+    is_single = group.branches and not (group.counts and group.counts[number - 1].program)
+    return f"branch {number}" if is_single else "for each item"
+
+
 def _reachable(thread: ThreadSpec, first: str) -> Iterator[tuple[str, str]]:
     """Yields the nodes that can follow through code alone, each with the condition of its branch, if it has one."""
     seen, pending = set[str](), [(first, "")]
@@ -128,6 +135,8 @@ def _title(name: str, node: Node) -> str:
             return f"sleep {duration(node.sleep.raw_seconds.literal_value.int)}"
         case "external_event":
             return f"wait for the event {label}"
+        case "send_event":
+            return f"send the event {node.send_event.external_event_def_id.name}"
         case "user_task":
             return f"ask for the form {label}"
         case "wait_for_child_wf":

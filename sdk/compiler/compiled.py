@@ -1,5 +1,6 @@
 """Runs the compiler's passes, and assembles their result into the request that registers a workflow."""
 
+import copy
 import decimal
 import inspect
 import json
@@ -187,13 +188,22 @@ def _with_identities(source: Source, deadline: timedelta | None, qualified: froz
 
 
 def _translate(source: Source, deadline: timedelta | None, module: Module) -> Translation:
+    """Whether branches share objects is known only at the end, and decides what is evaluated before each step."""
+    blank = copy.deepcopy(module)
+    to, inputs = _translate_once(source, deadline, module, has_shared_objects=False)
+    return _translate_once(source, deadline, blank, has_shared_objects=True) if to.has_shared_objects else (to, inputs)
+
+
+def _translate_once(
+    source: Source, deadline: timedelta | None, module: Module, *, has_shared_objects: bool
+) -> Translation:
     tree, hints = source.tree, _annotations(source)
     thread, body = ir.Thread(ENTRYPOINT), ir.Inlined()
     returns = hints.get("return")
     result = None if returns is NoneType else ir.Variable("%result", thread)
     scope = new_scope(source, tree, None, thread)
     context = Context(scope, thread, thread.body, (Activation(tree, body, result, returns),))
-    to = Translator(source.function, context, module)
+    to = Translator(source.function, context, module, has_shared_objects=has_shared_objects)
     to.threads.append(thread)
     inputs = {scope.variable(name): each for name, each in inspect.signature(source.function).parameters.items()}
     for variable in inputs:
@@ -297,6 +307,7 @@ class Assembler:
             hidden = (self._used[thread] | thread.forgotten) - {each.name for each in thread.variables}
             spec.temporaries.extend(sorted(hidden))
         request.thread_specs[threads[0].name].interrupt_defs.extend(self._to.interrupts)
+        self.needs |= dict.fromkeys(sorted(self._to.needs), 3)
         if self._to.definitions.limits:
             self.needs["a Limit"] = 3
         if any(each.concurrent for each in self._to.interrupts):
@@ -357,6 +368,8 @@ class Assembler:
             for edge, catch in zip(node.failure_edges, each.catches, strict=True):
                 edge.only_if = catch.only_if.name if catch.only_if else ""
             for argument in each.arguments:
+                if argument.refusal_if_masked is not None and is_masked(argument.code):
+                    raise argument.refusal_if_masked
                 argument.field.program = self._json(["encode", argument.code, argument.type], places)
                 argument.field.masked = argument.is_maskable and is_masked(argument.code)
             if each.shielded_if is not None:

@@ -4,7 +4,7 @@ Statements are the classes below. An expression is already in the form that the 
 such as `["binary", "+", a, b]`, with `Variable` objects in place of names. Expressions never contain steps.
 """
 
-from collections.abc import Container, Iterator
+from collections.abc import Callable, Container, Iterator
 from dataclasses import dataclass, field
 from typing import Any, cast
 
@@ -87,6 +87,8 @@ class Argument:
     type: Any
     """The description of the type that the value is encoded as."""
     is_maskable: bool = False
+    refusal_if_masked: Exception | None = None
+    """Set for a value that the step cannot hide. Masks are known only after the whole workflow is translated."""
 
 
 @dataclass(frozen=True)
@@ -103,6 +105,8 @@ class Step:
 
     name: str
     node: Node
+    refuse: Callable[[str], Exception] = AssertionError
+    """Makes an error at the step's line. The steps that the compiler adds have none."""
     arguments: list[Argument] = field(default_factory=list)
     shielded_if: Code = None
     """The condition under which the step is clean-up. It is no argument, because no data flows from it to the step."""

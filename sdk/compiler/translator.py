@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Generator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from functools import singledispatch
+from functools import partial, singledispatch
 from itertools import count
 from typing import Any, NamedTuple
 
@@ -137,6 +137,10 @@ class Access(NamedTuple):
     source: Source
     is_change: bool
     is_mutation: bool = False
+    is_augmented: bool = False
+    """Whether it is the target of an assignment such as `+=`."""
+    spans_step: bool = False
+    """Whether that assignment has a step between its read and its write."""
 
 
 class MemberUse(NamedTuple):
@@ -180,6 +184,10 @@ class Translator:
     """The class of each argument that a worker validates."""
     tested: dict[str, type] = field(default_factory=dict)
     """The exception classes that the code tests for, by path."""
+    needs: set[str] = field(default_factory=set)
+    """The constructs that need language version 3."""
+    has_shared_objects: bool = False
+    """Whether concurrent branches can change each other's objects. Such a workflow is translated again, knowing it."""
     steps: int = 0
     numbers: "count[int]" = field(default_factory=lambda: count(1))
 
@@ -296,9 +304,10 @@ class Translator:
         self.uses.append(Use(operation, types, node, source, tuple(operands), tuple(keywords), is_logged))
 
     def may_mutate(self, block: Block) -> bool:
-        """Whether an object can change while these statements run. An interrupt handler can run at any step."""
-        has_handler = bool(self.interrupts) and any(isinstance(each, ir.Step) for each in effects.nodes_of(block))
-        return has_handler or effects.may_mutate(block, self.module.functions)
+        """Whether an object can change while these statements run. A handler or a branch can run at any step."""
+        has_others = bool(self.interrupts) or self.has_shared_objects
+        is_interrupted = has_others and any(isinstance(each, ir.Step) for each in effects.nodes_of(block))
+        return is_interrupted or effects.may_mutate(block, self.module.functions)
 
     def has_effects(self, *operands: Operand) -> bool:
         """Whether it matters when, or how often, these operands are evaluated."""
@@ -483,7 +492,8 @@ class Translator:
         self.steps += 1
         if self.steps > STEPS_MAX:
             raise self.refuse(at, f"a workflow has {STEPS_MAX} steps at most. Use a loop or child workflows")
-        step = ir.Step(f"{self.steps}-{label}-{str(node.WhichOneof('node')).upper()}", node)
+        name = f"{self.steps}-{label}-{str(node.WhichOneof('node')).upper()}"
+        step = ir.Step(name, node, partial(self.context.scope.source.error, at))
         node.shielded = self.context.is_shielded
         if self.context.cancellations and not node.shielded:
             step.shielded_if = ir.is_cancellation(*self.context.cancellations)
@@ -509,10 +519,22 @@ class Translator:
         else:
             self.argument(step, field, code, type, maskable=True)
 
-    def argument(self, step: ir.Step, field: VariableAssignment, code: Code, type: Any, maskable: bool = False) -> None:
-        """Fills a field of the step's node. The engine may evaluate `code` again, so it must change nothing."""
+    def argument(
+        self,
+        step: ir.Step,
+        field: VariableAssignment,
+        code: Code,
+        type: Any,
+        maskable: bool = False,
+        unless_masked: str = "",
+    ) -> None:
+        """Fills a field of the step's node. The engine may evaluate `code` again, so it must change nothing.
+
+        `unless_masked` is the message that refuses masked data.
+        """
         field.SetInParent()
-        step.arguments.append(ir.Argument(field, code, type, maskable))
+        refusal = step.refuse(unless_masked) if unless_masked else None
+        step.arguments.append(ir.Argument(field, code, type, maskable, refusal))
 
 
 def _has_certain_type(operand: Operand) -> bool:
@@ -539,7 +561,10 @@ _UNSUPPORTED: dict[type[ast.AST], str] = {
     ast.ImportFrom: "a workflow cannot import. Import at the top of the module",
     ast.Global: "runs share no global state. Keep the value in a database, and change it in a @task",
     ast.AsyncFor: "`async for` is not supported. Return a list from a @task, and loop over it with `for`",
-    ast.TryStar: "`except*` is not supported. A parallel block raises its first failure, so use `except`",
+    ast.TryStar: (
+        "`except*` is not supported. A parallel block raises its first failure, so use `except`. For a TaskGroup, "
+        "catch the exception inside its coroutine, or the whole group with `except Exception`"
+    ),
     ast.Yield: "generators are not supported. Collect the items in a list and return it",
     ast.YieldFrom: "generators are not supported. Collect the items in a list and return it",
     ast.GeneratorExp: "a generator cannot be stored. Write a list comprehension, `[… for … in …]`",

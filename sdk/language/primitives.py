@@ -56,7 +56,7 @@ class Aborted(BaseException):
 
 
 class Event(Generic[T]):
-    """A message from outside to a workflow: `payment_given = Event("payment-given", str)`.
+    """A message from a client or another run to a workflow: `payment_given = Event("payment-given", str)`.
 
     It has content of the given type, and a key by which it finds the run that waits for it. Until a run takes it, a
     second event with the same key is refused.
@@ -77,8 +77,25 @@ class Event(Generic[T]):
     def wait(self, key: object, timeout: timedelta | None = None) -> T:
         """Waits for the event with this key and returns its content. Raises TimeoutError after `timeout`."""
         rehearsal.refuse_in_task("Event.wait()", _MOVE)
-        content: T = rehearsal.take_event(self.name, timeout, NotInTime(f"{self.name} did not arrive in time"))
+        late = NotInTime(f"{self.name} did not arrive in time")
+        content: T = rehearsal.take_event(self.name, timeout, late, str(key))
         return content
+
+    def send(self, key: object, content: T) -> None:
+        """Sends the event from a workflow to the runs that wait for it with this key, now or later, exactly once.
+
+        Raises TaskFailed if the key has an event that no run has taken, or if its queue is full.
+        """
+        rehearsal.refuse_in_task("Event.send()", "Use client.send(), or send it in the workflow")
+        rehearsal.send(rehearsal.Address(self.name, str(key), is_run=False), content)
+
+    def interrupt(self, run: str, content: T) -> None:
+        """Sends the event from a workflow to the run with this id, exactly once. That run need not exist yet.
+
+        Its `@interrupt` handler or its next `wait` takes the event. Raises TaskFailed if the run's queue is full.
+        """
+        rehearsal.refuse_in_task("Event.interrupt()", "Use client.interrupt(), or send it in the workflow")
+        rehearsal.send(rehearsal.Address(self.name, run, is_run=True), content)
 
     def collect(
         self,
@@ -98,7 +115,7 @@ class Event(Generic[T]):
         if up_to < 1:
             raise ValueError(UP_TO_ERROR)
         delay = min((each for each in (quiet, within) if each is not None), default=None)
-        return [self.wait(key, timeout), *rehearsal.take_events(self.name, up_to - 1, delay)]
+        return [self.wait(key, timeout), *rehearsal.take_events(self.name, up_to - 1, delay, str(key))]
 
 
 def _is_a_second_or_more(value: object) -> bool:
@@ -143,9 +160,11 @@ class Callee:
 class CurrentVersion(Callee, Generic[P, R]):
     """A child workflow that starts in its current version. `child.options(version="current")` returns it."""
 
-    def __init__(self, workflow: Callee, call: Callable[P, R], request: Callable[P, object]) -> None:
+    def __init__(
+        self, workflow: Callee, call: Callable[P, R], request: Callable[P, object], id: str | None = None
+    ) -> None:
         super().__init__(workflow.name, workflow.function)
-        self.workflow, self._call, self._request = workflow, call, request
+        self.workflow, self._call, self._request, self.id = workflow, call, request, id
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
         return self._call(*args, **kwargs)
@@ -240,7 +259,8 @@ def first(*options: Callable[[], T]) -> T:
 
         outcome = first(lambda: paid.wait(order.id), lambda: cancelled.wait(order.id))
 
-    If the first to finish fails, its exception is raised.
+    If the first to finish fails, its exception is raised. For a computed number of functions, write
+    `first(*(lambda id=id: paid.wait(id) for id in ids))`.
     """
     rehearsal.refuse_in_task("first()", _MOVE, is_local=True)
     return rehearsal.first(options)
@@ -291,7 +311,7 @@ def spawn(workflow: Spawnable[P], /, *args: P.args, **kwargs: P.kwargs) -> str:
     The child is independent: its failure does not reach this run, and aborting this run does not abort it.
     """
     rehearsal.refuse_in_task("spawn()", "Use client.start(), or spawn in the workflow")
-    return rehearsal.spawn(lambda: workflow(*args, **kwargs))
+    return rehearsal.spawn(lambda: workflow(*args, **kwargs), getattr(workflow, "id", None))
 
 
 def restart(*args: Any, **kwargs: Any) -> NoReturn:

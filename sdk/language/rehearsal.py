@@ -14,20 +14,25 @@ import random
 from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar, copy_context
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
-from typing import Any, NoReturn, TypeVar, cast
+from typing import Any, Final, NamedTuple, NoReturn, TypeVar, cast
 from uuid import uuid4
 
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language.retries import RetryAfter, RetryPolicy
 from konik.sdk.language.task_context import TaskContext, activate
+from konik.sdk.names import is_a_name
 
 R = TypeVar("R")
 
 ATTEMPTS_MAX = 10_000
 """Delays take no time in a local run, so a task with unlimited retries that never succeeds would spin for ever."""
+
+CHILD_ID_CHARACTERS_MAX: Final = 200
+
+NO_OPTIONS: Final = "first() got no functions"
 
 
 @dataclass
@@ -44,6 +49,16 @@ class Rehearsal:
     """The requests that were handled, each with its name and the handler's return value or exception."""
     retries: bool = False
     """Whether failed tasks are retried."""
+    sent: list[tuple[str, str, Any]] = field(default_factory=list)
+    """The events that were sent, each with its name, its key or the id of its run, and its content."""
+
+
+class Address(NamedTuple):
+    """Where a workflow sends an event."""
+
+    event: str
+    recipient: str
+    is_run: bool
 
 
 @dataclass
@@ -59,6 +74,10 @@ class _LocalRun:
     id: str = field(default_factory=lambda: uuid4().hex)
     compensations: list[Callable[[], object]] = field(default_factory=list)
     handlers: dict[str, Callable[[Any], Any]] = field(default_factory=dict)
+    children: set[str] = field(default_factory=set)
+    """The ids that it has chosen."""
+    mail: dict[Address, list[Any]] = field(default_factory=dict)
+    """The contents that were sent and not yet taken. A run shares them with its children."""
 
 
 class EndlessRetries(BaseException):
@@ -140,13 +159,13 @@ def refuse_in_task(primitive: str, instead: str, *, is_local: bool = False) -> N
 Deadline = Callable[[], AbstractContextManager[None]]
 
 
-def perform(function: Callable[..., R], args: Any, kwargs: Any, deadline: Deadline) -> R:
+def perform(function: Callable[..., R], args: Any, kwargs: Any, deadline: Deadline, id: str | None = None) -> R:
     """Runs a workflow function, and again after each restart. If it fails, its compensations run, the latest first."""
     if _run.get() is not None:  # a child workflow gets copies, as a task does
         args, kwargs = copy.deepcopy((args, kwargs))
     if inspect.iscoroutinefunction(function):
-        return cast(R, _perform_async(function, args, kwargs, deadline))
-    with _setting(_run, run := _new_run()):
+        return cast(R, _perform_async(function, args, kwargs, deadline, id))
+    with _setting(_run, run := _new_run(id)):
         while True:
             try:
                 with deadline():
@@ -160,8 +179,10 @@ def perform(function: Callable[..., R], args: Any, kwargs: Any, deadline: Deadli
                 raise
 
 
-async def _perform_async(function: Callable[..., Awaitable[Any]], args: Any, kwargs: Any, deadline: Deadline) -> Any:
-    with _setting(_run, run := _new_run()):
+async def _perform_async(
+    function: Callable[..., Awaitable[Any]], args: Any, kwargs: Any, deadline: Deadline, id: str | None
+) -> Any:
+    with _setting(_run, run := _new_run(id)):
         while True:
             try:
                 with deadline():
@@ -186,13 +207,34 @@ def _start_again(run: _LocalRun, restarted: _Restart) -> tuple[list[Any], dict[s
     """Returns the new arguments. Each is copied by itself, because the cluster encodes each by itself."""
     run.compensations.clear()
     run.handlers.clear()
+    run.children.clear()
     args, kwargs = restarted.args
     return [copy.deepcopy(each) for each in args], {name: copy.deepcopy(each) for name, each in kwargs.items()}
 
 
-def _new_run() -> _LocalRun:
-    parent = _run.get()
-    return _LocalRun(parent.clock if parent else _Clock())
+def _new_run(id: str | None) -> _LocalRun:
+    if (parent := _run.get()) is None:
+        return _LocalRun(_Clock(), id or uuid4().hex)
+    run = _LocalRun(parent.clock, _child_id(parent, id), mail=parent.mail)
+    parent.children.update(filter(None, [id]))
+    return run
+
+
+def _child_id(parent: _LocalRun, chosen: str | None) -> str:
+    if chosen is not None and (problem := problem_of_child_id(chosen)):
+        raise TaskFailed(problem)
+    if chosen in parent.children:
+        raise TaskFailed(f"the run {parent.id}_{chosen} is already a child of this run. Choose another id")
+    return f"{parent.id}_{chosen or uuid4().hex}"
+
+
+def problem_of_child_id(id: str) -> str | None:
+    """Returns why the cluster would refuse this id, or None."""
+    if len(id) <= CHILD_ID_CHARACTERS_MAX and is_a_name(id):
+        return None
+    return (
+        f"a child's id has up to {CHILD_ID_CHARACTERS_MAX} ASCII letters, digits and inner hyphens, unlike {id[:40]!a}"
+    )
 
 
 def _is_failure(error: BaseException) -> bool:
@@ -208,11 +250,13 @@ def run_id() -> str:
     return _current().id
 
 
-def spawn(start: Callable[[], object]) -> str:
+def spawn(start: Callable[[], object], id: str | None = None) -> str:
     """Runs a child to its end, on a clock of its own. Its failure is ignored."""
-    with _setting(_run, None), _setting(_is_probing, False), suppress(Exception):
+    parent = _current()
+    child = _child_id(parent, id)
+    with _setting(_run, replace(parent, clock=_Clock())), _setting(_is_probing, False), suppress(Exception):
         _finish(start())
-    return f"{run_id()}_{uuid4().hex}"
+    return child
 
 
 def _finish(result: object) -> object:
@@ -252,11 +296,10 @@ def replying(request: str, handler: Callable[[Any], Any]) -> Callable[[Any], Non
 
 def deliver_interrupt() -> bool:
     """Runs the handler of the next interrupt. False if there is none."""
-    events = (_rehearsal.get() or Rehearsal()).events
     for event, handler in _current().handlers.items():
-        if events.get(event):
+        if contents := _waiting(event):
             with _setting(_is_probing, False):
-                _finish(handler(events[event].pop(0)))
+                _finish(handler(contents.pop(0)))
             return True
     return False
 
@@ -271,19 +314,32 @@ def throw(event: str, content: object) -> None:
     (_rehearsal.get() or Rehearsal()).thrown.append((event, copy.deepcopy(content)))
 
 
-def take_event(name: str, timeout: timedelta | None, late: Exception) -> Any:
+def send(address: Address, content: object) -> None:
+    (_rehearsal.get() or Rehearsal()).sent.append((address.event, address.recipient, copy.deepcopy(content)))
+    _current().mail.setdefault(address, []).append(copy.deepcopy(content))
+
+
+def _waiting(event: str, key: str | None = None) -> list[Any]:
+    """Returns the list from which the run takes its next event: those of `rehearse`, and then those that were sent."""
+    run = _current()
+    addresses = [Address(event, run.id, is_run=True), *([] if key is None else [Address(event, key, is_run=False)])]
+    lists = (_rehearsal.get() or Rehearsal()).events.get(event), *map(run.mail.get, addresses)
+    return next(filter(None, lists), list[Any]())
+
+
+def take_event(name: str, timeout: timedelta | None, late: Exception, key: str | None = None) -> Any:
     """The content of the next event of that name. Raises `late` if none is left."""
     deliver_interrupts()
-    contents = (_rehearsal.get() or Rehearsal()).events.get(name)
+    contents = _waiting(name, key)
     if not contents:
         wait(timeout)
         raise late
     return contents.pop(0)
 
 
-def take_events(name: str, count_max: int, delay: timedelta | None) -> list[Any]:
+def take_events(name: str, count_max: int, delay: timedelta | None, key: str) -> list[Any]:
     """The contents of the next events of that name. If too few are left, it waits for `delay` or a deadline."""
-    contents, clock = (_rehearsal.get() or Rehearsal()).events.get(name, []), _current().clock
+    contents, clock = _waiting(name, key), _current().clock
     taken, contents[:count_max] = contents[:count_max], []
     if len(taken) < count_max:
         clock.elapsed_s = max(clock.elapsed_s, min([clock.elapsed_s + _seconds(delay or 0), *clock.deadlines_s]))
@@ -331,13 +387,17 @@ def time_limit(limit: timedelta | datetime | None, late: Exception) -> Generator
 
 def first(options: Sequence[Callable[[], R]]) -> R:
     """The first option that does not wait wins. If all of them wait, the one with the shortest wait is run again."""
-    waits: list[float] = []
+    if not options:
+        raise ValueError(NO_OPTIONS)
+    waits, children = list[float](), _current().children
     for option in options:
+        before = set(children)
         try:
             with _setting(_is_probing, True):
                 return option()
         except _WouldWait as waiting:
             waits.append(waiting.args[0])
+            children &= before
     return options[waits.index(min(waits))]()
 
 

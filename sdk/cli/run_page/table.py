@@ -141,6 +141,9 @@ def _result(step: Step, run: WfRun) -> str:
         return f"filled in by {step.form.user_id}"
     if node_run.run_child_wf.HasField("child_wf_run_id"):
         return wf_run_id_text(node_run.run_child_wf.child_wf_run_id)
+    if node_run.send_event.is_stored:
+        sent = node_run.send_event
+        return shortened(f"to the run {sent.wf_run_id}" if sent.wf_run_id else f"to the key {sent.correlation_key}")
     if node_run.exit.HasField("restarted_in"):
         return f"in version {node_run.exit.restarted_in.major_version}.{node_run.exit.restarted_in.revision}"
     if node_run.HasField("sleep") and node_run.status == RUNNING:

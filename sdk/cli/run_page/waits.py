@@ -38,6 +38,9 @@ def explanation(step: Step, run: WfRun) -> list[str]:
             what = f"It waits for {_assignee(step)} to fill in {step.label}: `konik complete {id} FIELD=VALUE …`"
         case "wait_for_condition":
             what = "It waits for a condition to become true."
+        case "send_event":
+            name = step.node.send_event.external_event_def_id.name
+            return [f"It has sent the event {name}, and waits for the recipient's partition to store it."]
         case "acquire":
             return [f"It waits for the {step.label}.", *_limit(step, run, is_expected=False)]
         case "entrypoint" if node_run.continuation.awaits_permits:

@@ -19,6 +19,7 @@ from konik.sdk.compiler.constructs import (
     names,
     permits,
     statements,
+    task_groups,
     tasks,
     waits,
 )
@@ -35,6 +36,9 @@ from konik.sdk.values.typedefs import masks_result
 
 @statement.register
 def _(node: ast.With | ast.AsyncWith, to: Translator) -> None:
+    for item in node.items if isinstance(node, ast.With) else ():
+        if isinstance(call := item.context_expr, ast.Call) and concurrency.known(call.func, to) is asyncio.TaskGroup:
+            raise to.refuse(call, "a TaskGroup needs `async with`. In a plain function, write `with parallel():`")
     _with(node.items, node.body, to)
 
 
@@ -54,11 +58,12 @@ def _with(items: Sequence[ast.withitem], body: Sequence[ast.stmt], to: Translato
     found = to.constant_at(call.func) if isinstance(call, ast.Call) else None
     manager = found and found.value
     if manager is asyncio.TaskGroup:
-        raise to.refuse(call, refusal_of(manager, "asyncio.TaskGroup"))
+        task_groups.block(items[0], lambda: _with(items[1:], body, to), to)
+        return
     if manager is Limit:
         raise to.refuse(call, refusal_of(manager, "Limit"))
     if not isinstance(call, ast.Call) or manager not in _MANAGERS:
-        supported = "`with` supports a Limit, parallel(), timeout(), asyncio.timeout() and suppress()"
+        supported = "`with` supports a Limit, parallel(), timeout(), asyncio.timeout(), TaskGroup() and suppress()"
         raise to.refuse(call, f"{supported}. Use try/finally, or do this in a @task")
     if items[0].optional_vars is not None:
         raise to.refuse(items[0].optional_vars, f"{ast.unparse(call.func)}() gives no value in a workflow. Remove `as`")

@@ -1,7 +1,7 @@
-"""Concurrent branches: `parallel()` in its three forms, `first()` and `asyncio.gather()`.
+"""Concurrent branches: `parallel()` in its three forms, and `asyncio.gather()`.
 
-Each branch is a thread, and one node starts a group of them and waits for all. Code whose result would depend on the
-order in which the branches finish is refused.
+Each branch is a thread, and one node starts a group of them and waits for all. `sharing.py` decides which variables
+they may share.
 """
 
 import ast
@@ -14,20 +14,19 @@ from inspect import Parameter, Signature, iscoroutinefunction
 
 from konik.api.pb.wf_spec_pb2 import ExitNode, Node
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs import compensation, names
+from konik.sdk.compiler.constructs import compensation, names, sharing
 from konik.sdk.compiler.constructs.arguments import bind_syntax, keywords_of
 from konik.sdk.compiler.constructs.deadlines import awaited
 from konik.sdk.compiler.ir import Code, Thread, Variable
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, type_of
 from konik.sdk.compiler.source import bindings_of
-from konik.sdk.compiler.translator import Access, Translator, expression
+from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.types import common, generic
 from konik.sdk.language import primitives
 
 _LOOP_SIGNATURE = Signature(
     [Parameter("items", Parameter.POSITIONAL_ONLY), Parameter("limit", Parameter.KEYWORD_ONLY, default=None)]
 )
-_COLLECT = "Collect the results with `[… for … in parallel(…)]`, and combine them afterwards"
 
 
 @contextmanager
@@ -49,67 +48,63 @@ def exit_step(to: Translator) -> ir.Step:
     return ir.Step(f"{to.steps}-exit-EXIT", Node(exit=ExitNode()))
 
 
-def _next_name(to: Translator) -> str:
+def next_name(to: Translator) -> str:
     return f"parallel-{sum(each.name.startswith('parallel-') for each in to.threads) + 1}"
 
 
 # A fixed number of branches
 
 
-def _branches(bodies: Sequence[Callable[[], None]], label: str, node: ast.AST, to: Translator) -> ir.Step:
-    threads: list[str] = []
-    accesses: list[list[Access]] = []
-    for body in bodies:
-        start = len(to.accesses)
-        with new_thread(_next_name(to), to) as thread:
-            body()
-        threads.append(thread.name)
-        accesses.append([each for each in to.accesses[start:] if _is_shared(each.variable, thread)])
-    _check_independent(accesses)
+def group_step(threads: Sequence[str], label: str, node: ast.AST, to: Translator) -> ir.Step:
+    """Emits the step that runs these threads."""
     group = Node()
     group.start_multiple_threads.thread_spec_name = threads[0]
     group.start_multiple_threads.group.branches.extend(threads)
     return to.step(label, group, node)
 
 
-def _is_shared(variable: Variable, thread: Thread) -> bool:
-    return variable.thread is not None and not variable.thread.is_within(thread)
-
-
-def _check_independent(branches: list[list[Access]]) -> None:
-    changers: dict[Variable, set[int]] = {}
-    for index, accesses in enumerate(branches):
-        for each in filter(lambda each: each.is_change, accesses):
-            changers.setdefault(each.variable, set()).add(index)
-    for index, accesses in reversed(list(enumerate(branches))):
-        for each in accesses:
-            if changers.get(each.variable, set()) - {index}:
-                name = each.variable.name.rpartition(".")[2]
-                raise each.source.error(
-                    each.node,
-                    f"another concurrent branch changes {name!r}, so the result would depend on timing. "
-                    "Give each branch its own variable, and combine them after the block",
-                )
+def _branches(bodies: Sequence[Callable[[], None]], to: Translator) -> tuple[list[str], list[sharing.Branch]]:
+    """Translates each body into a thread. Returns their names, and what they share."""
+    threads, branches = list[str](), list[sharing.Branch]()
+    for body in bodies:
+        start = len(to.accesses)
+        with new_thread(next_name(to), to) as thread:
+            body()
+        threads.append(thread.name)
+        branches.append(sharing.Branch(sharing.accesses_since(start, thread, to)))
+    return threads, branches
 
 
 def parallel_block(call: ast.Call, body: Sequence[ast.stmt], to: Translator) -> None:
     """`with parallel():` runs each statement in a thread."""
     if call.args or call.keywords:
         raise to.refuse(call, "`with parallel():` takes no arguments. For items, write `for item in parallel(items):`")
-    _branches([partial(to.statements, [each]) for each in body], "parallel", call, to)
+    threads, branches = _branches([partial(to.statements, [each]) for each in body], to)
+    sharing.refuse_sequences(body, branches, sharing.check(branches, to))
+    group_step(threads, "parallel", call, to)
 
 
-def _valued_branches(
-    values: Sequence[Callable[[], Operand]], label: str, node: ast.AST, to: Translator
+def valued_branches(
+    values: Sequence[Callable[[], Operand]],
+    label: str,
+    node: ast.AST,
+    to: Translator,
+    gathered: Sequence[ast.expr] = (),
 ) -> tuple[ir.Step, list[Variable]]:
-    """Branches that each store a value in the parent thread."""
+    """Branches that each store a value in the parent thread. `gathered` are their coroutines, if they have any."""
     results = [to.temporary() for _ in values]
 
     def branch(result: Variable, value: Callable[[], Operand]) -> None:
         to.assign(result, to.code(found := value(), node))
         result.type = type_of(found)
 
-    return _branches([partial(branch, *each) for each in zip(results, values, strict=True)], label, node, to), results
+    threads, branches = _branches([partial(branch, *each) for each in zip(results, values, strict=True)], to)
+    _check_sharing(branches, gathered, to)
+    return group_step(threads, label, node, to), results
+
+
+def _check_sharing(branches: Sequence[sharing.Branch], gathered: Sequence[ast.expr], to: Translator) -> None:
+    sharing.refuse_late_arguments(gathered, branches, sharing.check(branches, to, may_assign=bool(gathered)))
 
 
 def first(node: ast.Call, to: Translator) -> Operand:
@@ -119,7 +114,7 @@ def first(node: ast.Call, to: Translator) -> Operand:
         )
     calls = [ast.copy_location(ast.Call(each, [], []), each) for each in node.args]
     with to.within(is_racing=True):
-        step, results = _valued_branches([partial(expression, each, to) for each in calls], "first", node, to)
+        step, results = valued_branches([partial(expression, each, to) for each in calls], "first", node, to)
     step.node.start_multiple_threads.group.first = True
     winner = to.local()
     chosen: Code = results[-1]  # only the winner's variable has a value
@@ -144,16 +139,19 @@ def gather(node: ast.Call, to: Translator) -> Operand:
         return Computed(result)
 
     match node.args:
-        case [ast.Starred(value=ast.Name() as name)] if isinstance(stored := _known(name, to), Coroutines):
+        case [ast.Starred(value=ast.Name() as name)] if isinstance(stored := known(name, to), Coroutines):
             return _gather_stored(stored, outcome, to)
         case [ast.Starred(value=ast.ListComp() | ast.GeneratorExp() as each)]:
-            return _collect(each, each.generators[0].iter, None, lambda: [outcome(each.elt)], "list", to)
+            clause = each.generators[0]
+            conditions = (ast.Tuple([condition], ast.Load()) for condition in clause.ifs)  # They pass no name on.
+            gathered = [each.elt, *conditions]
+            return _collect(each, clause.iter, None, lambda: [outcome(each.elt)], "list", to, gathered)
         case []:
             return Computed(["list"], list)
         case calls if any(isinstance(each, ast.Starred) for each in calls):
             raise to.refuse(node, "coroutines cannot be stored. Write `asyncio.gather(*(fetch(x) for x in items))`")
         case calls:
-            _, results = _valued_branches([partial(outcome, each) for each in calls], "gather", node, to)
+            _, results = valued_branches([partial(outcome, each) for each in calls], "gather", node, to, calls)
             return Computed(["list", *results], generic(list, common(each.type for each in results)))
 
 
@@ -166,7 +164,8 @@ class Coroutines:
     """A list with one tuple for each call."""
 
 
-def _known(node: ast.expr, to: Translator) -> object:
+def known(node: ast.expr, to: Translator) -> object:
+    """Returns the object that a constant's name stands for, or None."""
     found = to.constant_at(node)
     return None if found is None else found.value
 
@@ -180,7 +179,7 @@ def coroutines(node: ast.expr, to: Translator) -> Known | None:
         root = root.func if isinstance(root, ast.Call) else root.value
     if isinstance(root, ast.Name) and root.id in bindings_of(each.target for each in node.generators):
         return None  # the comprehension's own variables have no value at compile time
-    called = _known(call.func, to)
+    called = known(call.func, to)
     if not iscoroutinefunction(getattr(called, "function", called)):
         return None
     if any(isinstance(each, ast.Starred) for each in call.args):
@@ -203,8 +202,8 @@ def _gather_stored(stored: Coroutines, outcome: Callable[[ast.expr], Operand], t
     outer = to.context.scope
     scope = Scope(outer.source, Counter(["_calls"]), outer, prefix="%", names={"_calls": stored.arguments})
     with to.within(scope=scope):
-        items = comprehension.generators[0].iter
-        return _collect(comprehension, items, None, lambda: [outcome(comprehension.elt)], "list", to)
+        items, call = comprehension.generators[0].iter, comprehension.elt
+        return _collect(comprehension, items, None, lambda: [outcome(call)], "list", to, [call])
 
 
 # A branch for each item
@@ -212,12 +211,17 @@ def _gather_stored(stored: Coroutines, outcome: Callable[[ast.expr], Operand], t
 
 def is_parallel(node: ast.expr, to: Translator) -> bool:
     """Whether the expression is a call of `parallel`."""
-    return isinstance(node, ast.Call) and _known(node.func, to) is primitives.parallel
+    return isinstance(node, ast.Call) and known(node.func, to) is primitives.parallel
 
 
 @contextmanager
 def _fan_out(
-    target: ast.expr, items: ast.expr, limit: ast.expr | None, bindings: Counter[str], to: Translator
+    target: ast.expr,
+    items: ast.expr,
+    limit: ast.expr | None,
+    bindings: Counter[str],
+    to: Translator,
+    gathered: Sequence[ast.expr] = (),
 ) -> Generator[Variable]:
     """Translates the body of a thread that runs once for each item. Gives the variable with the list of items."""
     to.require_thread()
@@ -229,25 +233,19 @@ def _fan_out(
         at_once.value is None or isinstance(at_once.value, int) and at_once.value > 0
     ):
         raise to.refuse(limit or items, "the limit must be a whole number from 1 on, or None")
-    with new_thread(_next_name(to), to) as thread:
+    with new_thread(next_name(to), to) as thread:
         with to.within(scope=Scope(outer.source, bindings, outer, thread, outer.prefix and f"%{thread.name}.")):
             item = ["item", listed, ["index"]]
             to.emit(["assign", names.loop_target(target, iterable, item, to), item])
             yield listed
-    for each in to.accesses[start:]:
-        if each.is_change and _is_shared(each.variable, thread) and each.variable is not listed:
-            raise _shared_change(each.variable.name.rpartition(".")[2], each)
+    accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not listed]
+    _check_sharing([sharing.Branch(accesses, is_repeated=True)], gathered, to)
     group = Node()
     group.start_multiple_threads.thread_spec_name = thread.name
     step = to.step("parallel", group, items)
     to.argument(step, group.start_multiple_threads.group.count, ir.call("len", listed), "int")
     if not is_none(at_once):
         to.argument(step, group.start_multiple_threads.group.limit, to.code(at_once, items), "int")
-
-
-def _shared_change(name: str, access: Access) -> Exception:
-    message = f"all items would change {name!r} concurrently, so the result would depend on timing. {_COLLECT}"
-    return access.source.error(access.node, message)
 
 
 def parallel_loop(node: ast.For, to: Translator) -> None:
@@ -262,7 +260,7 @@ def parallel_loop(node: ast.For, to: Translator) -> None:
     for name in bindings_of(node.body).keys() - own.keys():
         owner = outer.owner_of(name)
         if owner is not None and (name in owner.names and name not in owner.expired or owner is not outer):
-            own[name] = 0  # it stays the enclosing scope's, and changing it is refused
+            own[name] = 0  # it stays the enclosing scope's, so all items share it
     bindings = Counter(
         {name: count for name, count in bindings_of([node.target, *node.body]).items() if own.get(name) != 0}
     )
@@ -272,7 +270,7 @@ def parallel_loop(node: ast.For, to: Translator) -> None:
             to.statements(node.body)
         to.emit(body)
     for name in bindings.keys() & outer.bindings.keys():
-        outer.expired[name] = f"each item of the parallel loop has its own {name!r}. {_COLLECT}"
+        outer.expired[name] = f"each item of the parallel loop has its own {name!r}. {sharing.COLLECT}"
 
 
 def parallel_comprehension(
@@ -292,13 +290,14 @@ def _collect(
     element: Callable[[], list[Operand]],
     kind: str,
     to: Translator,
+    gathered: Sequence[ast.expr] = (),
 ) -> Operand:
     """Each thread writes its own place in a list, so the results keep the order of the items."""
     clause, *others = node.generators
     if others:
         raise to.refuse(node, "a concurrent comprehension has one `for`. Build the list of items first")
     results, outer, is_wrapped = to.temporary(), to.context.block, bool(clause.ifs) or kind == "dict"
-    with _fan_out(clause.target, items, limit, bindings_of([clause.target]), to) as listed:
+    with _fan_out(clause.target, items, limit, bindings_of([clause.target]), to, gathered) as listed:
         outer.append(["assign", results, ["binary", "*", ["list", None], ir.call("len", listed)]])
         block = to.context.block
         for condition in clause.ifs:

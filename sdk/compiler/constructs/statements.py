@@ -5,7 +5,7 @@ import typing
 from typing import Any
 
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs import comprehensions, concurrency, names, operators
+from konik.sdk.compiler.constructs import comprehensions, concurrency, names, operators, races, sharing
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import IMPORT_IT, MODULE_STATE, Translator, expression, statement
@@ -27,7 +27,7 @@ def _(node: ast.Expr, to: Translator) -> None:
 
 @statement.register
 def _(node: ast.Assign, to: Translator) -> None:
-    found = concurrency.coroutines(node.value, to) or expression(node.value, to)
+    found = concurrency.coroutines(node.value, to) or races.stored(node.value, to) or expression(node.value, to)
     if len(node.targets) > 1:
         found = to.save(Computed(to.code(found, node.value), type_of(found)))
     for each in node.targets:
@@ -90,7 +90,7 @@ def bind_known(name: str, known: Known, node: ast.AST, to: Translator) -> None:
 
 @statement.register
 def _(node: ast.AnnAssign, to: Translator) -> None:
-    found = None if node.value is None else expression(node.value, to)
+    found = None if node.value is None else races.stored(node.value, to) or expression(node.value, to)
     is_known = isinstance(found, Known) and not to.module.is_data(found.value)
     if isinstance(node.target, ast.Name) and not is_known and (annotation := _evaluate(node.annotation, to)):
         scope = to.context.scope.owner_of(node.target.id)
@@ -117,9 +117,10 @@ def _evaluate(annotation: ast.expr, to: Translator) -> Annotation:
 def _(node: ast.AugAssign, to: Translator) -> None:
     """`a[i] += b` evaluates `a` and `i` once, and reads `a[i]` before it evaluates `b`."""
     symbol = operators.binary_symbol(node.op, node, to)
+    steps_before = to.steps
     with to.collecting() as steps:
         added = expression(node.value, to)
-    value = to.code(added, node.value)
+    value, has_step, first_access = to.code(added, node.value), to.steps > steps_before, len(to.accesses)
     target: Code = None
     if isinstance(node.target, ast.Name):
         before = expression(node.target, to)
@@ -136,6 +137,7 @@ def _(node: ast.AugAssign, to: Translator) -> None:
         elif not is_immutable(type_of(before)):
             to.masking.on_mutation(to.code(before, node), value)
         target = names.target(node.target, code, hint or type_of(before), to)
+    sharing.on_augmented_assignment(first_access, has_step, to)
     to.emit(["assign", target, code])
 
 

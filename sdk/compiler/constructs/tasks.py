@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from types import NoneType
 from typing import Any, TypeGuard
+from uuid import UUID
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
@@ -17,13 +18,14 @@ from konik.sdk.compiler.constructs import permits
 from konik.sdk.compiler.constructs.arguments import Arguments, arguments_of, bind, for_step
 from konik.sdk.compiler.constructs.names import hints_of
 from konik.sdk.compiler.ir import Code
-from konik.sdk.compiler.operands import NONE, Computed, Known, Operand
+from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, is_none
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, named
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language.limits import DEFAULT_QUEUE
 from konik.sdk.language.primitives import Callee, CurrentVersion
+from konik.sdk.language.rehearsal import problem_of_child_id
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
 from konik.sdk.values import schema
@@ -182,15 +184,43 @@ def call_task(called: object, node: ast.Call, to: Translator) -> Operand:
 # Child workflows
 
 
-def child_options(options: Callable[..., Any], node: ast.Call, to: Translator) -> Operand:
+class _WithId(Callee):
+    """A child workflow with the code of its id."""
+
+    def __init__(self, workflow: Callee, id: Code) -> None:
+        super().__init__(workflow.name, workflow.function)
+        self.workflow, self.id = workflow, id
+
+
+def child_options(options: Any, node: ast.Call, to: Translator) -> Operand:
     given = arguments_of(node, to)
-    version = given.keywords.get("version")
-    if len(given) != 1 or not isinstance(version, Known) or version.value is None:
-        raise to.refuse(node, "a child workflow has one option, which is a constant: options(version='current')")
+    version, id = given.keywords.get("version", NONE), given.keywords.get("id", NONE)
+    if given.positional or given.keywords.keys() - {"id", "version"} or not isinstance(version, Known):
+        raise to.refuse(
+            node, "a child workflow has two options: options(id=…, version='current'), with a constant version"
+        )
     try:
-        return Known(options(version=version.value))
+        workflow = options.__self__ if version.value is None else options(version=version.value)
     except WorkflowError as error:
         raise to.refuse(node, str(error)) from None
+    return Known(workflow if is_none(id) else _WithId(workflow, _child_id(id, node, to)))
+
+
+def _child_id(id: Operand, node: ast.Call, to: Translator) -> Code:
+    """A UUID stands for its text, and None for a generated id."""
+    if isinstance(id, Known):
+        if not isinstance(id.value, str | UUID):
+            raise to.refuse(node, "the id of a child workflow is a string or a UUID. Write str(…)")
+        if problem := problem_of_child_id(str(id.value)):
+            raise to.refuse(node, problem)
+        return str(id.value)
+    if class_of(id.type) is not UUID:
+        to.check_type(id, str, node, "the id of a child workflow")
+    given = to.local()
+    text = ["choose", ["isinstance", given, ["uuid.UUID"]], ir.call("str", given), given]
+    generated = ["attribute", ir.call("uuid.uuid4"), "hex"]
+    code = ["choose", ["compare", "is", to.let(given, id.code), None], generated, text]
+    return to.code(to.save(Computed(code, str), is_lasting=True), node)
 
 
 def call_child(workflow: Callee, node: ast.Call, to: Translator) -> Operand:
@@ -225,7 +255,10 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
         raise to.refuse(
             node, f"{workflow.name} calls itself, and recursion is not supported. Write a loop, or restart()"
         )
+    workflow, id = (workflow.workflow, workflow.id) if isinstance(workflow, _WithId) else (workflow, None)
     prefers_current = isinstance(workflow, CurrentVersion)
+    if isinstance(workflow, CurrentVersion) and workflow.id is not None:  # The module has chosen it.
+        id = _child_id(Known(workflow.id), node, to)
     child = workflow.workflow if isinstance(workflow, CurrentVersion) else workflow
     if to.definitions.children.setdefault(workflow.name, child).function is not workflow.function:
         raise to.refuse(node, f"two workflows are named {workflow.name}. Give one another name: @workflow(name='…')")
@@ -236,7 +269,18 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
         bound, start.run_child_wf.prefers_current = passed(bound, workflow.function, arguments), True
     start.run_child_wf.wf_spec_name, start.run_child_wf.major_version = workflow.name, LATEST
     step = to.step(f"run-{workflow.name}", start, node)
+    if id is not None:
+        _set_id(step, id, to)
     for name, operand in bound.items():
         to.check_type(operand, hints.get(name), node, f"{name!r} of {workflow.name}")
         _pass(step, start.run_child_wf.inputs[name], to.code(operand, node), hints.get(name), node, to)
     return step, [to.code(each, node) for name, each in bound.items() if not schema.is_masked(hints.get(name, object))]
+
+
+def _set_id(start: ir.Step, id: Code, to: Translator) -> None:
+    to.needs.add("options(id=…) for a child workflow")
+    if ir.is_literal(id):
+        to.option(start, start.node.run_child_wf.child_id, id, "str")
+    else:
+        shown = "the id of a run is not hidden, and this one is computed from masked data. Choose another id"
+        to.argument(start, start.node.run_child_wf.child_id, id, "str", unless_masked=shown)

@@ -32,6 +32,9 @@ from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.records import is_record
 from konik.sdk.values.typedefs import type_definition
 
+_YIELD_S = 0.001
+"""`asyncio.sleep(0)` lets the other tasks run. A thread does not stop for no time, so it sleeps the least."""
+
 
 @dataclass(frozen=True)
 class _Reminder:
@@ -59,7 +62,8 @@ def sleep(node: ast.Call, to: Translator) -> Operand:
 def asyncio_sleep(node: ast.Call, to: Translator) -> Operand:
     given = _bound(asyncio.sleep, node, to)
     result = to.save(given["result"])
-    _sleep(given["delay"], node, to)
+    is_yield = given["delay"] == Known(0) and to.has_shared_objects and to.require_thread().parent is not None
+    _sleep(Known(_YIELD_S) if is_yield else given["delay"], node, to)
     return result
 
 

@@ -1,0 +1,140 @@
+"""The variables that concurrent branches share.
+
+Branches take turns at their steps, as asyncio tasks do at `await`, so `done += 1`, `append` and `d[key] = …` need no
+lock. Code that could only lose an update, or that reads like a sequence, is refused.
+"""
+
+import ast
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from konik.sdk.compiler.ir import Thread, Variable
+from konik.sdk.compiler.translator import Access, Translator
+
+COLLECT = "Collect the results with `[… for … in parallel(…)]`, and combine them afterwards"
+
+
+class Branch(NamedTuple):
+    """What the code of one thread does to the variables of the threads above it."""
+
+    accesses: list[Access]
+    is_repeated: bool = False
+    """Whether several threads run this code at once."""
+
+
+def accesses_since(start: int, thread: Thread, to: Translator) -> list[Access]:
+    """Returns the accesses from this index on that reach outside the thread."""
+    found = to.accesses[start:]
+    return [each for each in found if each.variable.thread is not None and not each.variable.thread.is_within(thread)]
+
+
+def on_augmented_assignment(start: int, has_step: bool, to: Translator) -> None:
+    """Marks the accesses from this index on, which are those of the target."""
+    to.accesses[start:] = [each._replace(is_augmented=True, spans_step=has_step) for each in to.accesses[start:]]
+
+
+def check(branches: Sequence[Branch], to: Translator, *, may_assign: bool = False) -> set[Variable]:
+    """Returns the variables that one branch changes and another one uses.
+
+    With `may_assign`, that includes `name = …`. It is for asyncio's own constructs, which interleave in Python too.
+    """
+    users, changers = defaultdict[Variable, set[int]](set), defaultdict[Variable, set[int]](set)
+    for index, branch in enumerate(branches):
+        for each in branch.accesses:
+            users[each.variable].add(index)
+            changers[each.variable].update([index] if each.is_change else ())
+    shared = {
+        variable
+        for variable, indexes in changers.items()
+        if any(branches[index].is_repeated or users[variable] - {index} for index in indexes)
+    }
+    if not may_assign:
+        _refuse_assignments(branches)
+    for each in (each for branch in branches for each in branch.accesses):
+        if each.is_change and each.spans_step and each.variable in shared:
+            raise each.source.error(
+                each.node,
+                f"this reads {_name(each)!r} before its step, so it would overwrite what other branches change "
+                "meanwhile. Assign the step's result to a name first",
+            )
+    if shared:
+        to.needs.add("changing a variable from concurrent branches")
+        to.has_shared_objects = True
+    return shared
+
+
+def _refuse_assignments(branches: Sequence[Branch]) -> None:
+    assigners = defaultdict[Variable, set[int]](set)
+    for index, branch in enumerate(branches):
+        for each in filter(_is_assignment, branch.accesses):
+            assigners[each.variable].add(index)
+            if branch.is_repeated:
+                message = f"all items would change {_name(each)!r} concurrently, so the result would depend on timing"
+                raise each.source.error(each.node, f"{message}. {COLLECT}")
+    for index, branch in reversed(list(enumerate(branches))):
+        for each in branch.accesses:
+            if assigners[each.variable] - {index}:
+                raise _depends_on_timing(each)
+
+
+def _is_assignment(access: Access) -> bool:
+    return access.is_change and not access.is_mutation and not access.is_augmented
+
+
+def refuse_sequences(statements: Sequence[ast.stmt], branches: Sequence[Branch], shared: set[Variable]) -> None:
+    """Refuses a simple statement of `with parallel():` that reads what only the others change. It would not wait."""
+    for statement, branch in zip(statements, branches, strict=True):
+        changed = {each.variable for each in branch.accesses if each.is_change}
+        written = set() if hasattr(statement, "body") else set(_evaluated([statement]))
+        for each in branch.accesses:
+            if each.variable in shared - changed and each.node in written:
+                raise _depends_on_timing(each)
+
+
+def refuse_late_arguments(calls: Sequence[ast.expr], branches: Sequence[Branch], shared: set[Variable]) -> None:
+    """Python evaluates these expressions before any coroutine starts, and a run does in the coroutine's own branch.
+
+    A name that is only passed on has the same object at both times, unless a branch assigns it.
+    """
+    accesses = [each for branch in branches for each in branch.accesses if each.variable in shared]
+    assigned = {each.variable for each in accesses if each.is_change and not each.is_mutation}
+    evaluated, passed = set(_evaluated(calls)), {each for call in calls for each in _passed(call)}
+    for each in accesses:
+        if each.node in evaluated and isinstance(each.node, ast.Name):
+            if each.variable in assigned or each.node not in passed:
+                raise each.source.error(
+                    each.node,
+                    f"the gathered calls change {_name(each)!r}, and Python would read it before they start. "
+                    "Assign this value to a name before gather(), or read it inside the coroutine",
+                )
+
+
+def _evaluated(nodes: Iterable[ast.AST]) -> Iterator[ast.AST]:
+    """Yields the nodes and their parts, apart from those of lambdas."""
+    pending = list(nodes)
+    while pending:
+        if not isinstance(node := pending.pop(), ast.Lambda):
+            yield node
+            pending += ast.iter_child_nodes(node)
+
+
+def _passed(call: ast.expr) -> Iterator[ast.expr]:
+    """Yields the receiver and the arguments of a call, and those of the coroutine in `wait_for(call, …)`."""
+    if isinstance(call, ast.Call):
+        yield from [call.func.value] if isinstance(call.func, ast.Attribute) else ()
+        yield from (*call.args, *(each.value for each in call.keywords))
+        if ast.unparse(call.func).endswith("wait_for") and call.args:
+            yield from _passed(call.args[0])
+
+
+def _depends_on_timing(access: Access) -> Exception:
+    return access.source.error(
+        access.node,
+        f"another concurrent branch changes {_name(access)!r}, so the result would depend on timing. "
+        "Give each branch its own variable, and combine them after the block",
+    )
+
+
+def _name(access: Access) -> str:
+    return access.variable.name.rpartition(".")[2]
