@@ -13,7 +13,7 @@ from konik.api.pb.changes_pb2 import (
     Subscription,
 )
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
-from konik.statemachine import limits, version
+from konik.statemachine import limits, meta, version
 from konik.statemachine.context import Context
 from konik.statemachine.feed import queues, subscriptions
 from konik.statemachine.names import require_name
@@ -22,6 +22,7 @@ from konik.statemachine.rejection import Code, Rejection, invalid
 from konik.statemachine.storage.encoding import set_timestamp
 
 _PERMISSION = (ACL_WORKFLOW, WRITE_METADATA)
+_ID_BYTES = 10
 
 
 @command("PutSubscription", PutSubscriptionRequest, _PERMISSION, since=version.CHANGE_FEED)
@@ -41,13 +42,18 @@ def put_subscription(context: Context, request: PutSubscriptionRequest) -> Subsc
         name=request.name, kinds=kinds, max_bytes=request.max_bytes or limits.FEED_BYTES_DEFAULT
     )
     if known is None:
-        subscription.id = context.new_id()
+        subscription.id = _new_id(context)
         set_timestamp(subscription.created_at, context.now_ms)
     else:
         subscription.id = known.id
         subscription.created_at.CopyFrom(known.created_at)
     subscriptions.store(context, [*others, subscription])
     return subscription
+
+
+def _new_id(context: Context) -> str:
+    """Differs also from the ids of a cluster that had the same address and the same log, as in development."""
+    return meta.seed(context.txn, f"{context.new_id()}-{context.now_ms}".encode())[:_ID_BYTES].hex()
 
 
 def _check(request: PutSubscriptionRequest) -> None:

@@ -63,7 +63,7 @@ def await_changes(reader: Reader, request: pb.AwaitChangesRequest) -> pb.ChangeB
     cursor.first_slot, cursor.end_slot, cursor.position = own.start, own.stop, after
     if after < state.last:
         if after < state.dropped:
-            id = f"{subscription.id}-{routing.own_number(reader.txn):x}-{state.dropped:x}-gap"
+            id = f"{_id_prefix(subscription.id, routing.own_number(reader.txn), state.dropped_ms)}{state.dropped:x}-gap"
             batch.changes.add(id=id, position=state.dropped, kind=pb.CHANGE_GAP, time_ms=state.dropped_ms)
         _fill(reader, queue, own, batch)
         # The queue may hold kinds that the subscription had earlier.
@@ -71,6 +71,11 @@ def await_changes(reader: Reader, request: pb.AwaitChangesRequest) -> pb.ChangeB
     elif request.id and not request.no_wait and request.after.end_slot == own.stop:
         raise not_yet(queue.key, f"the subscription {request.name} has no further change")
     return batch
+
+
+def _id_prefix(subscription: str, partition: int, time_ms: int) -> str:
+    """The position follows. Two restores of one backup can repeat a position, but not at the same time."""
+    return f"{subscription}-{partition:x}-{time_ms:x}-"
 
 
 def _kinds_in(batch: pb.ChangeBatch) -> set[pb.ChangeKind]:
@@ -86,7 +91,8 @@ def _fill(reader: Reader, queue: Queue, own: range, batch: pb.ChangeBatch) -> No
             batch.has_more = True
             return
         row = FeedRow.FromString(raw)
-        prefix, is_divided, after = f"{batch.id}-{row.origin:x}-", row.slots != len(own), cursor.position
+        prefix, after = _id_prefix(batch.id, row.origin, row.time_ms), cursor.position
+        is_from_before_split = row.slots != len(own)
         changes = list(zip(row.kinds[:], row.objects[:], strict=True))
         for position, (kind, stored) in enumerate(changes, last - len(changes) + 1):
             if position > after:
@@ -94,7 +100,7 @@ def _fill(reader: Reader, queue: Queue, own: range, batch: pb.ChangeBatch) -> No
                     id=f"{prefix}{position:x}", position=position, kind=kind, time_ms=row.time_ms
                 )
                 content = _show(change, stored)
-                if is_divided and _slot(reader.tenant, kind, content) not in own:
+                if is_from_before_split and _slot(reader.tenant, kind, content) not in own:
                     del batch.changes[-1]
         cursor.position, size, count = last, size + len(raw), count + len(changes)
 
