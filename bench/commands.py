@@ -15,6 +15,7 @@ from konik.bench.report import Report, progress
 from konik.bench.scaling import benchmark as scaling_bench
 from konik.bench.scaling.results import Results
 from konik.bench.scenarios import cases
+from konik.bench.scenarios import changes as changes_bench
 from konik.bench.scenarios import departure as departure_bench
 from konik.bench.scenarios import failover as failover_bench
 from konik.bench.scenarios import instructions as instructions_bench
@@ -38,8 +39,8 @@ app = typer.Typer(
     no_args_is_help=True,
     add_completion=False,
     help="Measure throughput, latency, a saga, fail-over, scaling with partitions, single features, limits, searches, "
-    "mass disconnects of workers, isolation between tenants, migrations, instructions per task, and the SDK's "
-    "CPU overhead."
+    "the change feed, mass disconnects of workers, isolation between tenants, migrations, instructions per task, "
+    "and the SDK's CPU overhead."
     "\n\n"
     "A benchmark uses a running cluster on this machine (--servers), or starts its own (--nodes).",
 )
@@ -246,6 +247,22 @@ def limits(
     """
     settings = limits_bench.Settings(runs, rounds, many)
     _run(lambda cluster, bars: limits_bench.measure(cluster, settings, bars), "", nodes, data_dir, json)
+
+
+@app.command()
+def changes(
+    nodes: Annotated[int, typer.Option(min=1, help="How many nodes to start.")] = 3,
+    data_dir: Directory = Path("."),
+    runs: Annotated[int, typer.Option(min=10, help="Workflows of ten tasks for each variant, in each round.")] = 200,
+    rounds: Annotated[int, typer.Option(min=1, help="How many rounds to run; the medians are reported.")] = 7,
+    json: Json = None,
+) -> None:
+    """Measure the servers' CPU time per task with and without a subscription to the change feed.
+
+    It starts its own cluster.
+    """
+    settings = changes_bench.Settings(runs, rounds)
+    _run(lambda cluster, bars: changes_bench.measure(cluster, settings, bars), "", nodes, data_dir, json)
 
 
 @app.command()

@@ -33,6 +33,8 @@ class Report:
     server_cpu_ms_per_workflow: dict[str, float] | None = None
     server_cpu_ms_by_items: dict[str, dict[str, float]] | None = None
     server_cpu_ms_per_task_by_limit: dict[str, float] | None = None
+    server_cpu_ms_per_task_by_subscription: dict[str, float] | None = None
+    subscription_cpu_ratio: float | None = None
     rate_reached_percent: float | None = None
     million_instructions_per_task: float | None = None
     client_cpu_ms_per_task: dict[str, float] | None = None

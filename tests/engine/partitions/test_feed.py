@@ -6,16 +6,20 @@ from contextlib import aclosing
 import grpc
 import pytest
 
-from konik.api.pb.changes_pb2 import ChangeBatch
-from konik.sdk import Client, Unavailable
+from konik.api.pb.changes_pb2 import AwaitChangesRequest, ChangeBatch
+from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
+from konik.api.pb.task_requests_pb2 import PutCheckpointRequest
+from konik.sdk import Change, Client, Unavailable
 from konik.sdk.transport.statuses import from_status
 from konik.statemachine.entry import KeyChanged
+from konik.statemachine.topology import slots
 from konik.testing.engine import Refused
 from tests.engine.feed import Feed, stored
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, in_simulated_time
 from tests.engine.partitions.splitting import Splitting
+from tests.engine.workshop import works
 
 STATUSES = {status.value[0]: status for status in grpc.StatusCode}
 
@@ -119,6 +123,35 @@ async def test_an_ack_covers_no_change_that_was_yielded_after_it():
     for number, change in enumerate(found, 1):
         await change.ack()
         assert [each.id for each in await unacknowledged(client)] == [each.id for each in found[number:]]
+
+
+def test_each_half_of_a_split_shows_the_earlier_changes_of_its_own_homes():
+    cluster, _ = founded(1)
+    parent = cluster.partitions[0]
+    parent.put_task_def("work")
+    parent.put_event_def("signed", correlated=CorrelatedEventConfig())
+    parent.put_workflow(works("work"), "works")
+    for number in range(8):
+        parent.start(id := f"run-{number}", "works")
+        task = parent.poll("work")
+        parent.call("PutCheckpoint", PutCheckpointRequest(task_run_id=task.task_run_id, value={"int": 1}))
+        parent.event("signed", id=id)
+        parent.correlate("signed", id)
+        parent.delete(id)
+    before = Feed(parent).read()
+    split(cluster, 0)
+    halves = [
+        each.get("AwaitChanges", AwaitChangesRequest(name="feed", after=cursor), ChangeBatch).changes
+        for each, cursor in zip(
+            cluster.partitions, ({"end_slot": 2048}, {"first_slot": 2048, "end_slot": 4096}), strict=True
+        )
+    ]
+    assert sorted((*halves[0], *halves[1]), key=lambda change: change.position) == before
+    for partition, changes in zip(cluster.partitions, halves, strict=True):
+        roots = {Change(each, None).root_id for each in changes} - {None}
+        assert {cluster.home(root) for root in roots} == {partition}
+        keys = [each.record.correlated_event.id for each in changes if each.record.HasField("correlated_event")]
+        assert {cluster.owner(slots.of_correlation("default", key)) for key in keys} == {partition}
 
 
 def test_a_split_wakes_a_waiting_reader_and_tells_it_of_the_new_range():

@@ -1,7 +1,7 @@
 """Clusters with several partitions keep their guarantees during faults.
 
 `make thorough` deals 100 seeds out to the three simulations. `make soak` gives each of them the other seeds. The
-simulations of migrations and of limits have six seeds each.
+simulations of migrations, of limits and of the change feed have six seeds each.
 """
 
 from collections import Counter
@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.sim.partitions.changes import Subscribing
 from tests.sim.partitions.cluster import Partitioned, run
 from tests.sim.partitions.migrations import Migrating
 from tests.sim.partitions.moves import Moving
@@ -42,6 +43,11 @@ def test_runs_are_migrated_once_and_rightly_while_partitions_split(seed: int, tm
 @pytest.mark.seeds(quick=0, thorough=6)
 def test_limits_hold_and_leak_no_permit_while_partitions_split(seed: int, tmp_path: Path) -> None:
     assert run(seed, SECONDS, tmp_path, kind=Limiting).counts["waiters seen"] > 0
+
+
+@pytest.mark.seeds(quick=0, thorough=6)
+def test_every_change_arrives_in_the_order_of_its_run_while_partitions_split(seed: int, tmp_path: Path) -> None:
+    assert run(seed, SECONDS, tmp_path, kind=Subscribing).counts["changes read"] > 0
 
 
 @pytest.mark.thorough

@@ -1,0 +1,117 @@
+"""Measures what a subscription to the change feed adds to the servers' CPU time per task.
+
+The same workflow of ten tasks runs without a subscription, with one that is read and acknowledged, and with one that
+wants only deletions. These variants take turns in each round.
+"""
+
+import asyncio
+from collections import defaultdict
+from collections.abc import AsyncIterator, Iterator
+from contextlib import aclosing, asynccontextmanager
+from dataclasses import dataclass
+from statistics import median
+from typing import Final
+
+from rich.progress import Progress
+
+from konik.api.pb.enums_pb2 import COMPLETED
+from konik.bench import machine
+from konik.bench.cluster import Cluster
+from konik.bench.load import STEPS
+from konik.bench.report import Report, node_figures
+from konik.bench.workloads import Order, order
+from konik.sdk.client.async_client import Client
+from konik.sdk.language.tasks import task
+from konik.sdk.language.workflows import workflow
+from konik.sdk.worker.worker import Worker
+
+LINES, IN_FLIGHT = 5, 32
+SUBSCRIPTION: Final = "bench"
+BASELINE: Final = "no subscription"
+
+
+@task(name="bench-watched-step")
+async def step(placed: Order) -> Order:
+    return placed
+
+
+@workflow(name="bench-watched")
+async def watched(placed: Order) -> None:
+    for _ in range(STEPS):
+        placed = await step(placed)
+
+
+@dataclass(frozen=True)
+class Settings:
+    """Each variant has `runs` runs in each round."""
+
+    runs: int
+    rounds: int
+
+
+async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
+    """Runs the benchmark. The ratio is the median of the rounds' ratios, for the subscription that is read."""
+    client, before = cluster.client, await cluster.figures()
+    await watched.register(client)
+    variants = {BASELINE: _unsubscribed, "all kinds, read": _read, "deletions only": _deletions}
+    found, bar = defaultdict[str, list[float]](list), progress.add_task("changes", total=settings.rounds, now="")
+    async with Worker(client, [step], concurrency=IN_FLIGHT):
+        await _run_all(client, IN_FLIGHT)  # Warms up the nodes.
+        for _ in range(settings.rounds):
+            for name, variant in variants.items():
+                progress.update(bar, now=name)
+                started_s = sum(machine.cpu_s(node.pid) for node in before.values())
+                async with variant(client, settings.runs):
+                    await _run_all(client, settings.runs)
+                spent_s = sum(machine.cpu_s(node.pid) for node in before.values()) - started_s
+                found[name].append(spent_s * 1000 / (settings.runs * STEPS))
+            progress.advance(bar)
+    pairs = zip(found["all kinds, read"], found[BASELINE], strict=True)
+    return Report(
+        "changes",
+        vars(settings),
+        server_cpu_ms_per_task_by_subscription={name: median(each) for name, each in found.items()},
+        subscription_cpu_ratio=median(subscribed / baseline for subscribed, baseline in pairs),
+        file_system=cluster.file_system,
+        **node_figures(before, await cluster.figures()),
+    )
+
+
+async def _run_all(client: Client, runs: int) -> None:
+    async def in_turn(numbers: Iterator[int]) -> None:
+        for number in numbers:
+            await (await client.start(watched, order(str(number), LINES))).result()
+
+    numbers = iter(range(runs))
+    await asyncio.gather(*(in_turn(numbers) for _ in range(IN_FLIGHT)))
+
+
+@asynccontextmanager
+async def _unsubscribed(client: Client, runs: int) -> AsyncIterator[None]:
+    yield
+
+
+@asynccontextmanager
+async def _deletions(client: Client, runs: int) -> AsyncIterator[None]:
+    await client.subscribe(SUBSCRIPTION, ["deleted"])
+    yield
+    await client.unsubscribe(SUBSCRIPTION)
+
+
+@asynccontextmanager
+async def _read(client: Client, runs: int) -> AsyncIterator[None]:
+    """Reads and acknowledges each change, and ends once the last run's completion has arrived."""
+
+    async def read() -> None:
+        left = runs
+        async with aclosing(client.changes(SUBSCRIPTION)) as changes:
+            while left:
+                change = await anext(changes)
+                await change.ack()
+                left -= change.record is not None and change.record.wf_run.status == COMPLETED
+
+    await client.subscribe(SUBSCRIPTION)
+    async with asyncio.TaskGroup() as group:
+        group.create_task(read())
+        yield
+    await client.unsubscribe(SUBSCRIPTION)
