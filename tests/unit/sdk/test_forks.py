@@ -1,0 +1,108 @@
+"""Clients work on both sides of a real fork, and several of them share a process quietly."""
+
+import asyncio
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import grpc
+import pytest
+
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk import Client, SyncClient
+from konik.sdk.errors import ClientClosed
+from konik.sdk.transport.pool import FORKED_WHILE_IN_USE
+from tests.unit.sdk.conftest import GRPC
+
+
+class Node:
+    """Answers a GetWfRun with a run of that id. It holds the answer for the id `held` until it gets `release`."""
+
+    def __init__(self) -> None:
+        self.address = ""
+        self.is_holding, self.is_released = threading.Event(), threading.Event()
+
+    def service(self, details: Any) -> Any:
+        return GRPC.unary_unary_rpc_method_handler(self.answer)
+
+    def answer(self, request: bytes, context: Any) -> bytes:
+        match (id := WfRunId.FromString(request)).id:
+            case "missing":
+                context.abort(grpc.StatusCode.NOT_FOUND, "no such run")
+            case "held":
+                self.is_holding.set()
+                self.is_released.wait()
+            case "wait-until-held":
+                self.is_holding.wait()
+            case "release":
+                self.is_released.set()
+        return WfRun(id=id).SerializeToString()
+
+
+@pytest.fixture
+def node() -> Iterator[Node]:
+    node = Node()
+    server = GRPC.server(ThreadPoolExecutor(4), [node])
+    node.address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+    server.start()
+    yield node
+    node.is_holding.set()
+    node.is_released.set()
+    server.stop(None)
+
+
+def run(scenario: str, node: Node) -> subprocess.CompletedProcess[str]:
+    program = Path(__file__).with_name("forking.py")
+    command = [sys.executable, "-uP", "-W", "ignore::DeprecationWarning", program, scenario, node.address]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0 and "Traceback" not in done.stderr, done.stderr
+    return done
+
+
+def test_clients_that_were_used_before_a_fork_work_in_the_child_and_in_the_parent(node: Node) -> None:
+    done = run("used_before", node)
+    assert done.stdout.splitlines() == ["unused", "before before", "child child", "grandchild", "after after"]
+    assert done.stderr == ""
+
+
+@pytest.mark.thorough
+def test_a_running_event_loop_can_fork_a_process_pool(node: Node) -> None:
+    assert run("inside_an_event_loop", node).stdout.split() == ["before", "child", "after"]
+
+
+@pytest.mark.thorough
+def test_a_fork_during_a_call_leaves_that_call_alone_and_gives_the_child_an_error(node: Node) -> None:
+    assert run("during_a_call", node).stdout.splitlines() == [FORKED_WHILE_IN_USE, "held"]
+
+
+@pytest.mark.thorough
+def test_a_hundred_process_pools_use_their_parents_clients(node: Node) -> None:
+    assert run("many_times", node).stdout == "done\n"
+
+
+def test_a_blocking_client_beside_an_async_one_logs_no_errors(node: Node, caplog: pytest.LogCaptureFixture) -> None:
+    async def main(blocking: SyncClient) -> None:
+        async with Client(node.address) as client:
+            for _ in range(100):
+                other = asyncio.to_thread(blocking.wait_for, blocking.client.get_wf_run("run"))
+                await asyncio.gather(client.get_wf_run("run"), other)
+
+    with SyncClient(node.address) as blocking:
+        asyncio.run(main(blocking))
+    assert not caplog.records
+
+
+def test_closing_one_of_two_clients_during_a_call_logs_no_errors(node: Node, caplog: pytest.LogCaptureFixture) -> None:
+    with SyncClient(node.address) as staying, ThreadPoolExecutor(1) as thread:
+        leaving = SyncClient(node.address)
+        held = thread.submit(leaving.wait_for, leaving.client.get_wf_run("held"))
+        staying.wait_for(staying.client.get_wf_run("wait-until-held"))
+        leaving.close()
+        assert isinstance(held.exception(), ClientClosed)
+        staying.wait_for(staying.client.get_wf_run("release"))
+    assert not caplog.records
