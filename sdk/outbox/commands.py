@@ -1,0 +1,139 @@
+"""Checks a start or an event at the application's call, and turns it into the columns of a row.
+
+The relay cannot report a mistake to that caller, so everything that can be checked without a cluster is checked here.
+"""
+
+import inspect
+import re
+import typing
+from collections.abc import Generator, Iterable, Mapping
+from contextlib import ExitStack, contextmanager
+from typing import Any, Final, Protocol
+from uuid import UUID, uuid4
+
+from google.protobuf.message import Message
+
+from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
+from konik.api.pb.ids_pb2 import ExternalEventDefId
+from konik.api.pb.run_requests_pb2 import IF_EXISTS_USE, RunWfRequest
+from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk import tracing
+from konik.sdk.arguments import require_event, require_workflow
+from konik.sdk.client.schedules import Repeated
+from konik.sdk.client.starts import WithOptions
+from konik.sdk.errors import ValueConversionError, WorkflowError, abridged
+from konik.sdk.ids import id_text
+from konik.sdk.language.interceptors import Interceptor, enter_start
+from konik.sdk.language.primitives import Event
+from konik.sdk.language.workflows import WorkflowFunction
+from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, Kind
+from konik.sdk.values.conversion import from_value, to_value
+
+VALUE_BYTES_MAX: Final = 1_040_000
+RUN_ID_CHARACTERS_MAX: Final = 200
+KEY_BYTES_MAX: Final = 4_096
+"""These three are the cluster's limits. A test compares them."""
+
+_RUN_ID: Final = re.compile(r"[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*")
+
+Columns = dict[str, Any]
+
+
+class Command(Protocol):
+    """A checked start or event."""
+
+    def request(self) -> Any:
+        """Converts the values."""
+
+    def writing(self, request: Any) -> typing.ContextManager[Columns]:
+        """Surrounds the insertion of the row, and yields its columns."""
+
+
+class Start:
+    """The start of a run. `id` is the chosen id, or else a random one, so that a repetition starts no second run."""
+
+    def __init__(
+        self,
+        workflow: WorkflowFunction[..., Any] | WithOptions[..., Any],
+        args: tuple[Any, ...],
+        kwargs: dict[str, Any],
+        interceptors: Iterable[Interceptor],
+    ) -> None:
+        require_workflow(workflow)
+        if isinstance(typing.cast(object, workflow), Repeated):
+            raise WorkflowError("the outbox starts runs, not schedules; pass the schedule to client.start")
+        function = (workflow.workflow if isinstance(workflow, WithOptions) else workflow).function
+        hints = typing.get_type_hints(function, include_extras=True)
+        for name, value in inspect.signature(function).bind(*args, **kwargs).arguments.items():
+            _check(f"the argument {name} of {function.__name__}", value, hints.get(name, object))
+        self._workflow, self._args, self._kwargs, self._interceptors = workflow, args, kwargs, interceptors
+
+    def request(self) -> RunWfRequest:
+        request = self._workflow.request(*self._args, **self._kwargs)
+        if not request.HasField("id"):
+            request.id, request.if_exists = uuid4().hex, IF_EXISTS_USE
+        if len(request.id) > RUN_ID_CHARACTERS_MAX or not _RUN_ID.fullmatch(request.id):
+            raise WorkflowError(
+                f"{abridged(repr(request.id))} is not a valid run id. An id has up to {RUN_ID_CHARACTERS_MAX} ASCII "
+                "letters, digits and characters of - _ / . : @ + =, with at least one letter or digit"
+            )
+        if request.HasField("event_def_id") and not request.event_guid:
+            request.event_guid = uuid4().hex
+        _check_sizes({f"the argument {name}": value for name, value in request.variables.items()})
+        _check_sizes({"the event's content": request.event_content})
+        return request
+
+    @contextmanager
+    def writing(self, request: RunWfRequest) -> Generator[Columns]:
+        """Headers and the trace are the application's, at the time of its call."""
+        with ExitStack() as stack:
+            request.headers.extend(enter_start(stack, self._interceptors, request.wf_spec_name))
+            if (context := stack.enter_context(tracing.start_span(request.wf_spec_name))) is not None:
+                request.trace_parent = f"{tracing.VERSION}{context}"
+            yield _columns("start", request.wf_spec_name, request.id, request)
+
+
+class Send:
+    """An event for a key. It has the given id, or else a random one, so that a repetition is ignored."""
+
+    def __init__(self, event: Event[Any], key: object, content: object, id: str | UUID | None) -> None:
+        require_event(event)
+        self._event, self._key, self._content = event, str(key), content
+        self._id = uuid4().hex if id is None else id_text(id)
+        if not self._id:
+            raise WorkflowError(f"the id of the event {event.name} is empty. Pass None to send it without one")
+        for what, text in (("key", self._key), ("id", self._id)):
+            if len(to_value(text).str.encode()) > KEY_BYTES_MAX:
+                raise WorkflowError(f"the {what} of the event {event.name} has more than {KEY_BYTES_MAX:,} bytes")
+        _check(f"the content of the event {event.name}", content, event.content)
+
+    def request(self) -> PutCorrelatedEventRequest:
+        name, content = ExternalEventDefId(name=self._event.name), to_value(self._content, self._event.content)
+        _check_sizes({"the event's content": content})
+        return PutCorrelatedEventRequest(key=self._key, external_event_def_id=name, content=content, guid=self._id)
+
+    @contextmanager
+    def writing(self, request: PutCorrelatedEventRequest) -> Generator[Columns]:
+        yield _columns("event", self._event.name, self._key, request)
+
+
+def _check(what: str, value: object, declared: Any) -> None:
+    """Writing accepts any value that has a wire format. Reading it back is what compares it with its type."""
+    try:
+        from_value(to_value(value, declared), declared)
+    except ValueConversionError as error:
+        raise ValueConversionError(f"{what}: {error}") from None
+
+
+def _check_sizes(values: Mapping[str, VariableValue]) -> None:
+    for what, value in values.items():
+        if (size := value.ByteSize()) > VALUE_BYTES_MAX:
+            raise ValueConversionError(
+                f"{what} has {size:,} bytes, and the limit is {VALUE_BYTES_MAX:,}. Declare it as Annotated[…, Stored()]"
+            )
+
+
+def _columns(kind: Kind, name: str, key: str, request: Message) -> Columns:
+    # Keys that become equal here are ordered together, which is harmless. PostgreSQL cannot store a NUL.
+    name, key = (text[:NAME_CHARACTERS_MAX].replace("\0", " ") for text in (name, key))
+    return {"kind": kind, "name": name, "ordering_key": key, "request": request.SerializeToString()}

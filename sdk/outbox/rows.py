@@ -1,0 +1,72 @@
+"""The outbox's tables as the relay sees them, whichever library reaches the database."""
+
+import hashlib
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final, Literal, NamedTuple, Protocol
+
+from konik.sdk.errors import SettingError
+from konik.sdk.language.task_context import task_context
+
+OUTBOX_TABLE: Final = "konik_outbox"
+ONCE_TABLE: Final = "konik_once"
+NAME_CHARACTERS_MAX: Final = 255
+"""The width of `name` and `ordering_key`. Every supported database can index a column of this width."""
+
+Kind = Literal["start", "event"]
+
+
+@dataclass(frozen=True)
+class Row:
+    """A row of the outbox: one command for the cluster, and the state of its delivery."""
+
+    id: int
+    kind: Kind
+    name: str
+    request: bytes
+    """A serialised RunWfRequest or PutCorrelatedEventRequest."""
+    attempts: int
+    """Rises with each claim. A relay changes the row only if this is still the number that it has read."""
+    request_id: str
+    """Stored before the command is sent, and emptied only when it is known not to have taken effect."""
+    due_ms: int
+    """The Unix time at which a claim or a backoff ends. Only progress depends on it, so clocks may differ."""
+    error: str
+    refused: bool
+
+
+class Change(NamedTuple):
+    """An update of a row that no other relay has claimed since it was read. Without `values`, a deletion."""
+
+    row: Row
+    values: dict[str, Any] | None
+
+
+class Store(Protocol):
+    """The database operations of a relay. Each is one short transaction, so none is open while it calls the cluster."""
+
+    async def due(self, now_ms: int, limit: int) -> list[Row]:
+        """Returns the due rows, oldest first, that are the first of their ordering key. Refused rows do not count."""
+        ...
+
+    async def write(self, changes: Sequence[Change]) -> list[bool]:
+        """Applies the changes, and returns for each whether it has matched its row."""
+        ...
+
+
+def once_key(part: str) -> str | None:
+    """Returns the key of a part of the current task call, or None outside a worker, where nothing is repeated."""
+    if not isinstance(part, str):  # pyright: ignore[reportUnnecessaryIsInstance]
+        raise TypeError(f"the part of once() is a string, not {type(part).__name__}; write str(…)")
+    context = task_context()
+    if not context.task_run_id.task_guid:
+        return None
+    return hashlib.sha256(f"{context.idempotency_key}\0{part}".encode(errors="surrogatepass")).hexdigest()
+
+
+def prune_before(older_than: timedelta) -> datetime:
+    """Returns the time before which `prune` deletes keys. Raises SettingError."""
+    if not isinstance(older_than, timedelta) or older_than < timedelta():  # pyright: ignore[reportUnnecessaryIsInstance]
+        raise SettingError(f"older_than is an age, such as timedelta(days=30), not {older_than!r}")
+    return datetime.now(UTC) - older_than

@@ -1,0 +1,203 @@
+"""The transactional outbox for SQLAlchemy. It needs the `sqlalchemy` extra."""
+
+import asyncio
+from collections.abc import Callable, Coroutine, Iterable, Sequence
+from dataclasses import fields
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, overload
+from uuid import UUID
+
+import sqlalchemy as sa
+from sqlalchemy.exc import IntegrityError
+from sqlalchemy.orm import Session, scoped_session
+
+from konik.sdk.client.starts import WithOptions
+from konik.sdk.errors import SettingError
+from konik.sdk.language.interceptors import Interceptor
+from konik.sdk.language.primitives import Event
+from konik.sdk.language.workflows import WorkflowFunction
+from konik.sdk.outbox.base import BaseOutbox
+from konik.sdk.outbox.commands import Command, Send, Start
+from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, ONCE_TABLE, OUTBOX_TABLE, Change, Row, once_key, prune_before
+
+if TYPE_CHECKING:  # The module needs greenlet, which a blocking application may lack.
+    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, AsyncSession, async_scoped_session
+
+__all__ = ["Outbox"]
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+Blocking: TypeAlias = "Session | scoped_session[Any] | sa.Connection"
+Async: TypeAlias = "AsyncSession | async_scoped_session[Any] | AsyncConnection"
+Startable: TypeAlias = WorkflowFunction[P, Any] | WithOptions[P, Any]
+
+
+class Outbox(BaseOutbox):
+    """Starts runs and sends events if and only if a transaction commits: `outbox = Outbox(engine, Base.metadata)`.
+
+    It adds the tables `konik_outbox` and `konik_once` to `metadata`, so that `create_all` and Alembic create them. Only
+    the relay uses `engine`. `interceptors` surround each `start`, and their headers reach the run.
+
+    The methods take a `Session` or a `Connection`, and never commit. With an async one, await them.
+    """
+
+    def __init__(
+        self, engine: "sa.Engine | AsyncEngine", metadata: sa.MetaData, *, interceptors: Iterable[Interceptor] = ()
+    ) -> None:
+        if not isinstance(getattr(engine, "sync_engine", engine), sa.Engine) or not _is_metadata(metadata):
+            raise SettingError("an Outbox takes an engine and a MetaData: Outbox(engine, Base.metadata)")
+        self._rows, self._once = _tables(metadata)
+        super().__init__(_Store(engine, self._rows), interceptors)
+
+    @overload
+    def start(self, session: Blocking, workflow: Startable[P], /, *args: P.args, **kwargs: P.kwargs) -> str: ...
+    @overload
+    def start(
+        self, session: Async, workflow: Startable[P], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Coroutine[Any, Any, str]: ...
+    def start(self, session: Any, workflow: Startable[P], /, *args: P.args, **kwargs: P.kwargs) -> Any:
+        """Starts a run like `client.start`, once the session's transaction has committed. Returns the run's id.
+
+        Raises TypeError or ValueConversionError for arguments that do not fit the workflow.
+        """
+        return _in_transaction(
+            session, self._rows, partial(self._add, Start(workflow, args, kwargs, self._interceptors))
+        )
+
+    @overload
+    def send(
+        self, session: Blocking, event: Event[T], key: object, content: T, *, id: str | UUID | None = None
+    ) -> None: ...
+    @overload
+    def send(
+        self, session: Async, event: Event[T], key: object, content: T, *, id: str | UUID | None = None
+    ) -> Coroutine[Any, Any, None]: ...
+    def send(self, session: Any, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> Any:
+        """Sends an event like `client.send`, once the session's transaction has committed, and in order for its key."""
+        return _in_transaction(session, self._rows, partial(self._add, Send(event, key, content, id)))
+
+    @overload
+    def once(self, session: Blocking, part: str = "") -> bool: ...
+    @overload
+    def once(self, session: Async, part: str = "") -> Coroutine[Any, Any, bool]: ...
+    def once(self, session: Any, part: str = "") -> Any:
+        """In a task: returns False if an earlier attempt has committed this transaction: `if outbox.once(session): …`.
+
+        It records the task's idempotency key in the transaction, and waits for a concurrent attempt that has done so.
+        A task with several transactions names each with a `part`. Outside a worker, it returns True.
+        """
+        return _in_transaction(session, self._once, partial(self._record, once_key(part)))
+
+    @overload
+    def prune(self, session: Blocking, older_than: timedelta) -> int: ...
+    @overload
+    def prune(self, session: Async, older_than: timedelta) -> Coroutine[Any, Any, int]: ...
+    def prune(self, session: Any, older_than: timedelta) -> Any:
+        """Deletes the keys that `once` recorded longer ago than this, and returns their number."""
+        old = self._once.delete().where(self._once.c.created_at < prune_before(older_than))
+        return _in_transaction(session, self._once, lambda connection: connection.execute(old).rowcount)
+
+    def _add(self, command: Command, connection: sa.Connection) -> Any:
+        with command.writing(request := command.request()) as columns:
+            connection.execute(self._rows.insert(), columns)
+        return getattr(request, "id", None)
+
+    def _record(self, key: str | None, connection: sa.Connection) -> bool:
+        if key is None:
+            return True
+        insert = self._once.insert().values(digest=key, created_at=datetime.now(UTC))
+        if connection.dialect.name == "sqlite":
+            # Its driver begins no transaction before a savepoint, so releasing that would commit the key by itself.
+            return connection.execute(insert.prefix_with("OR IGNORE")).rowcount == 1
+        try:
+            with connection.begin_nested():
+                connection.execute(insert)
+        except IntegrityError:
+            return False
+        return True
+
+
+def _is_metadata(given: object) -> bool:
+    return isinstance(given, sa.MetaData)
+
+
+def _in_transaction(session: Any, table: sa.Table, work: Callable[[sa.Connection], T]) -> T | Coroutine[Any, Any, T]:
+    """Calls `work` with the session's connection. For an async session, it returns a coroutine that does so."""
+
+    def blocking(session: Session | sa.Connection) -> T:
+        return work(session if isinstance(session, sa.Connection) else session.connection({"clause": table.insert()}))
+
+    if isinstance(session, scoped_session) or hasattr(session, "session_factory"):
+        session = session()
+    if isinstance(session, Session | sa.Connection):
+        return blocking(session)
+    if not hasattr(session, "run_sync"):
+        raise TypeError(f"the first argument is the transaction's Session or Connection, not {type(session).__name__}")
+    awaitable: Coroutine[Any, Any, T] = session.run_sync(blocking)
+    return awaitable
+
+
+def _tables(metadata: sa.MetaData) -> tuple[sa.Table, sa.Table]:
+    prefix = f"{metadata.schema}." if metadata.schema else ""
+    if prefix + OUTBOX_TABLE in metadata.tables:
+        return metadata.tables[prefix + OUTBOX_TABLE], metadata.tables[prefix + ONCE_TABLE]
+    rows = sa.Table(
+        OUTBOX_TABLE,
+        metadata,
+        sa.Column("id", sa.BigInteger().with_variant(sa.Integer, "sqlite"), primary_key=True),
+        sa.Column("created_at", sa.DateTime(timezone=True), nullable=False, default=partial(datetime.now, UTC)),
+        sa.Column("kind", sa.String(16), nullable=False),
+        sa.Column("name", sa.String(NAME_CHARACTERS_MAX), nullable=False),
+        sa.Column("ordering_key", sa.String(NAME_CHARACTERS_MAX), nullable=False),
+        sa.Column("request", sa.LargeBinary(2**24 - 1), nullable=False),
+        sa.Column("attempts", sa.Integer, nullable=False, default=0),
+        sa.Column("request_id", sa.String(128), nullable=False, default=""),
+        sa.Column("due_ms", sa.BigInteger, nullable=False, default=0),
+        sa.Column("error", sa.Text, nullable=False, default=""),
+        sa.Column("refused", sa.Boolean, nullable=False, default=False),
+        sa.Index("konik_outbox_order", "ordering_key", "id"),
+        sqlite_autoincrement=True,  # A slow relay would mistake a new row with a reused id for its own.
+    )
+    once = sa.Table(
+        ONCE_TABLE,
+        metadata,
+        sa.Column("digest", sa.String(64), primary_key=True),
+        sa.Column("created_at", sa.DateTime(timezone=True), nullable=False),
+        sa.Index("konik_once_age", "created_at"),
+    )
+    return rows, once
+
+
+class _Store:
+    """Implements `Store` with a blocking or an async engine."""
+
+    def __init__(self, engine: "sa.Engine | AsyncEngine", table: sa.Table) -> None:
+        self._engine, self._table = engine, table
+
+    async def due(self, now_ms: int, limit: int) -> list[Row]:
+        row, earlier = self._table.c, self._table.alias("earlier").c
+        waits = sa.exists().where(earlier.ordering_key == row.ordering_key, earlier.id < row.id, ~earlier.refused)
+        query = sa.select(*(row[each.name] for each in fields(Row)))
+        query = query.where(~row.refused, row.due_ms <= now_ms, ~waits).order_by(row.id).limit(limit)
+        return await self._transaction(lambda connection: [Row(*each) for each in connection.execute(query)])
+
+    async def write(self, changes: Sequence[Change]) -> list[bool]:
+        return await self._transaction(lambda connection: [self._write(connection, each) for each in changes])
+
+    def _write(self, connection: sa.Connection, change: Change) -> bool:
+        table, (row, values) = self._table, change
+        statement = table.delete() if values is None else table.update().where(table.c.attempts == row.attempts)
+        return connection.execute(statement.where(table.c.id == row.id), values).rowcount == 1
+
+    async def _transaction(self, work: Callable[[sa.Connection], T]) -> T:
+        if not isinstance(engine := self._engine, sa.Engine):
+            async with engine.begin() as connection:
+                return await connection.run_sync(work)
+
+        def blocking() -> T:
+            with engine.begin() as connection:
+                return work(connection)
+
+        return await asyncio.to_thread(blocking)

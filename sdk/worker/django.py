@@ -1,0 +1,46 @@
+"""Gives tasks working connections to a Django project's databases. It needs the `django` extra."""
+
+from collections.abc import AsyncGenerator, Generator
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, contextmanager
+
+from asgiref.sync import ThreadSensitiveContext, sync_to_async
+from django import db
+
+from konik.sdk.language.interceptors import Interceptor
+from konik.sdk.language.task_context import TaskContext
+
+__all__ = ["DjangoConnections"]
+
+
+class DjangoConnections(Interceptor):
+    """Treats each attempt as Django treats an HTTP request. `konik worker` adds it in a Django project.
+
+    A plain task reuses its thread's connection within `CONN_MAX_AGE`, after a check that it still works. An `async def`
+    task gets a thread of its own for the ORM, whose connections are closed with the attempt.
+    """
+
+    def around_task(self, context: TaskContext) -> AbstractContextManager[object] | AbstractAsyncContextManager[object]:
+        return _in_own_thread() if context.is_async else _in_this_thread()
+
+
+@contextmanager
+def _in_this_thread() -> Generator[None]:
+    db.reset_queries()
+    for connection in db.connections.all(initialized_only=True):
+        if connection.connection is not None and not connection.is_usable():
+            connection.close()
+    db.close_old_connections()
+    try:
+        yield
+    finally:
+        db.close_old_connections()
+
+
+@asynccontextmanager
+async def _in_own_thread() -> AsyncGenerator[None]:
+    """By default, all async tasks would share one thread, and its connection would never be replaced."""
+    async with ThreadSensitiveContext():
+        try:
+            yield
+        finally:
+            await sync_to_async(db.connections.close_all)()
