@@ -1,54 +1,150 @@
-"""Imports the workflow functions that a command names as MODULE[:WORKFLOW] or FILE.py[:WORKFLOW]."""
+"""Imports what a command names as MODULE[:NAME], FILE.py[:NAME] or FOLDER[:NAME]."""
 
 import importlib
 import importlib.util
+import os
 import sys
 import traceback
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from konik.sdk.cli import django_project, sources
 from konik.sdk.cli.errors import UsageError
+from konik.sdk.language.tasks import Task
 from konik.sdk.language.workflows import WorkflowFunction
 
 
+@dataclass(frozen=True)
+class Loaded:
+    """The modules of one argument, and the name after its colon, if any."""
+
+    location: str
+    name: str
+    modules: list[ModuleType]
+
+    def globals(self, kind: type[Any]) -> list[Any]:
+        """Returns the modules' objects of a class, also imported ones."""
+        # `isinstance` would evaluate lazy objects, such as Django's.
+        return [each for module in self.modules for each in vars(module).values() if issubclass(type(each), kind)]
+
+    def named(self) -> object:
+        """Returns the object that the argument names, or None."""
+        return next((vars(module)[self.name] for module in self.modules if self.name in vars(module)), None)
+
+    def own(self, kind: type[Any]) -> list[Any]:
+        """Returns the named workflow or task, or else those that the modules define."""
+        if self.name:
+            found = [vars(module).get(self.name) for module in self.modules]
+        else:
+            names = {module.__name__ for module in self.modules}
+            found = [each for each in self.globals(kind) if each.function.__module__ in names]
+        return list({id(each): each for each in found if isinstance(each, kind)}.values())
+
+    def served(self, kind: type[Any]) -> list[Any]:
+        """Like `own`, but a module that defines nothing stands for what it imports."""
+        if self.name and self.named() is None:
+            raise UsageError(f"{self.location} has no {self.name}")
+        return self.own(kind) if self.name or self.own(WorkflowFunction) or self.own(Task) else self.globals(kind)
+
+
 def workflows_in(where: str) -> list[WorkflowFunction[..., object]]:
-    """Returns the workflow functions that a module defines, or the one that is named. Raises UsageError."""
-    location, colon, name = where.rpartition(":")
-    if not (colon and name.isidentifier()):  # The colon may belong to a drive: C:\shop\orders.py
-        location, name = where, ""
-    module = _import(location)
-    found: dict[str, WorkflowFunction[..., Any]] = {
-        key: value for key, value in vars(module).items() if isinstance(value, WorkflowFunction)
-    }
-    if name:
-        own = [found[name]] if name in found else []
-    else:
-        own = [value for value in found.values() if value.function.__module__ == module.__name__]
-    if not own:
-        raise UsageError(f"{location} has no {name or 'workflow'}; write @workflow above a function")
+    """Returns the workflow functions that a module or a folder defines, or the one that is named. Raises UsageError."""
+    loaded = load(where)
+    if not (own := loaded.own(WorkflowFunction)):
+        advice = "write @workflow above a function"
+        if any(hasattr(module, "__path__") for module in loaded.modules) and not _is_folder(loaded.location):
+            advice += f", or search the package's files with {loaded.location.replace('.', '/')}/"
+        raise UsageError(f"{loaded.location} has no {loaded.name or 'workflow'}; {advice}")
+    require_distinct(own)
     return own
 
 
+def require_distinct(workflows: Sequence[WorkflowFunction[..., Any]]) -> None:
+    """Raises UsageError if two modules have workflows of one name, of which only the last would be current."""
+    modules: dict[str, str] = {}
+    for each in workflows:
+        if (first := modules.setdefault(each.name, each.function.__module__)) != each.function.__module__:
+            raise UsageError(
+                f"{first} and {each.function.__module__} both have a workflow named {each.name}; "
+                "rename one with @workflow(name='…'), or name one module"
+            )
+
+
+def load(where: str) -> Loaded:
+    """Imports the modules of an argument, after setting up the Django project that they are in. Raises UsageError."""
+    location, name = _split(where)
+    if (is_file := location.lower().endswith(".py")) and not Path(location).expanduser().is_file():
+        raise UsageError(f"there is no file {Path(location).expanduser()}")
+    django_project.set_up(_folder_of(location))
+    if not is_file and _is_folder(location):
+        return Loaded(location, name, [_import(str(file)) for file in sources.defining_files(_folder_of(location))])
+    return Loaded(location, name, [_import(location)])
+
+
+def folders_of(places: Iterable[str]) -> set[Path]:
+    """Returns the folders that hold the code of these arguments, without importing it."""
+    folders = {Path.cwd(), *(_folder_of(_split(place)[0]) for place in places)}
+    folders |= {root for folder in folders if (root := django_project.root_above(folder)) is not None}
+    return {folder for folder in folders if folder.is_dir() and folders.isdisjoint(folder.parents)}
+
+
+def _split(where: str) -> tuple[str, str]:
+    location, colon, name = where.rpartition(":")
+    # The colon may belong to a drive: C:\shop\orders.py
+    return (location, name) if colon and name.isidentifier() else (where, "")
+
+
+def _is_folder(location: str) -> bool:
+    """A bare name, such as `shop`, is a module or a package if there is one."""
+    path = Path(location).expanduser()
+    is_module = location.isidentifier() and (path / "__init__.py").is_file()
+    return path.is_dir() and not is_module and not Path(f"{location}.py").is_file()
+
+
+def _folder_of(location: str) -> Path:
+    path = Path(os.path.abspath(Path(location).expanduser()))
+    return path if _is_folder(location) else path.parent
+
+
 def _import(location: str) -> ModuleType:
-    is_file = location.lower().endswith(".py")
-    file = Path(location if is_file else f"{location}.py").expanduser()
-    if is_file and not file.is_file():
-        raise UsageError(f"there is no file {file}")
+    file = Path(location if location.lower().endswith(".py") else f"{location}.py").expanduser()
+    if not file.is_file() and not all(part.isidentifier() or "-" in part for part in location.split(".")):
+        raise UsageError(f"there is no file, folder or module {location}")
     try:
         if file.is_file():
-            return _import_file(file.absolute())
+            return _import_file(Path(os.path.abspath(file)))
         sys.path.insert(0, "")
         return importlib.import_module(location)
     except (Exception, SystemExit) as error:
         if isinstance(error, ModuleNotFoundError) and f"{location}.".startswith(f"{error.name}."):
             raise UsageError(f"there is no module {error.name!r} here") from error
-        raise UsageError(f"{_place(error, file)}: {type(error).__name__}: {getattr(error, 'msg', error)}") from error
+        reason = f"{type(error).__name__}: {getattr(error, 'msg', error)}"
+        raise UsageError(f"{_place(error, file)}: {reason}{_advice(error)}") from error
+
+
+def _advice(error: BaseException) -> str:
+    if type(error).__name__ in ("AppRegistryNotReady", "ImproperlyConfigured") and not django_project.is_set_up():
+        return f" (no Django settings were found; set {django_project.SETTINGS})"
+    if isinstance(error, ImportError) and "attempted relative import" in str(error):
+        return " (a relative import needs a package whose folders and file have valid, unused module names)"
+    return ""
 
 
 def _import_file(file: Path) -> ModuleType:
-    """Imports a file under its own name, unless another module has that name, as with `email.py`."""
+    """Imports a file under its own name, unless another module has that name, as with `email.py`.
+
+    A file in a package gets its dotted name, which is the one that workers know its classes by.
+    """
+    if (found := sources.module_of(file, Path.cwd())) is not None:
+        root, name = found
+        if _is_free_package(name.partition(".")[0], root):
+            sys.path.insert(0, str(root))
+            sys.path.append(str(file.parent))  # The file may import its neighbours by their bare names.
+            return importlib.import_module(name)
     name = file.stem
     if name.isidentifier() and file.suffix == ".py" and _is_free(name, file):
         sys.path.insert(0, str(file.parent))
@@ -72,6 +168,14 @@ def _is_free(name: str, file: Path) -> bool:
     else:
         origin = spec.origin
     return origin is not None and Path(origin).resolve() == file.resolve()
+
+
+def _is_free_package(name: str, root: Path) -> bool:
+    if (own := root / name / "__init__.py").is_file():
+        return _is_free(name, own)
+    if name in sys.modules:
+        return str(root / name) in getattr(sys.modules[name], "__path__", ())
+    return (spec := importlib.util.find_spec(name)) is None or spec.origin is None
 
 
 def _place(error: BaseException, file: Path) -> str:

@@ -33,7 +33,7 @@ from konik.sdk.drawing import drawing
 from konik.sdk.errors import PermissionDenied
 
 Where = Annotated[
-    str, typer.Argument(metavar="MODULE[:WORKFLOW]", help="The module or file, such as `orders:buy` or `orders.py`.")
+    str, typer.Argument(metavar="MODULE[:WORKFLOW]", help="A module, file or folder: `orders:buy`, `orders.py` or `.`.")
 ]
 
 Name = Annotated[str, typer.Argument(help="The workflow's name.")]

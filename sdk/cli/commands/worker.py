@@ -1,0 +1,205 @@
+"""`konik worker` runs the tasks of the modules that it is given, and relays their outbox."""
+
+import asyncio
+import logging
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import partial
+from pathlib import Path
+from typing import Annotated, Any
+
+import typer
+
+from konik.sdk.cli import django_project, loader
+from konik.sdk.cli.arguments import duration
+from konik.sdk.cli.connection import Certificates, Server, ask
+from konik.sdk.cli.errors import UsageError
+from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment.tasks import is_stub
+from konik.sdk.language.interceptors import Interceptor
+from konik.sdk.language.tasks import Task
+from konik.sdk.language.workflows import WorkflowFunction
+from konik.sdk.outbox.base import BaseOutbox
+from konik.sdk.worker.poller import LAST_REPORTS_S
+from konik.sdk.worker.signals import SIGNALS
+from konik.sdk.worker.worker import CLOSING_S, Worker
+
+
+class Level(StrEnum):
+    DEBUG = "debug"
+    INFO = "info"
+    WARNING = "warning"
+    ERROR = "error"
+
+
+@dataclass(frozen=True)
+class _Options:
+    """The command's options. With --reload, they are pickled for each new process."""
+
+    places: list[str]
+    of_worker: dict[str, Any]
+    interceptors: list[str]
+    registers: bool
+    deploys: bool
+    relays: bool
+    log_level: Level
+    server: str | None
+    certificates: Path | None
+
+
+def worker(
+    places: Annotated[
+        list[str],
+        typer.Argument(
+            metavar="MODULE[:NAME]…", help="Modules, files or folders, such as `shop.orders`, `orders.py:buy` or `.`."
+        ),
+    ],
+    concurrency: Annotated[int, typer.Option(min=1, help="The most attempts of each task at once.")] = 8,
+    concurrency_in_all: Annotated[
+        int | None, typer.Option(min=1, help="The most attempts of all tasks together (default: no limit).")
+    ] = None,
+    queue: Annotated[
+        list[str] | None,
+        typer.Option(metavar="NAME", help="Serve all tasks in this queue, instead of each in its own. Repeatable."),
+    ] = None,
+    port: Annotated[int | None, typer.Option(min=1, max=65_535, help="Serve /ready and /metrics on this port.")] = None,
+    grace: Annotated[float, duration(help="How long running attempts may take after Ctrl-C or SIGTERM.")] = 20.0,
+    worker_id: Annotated[
+        str | None,
+        typer.Option("--id", metavar="NAME", help="The worker's name (default: host, process and a suffix)."),
+    ] = None,
+    version: Annotated[
+        str | None, typer.Option("--version", metavar="TEXT", help="The code's version, which each attempt records.")
+    ] = None,
+    interceptor: Annotated[
+        list[str] | None,
+        typer.Option(metavar="MODULE:NAME", help="An Interceptor, or its class, to surround each attempt. Repeatable."),
+    ] = None,
+    register: Annotated[bool, typer.Option(help="Register the modules' workflows at the start.")] = True,
+    outbox: Annotated[bool, typer.Option(help="Relay the modules' outboxes, or else the Django project's.")] = True,
+    reload: Annotated[
+        bool, typer.Option("--reload", help="For development: restart and deploy whenever a Python file changes.")
+    ] = False,
+    log_level: Annotated[Level, typer.Option(help="Applies unless the modules configure logging.")] = Level.INFO,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Run the tasks of these modules and of their workflows, until Ctrl-C or SIGTERM.
+
+    In a Django project, it loads the settings that DJANGO_SETTINGS_MODULE or manage.py names, and manages the tasks'
+    database connections.
+    """
+    of_worker = {
+        "concurrency": concurrency,
+        "concurrency_in_all": concurrency_in_all,
+        "queues": queue or None,
+        "port": port,
+        "grace_s": grace,
+        "worker_id": worker_id,
+        "version": version,
+    }
+    options = _Options(places, of_worker, interceptor or [], register, reload, outbox, log_level, server, certificates)
+    with suppress(KeyboardInterrupt):
+        if reload:
+            from konik.sdk.cli.reloader import run_reloading
+
+            run_reloading(partial(_work, options), loader.folders_of(places), grace + LAST_REPORTS_S + CLOSING_S)
+        else:
+            _work(options)
+
+
+def _work(options: _Options) -> None:
+    found = [loader.load(place) for place in options.places]
+    workflows = _unique([each for place in found for each in place.served(WorkflowFunction)])
+    loader.require_distinct(workflows)
+    named = [each for place in found for each in place.served(Task)]
+    tasks = list({(x.name, x.function): x for x in (*named, *(x for each in workflows for x in each.tasks))}.values())
+    declared, tasks = [x.name for x in tasks if is_stub(x)], [x for x in tasks if not is_stub(x)]
+    outboxes = _outboxes(found) if options.relays else []
+    if not tasks and not outboxes:
+        raise UsageError(
+            f"{', '.join(options.places)} has no task with a body and no outbox; write @task above a function, "
+            "or name a folder, such as `.`, to search it"
+        )
+    if not tasks and options.of_worker["port"]:
+        raise UsageError("--port reports on tasks, and this worker only relays an outbox; leave it out")
+    interceptors = [*_django_interceptors(), *map(_interceptor, options.interceptors)]
+    logging.basicConfig(level=options.log_level.name, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+
+    async def serve(client: Client) -> None:
+        worker = Worker(client, tasks, interceptors=interceptors, **options.of_worker) if tasks else None
+        if worker is not None:
+            await worker.register()  # This waits for a cluster that is not up yet.
+        if options.registers and options.deploys and workflows:
+            await client.deploy(*workflows)  # Registering would not bring back the code of an edit that was undone.
+        elif options.registers:
+            for workflow in workflows:
+                await workflow.register(client)
+        doing = [f"working on {', '.join(x.name for x in tasks)}"] * bool(tasks) + ["relaying the outbox"] * bool(
+            outboxes
+        )
+        if declared:
+            doing.append(f"leaving {', '.join(declared)} (only declared) to other workers")
+        typer.echo(f"{'; '.join(doing)}; stop it with Ctrl-C")
+        await _run(client, worker, outboxes)
+
+    ask(options.server, options.certificates, serve)
+
+
+async def _run(client: Client, worker: Worker | None, outboxes: Sequence[BaseOutbox]) -> None:
+    """The relays stop last, since the tasks that finish meanwhile may add rows."""
+    try:
+        async with asyncio.TaskGroup() as group:
+            relays = [group.create_task(outbox.relay(client)) for outbox in outboxes]
+            await (_until_signalled() if worker is None else worker.run())
+            for relay in relays:
+                relay.cancel()
+    except ExceptionGroup as failures:
+        raise failures.exceptions[0] from None
+
+
+async def _until_signalled() -> None:
+    loop, stopped = asyncio.get_running_loop(), asyncio.Event()
+
+    def stop() -> None:
+        loop.call_soon_threadsafe(stopped.set)
+
+    with SIGNALS.stopping(stop, CLOSING_S):
+        await stopped.wait()
+
+
+def _unique(items: list[Any]) -> list[Any]:
+    return list({id(each): each for each in items}.values())
+
+
+def _outboxes(found: Sequence[loader.Loaded]) -> list[BaseOutbox]:
+    outboxes = _unique([each for place in found for each in place.globals(BaseOutbox)])
+    if not outboxes and django_project.is_set_up():
+        from django.apps import apps
+
+        from konik.sdk.outbox.django import Outbox
+
+        return [Outbox()] if apps.is_installed(Outbox.__module__) else []
+    return outboxes
+
+
+def _django_interceptors() -> list[Interceptor]:
+    if not django_project.is_set_up():
+        return []
+    from konik.sdk.worker.django import DjangoConnections
+
+    return [DjangoConnections()]
+
+
+def _interceptor(where: str) -> Interceptor:
+    found = loader.load(where).named()
+    if isinstance(found, type) and issubclass(found, Interceptor):
+        try:
+            return found()
+        except TypeError as error:
+            raise UsageError(f"--interceptor {where} needs arguments, so name an instance instead: {error}") from None
+    if not isinstance(found, Interceptor):
+        raise UsageError(f"--interceptor {where} is not an Interceptor; write MODULE:NAME, such as monitoring:Sentry")
+    return found

@@ -1,0 +1,63 @@
+"""Sets Django up before a command imports the modules of a Django project, whose models cannot be imported sooner."""
+
+import ast
+import importlib.util
+import os
+import sys
+from pathlib import Path
+
+from konik.sdk.cli.errors import UsageError
+
+SETTINGS = "DJANGO_SETTINGS_MODULE"
+
+
+def root_above(folder: Path) -> Path | None:
+    """Returns the nearest folder with Django's manage.py, without leaving a repository."""
+    for each in (folder, *folder.parents):
+        if (script := each / "manage.py").is_file() and b"django" in script.read_bytes():
+            return each
+        if (each / ".git").exists():
+            break
+    return None
+
+
+def set_up(folder: Path) -> None:
+    """Loads the settings that the variable names, or else those of the manage.py above the folder. Raises UsageError.
+
+    It does nothing outside a Django project, or if the variable is empty.
+    """
+    root, named = root_above(folder), os.environ.get(SETTINGS)
+    if is_set_up() or named == "" or importlib.util.find_spec("django") is None:
+        return
+    if named is None and root is not None:
+        named = _default_settings(root / "manage.py")
+    if named is None:
+        return
+    sys.path.insert(0, str(root or Path.cwd()))
+    os.environ[SETTINGS] = named
+    try:
+        import django
+
+        django.setup()
+    except Exception as error:
+        raise UsageError(
+            f"the Django project with the settings {named} cannot be loaded: {type(error).__name__}: {error}. "
+            f"Set {SETTINGS} to other settings, or to an empty string if your module does not need Django"
+        ) from error
+
+
+def is_set_up() -> bool:
+    return "django.apps" in sys.modules and bool(sys.modules["django.apps"].apps.ready)
+
+
+def _default_settings(script: Path) -> str | None:
+    """Reads the `os.environ.setdefault` that `startproject` writes. Running the script would run a command."""
+    try:
+        tree = ast.parse(script.read_bytes())
+    except (SyntaxError, ValueError):
+        return None
+    for node in ast.walk(tree):
+        match node:
+            case ast.Call(args=[ast.Constant(name), ast.Constant(str(module))]) if name == SETTINGS:
+                return module
+    return None
