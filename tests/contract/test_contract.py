@@ -44,6 +44,7 @@ ADDITIONS = {
     "schedules_pb2",
     "shares_pb2",
     "splits_pb2",
+    "streams_pb2",
     "worker_pb2",
 }
 EXTENSION_MESSAGES = {
@@ -56,6 +57,7 @@ EXTENSION_MESSAGES = {
     "FailureEdge",
     "FailureHold",
     "GroupRun",
+    "Header",
     "IndexedInput",
     "InputIndex",
     "InputMatch",
