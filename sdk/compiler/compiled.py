@@ -39,7 +39,7 @@ from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowE
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.tasks import Task
-from konik.sdk.values import schema
+from konik.sdk.values import schema, transfers
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_in, type_definition
 
@@ -351,7 +351,8 @@ class Assembler:
             try:
                 definition.type_def.CopyFrom(type_definition(variable.type))
                 if not declared.required:
-                    definition.default_value.CopyFrom(to_value(parameter.default, variable.type))
+                    with transfers.defining():
+                        definition.default_value.CopyFrom(to_value(parameter.default, variable.type))
             except (TaskSignatureError, ValueConversionError) as error:
                 raise self._to.refuse(
                     parameter_at(self._tree, variable.name), f"{variable.name!r} cannot be an input: {error}"

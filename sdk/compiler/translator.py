@@ -24,6 +24,7 @@ from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import InterruptDef, Node
 from konik.sdk.compiler import catalog, effects, ir
+from konik.sdk.compiler.envelopes import Envelopes, check_use, mismatch
 from konik.sdk.compiler.ir import Block, Code, Thread, Variable
 from konik.sdk.compiler.masking import Masking
 from konik.sdk.compiler.module import Module, NotData
@@ -171,6 +172,7 @@ class Translator:
     context: Context
     module: Module = field(default_factory=Module)
     masking: Masking = field(default_factory=Masking)
+    envelopes: Envelopes = field(default_factory=Envelopes)
     definitions: Definitions = field(default_factory=Definitions)
     threads: list[Thread] = field(default_factory=list)
     interrupts: list[InterruptDef] = field(default_factory=list)
@@ -247,6 +249,7 @@ class Translator:
                 with self.within(place=ir.Place(self.context.scope.source.file, node.lineno, heading_of(node))):
                     self.announce()
                     statement(node, self)
+                    self.envelopes.on_statement(node, self.context.scope)
             except RecursionError:
                 raise self.refuse(node, _TOO_DEEP) from None
             except UnreadableAnnotation as error:
@@ -302,6 +305,7 @@ class Translator:
         """Records an operation whose result depends on the classes of its values."""
         source = self.context.scope.source
         self.uses.append(Use(operation, types, node, source, tuple(operands), tuple(keywords), is_logged))
+        check_use(self.uses[-1])
 
     def may_mutate(self, block: Block) -> bool:
         """Whether an object can change while these statements run. A handler or a branch can run at any step."""
@@ -481,6 +485,8 @@ class Translator:
 
     def check_type(self, operand: Operand, wanted: Annotation, node: ast.AST, subject: str) -> None:
         """Refuses a value that cannot have the wanted type. An inferred type is left for the run to check."""
+        if (problem := mismatch(type_of(operand), wanted or Any)) is not None:
+            raise self.refuse(node, f"{subject} {problem}")
         if _has_certain_type(operand) and conflicts(type_of(operand), wanted):
             raise self.refuse(node, f"{subject} is {named(wanted)}, and this is {named(class_of(type_of(operand)))}")
 
@@ -585,6 +591,18 @@ def statement(node: ast.stmt, to: Translator) -> None:
 
 
 @singledispatch
-def expression(node: ast.expr, to: Translator) -> Operand:
-    """Emits the steps of an expression, and gives its value. The value must be used before the next step."""
+def _expression(node: ast.expr, to: Translator) -> Operand:
     raise _unsupported(node, to)
+
+
+class _Expressions:
+    register = staticmethod(_expression.register)
+
+    def __call__(self, node: ast.expr, to: Translator) -> Operand:
+        """Emits the steps of an expression, and gives its value. The value must be used before the next step."""
+        found = _expression.dispatch(type(node))(node, to)
+        to.envelopes.on_expression(node, found, to.context.scope)
+        return found
+
+
+expression = _Expressions()
