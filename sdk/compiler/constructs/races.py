@@ -41,7 +41,7 @@ class Functions:
 
 
 def first(node: ast.Call, to: Translator) -> Operand:
-    options = [option for each in node.args for option in _options(each, to)]
+    options = [option for each in node.args for option in _options(each, node, to)]
     if node.keywords or not options:
         raise to.refuse(node, _FUNCTIONS)
     with to.within(is_racing=True):
@@ -57,12 +57,12 @@ def first(node: ast.Call, to: Translator) -> Operand:
     return Computed(ir.last_of(to.let(winner, ["output", "int"]), chosen), common(each.type for each in results))
 
 
-def _options(node: ast.expr, to: Translator) -> Iterator[ast.Call | Functions]:
+def _options(node: ast.expr, race: ast.Call, to: Translator) -> Iterator[ast.Call | Functions]:
     """Yields the call of each function that one argument stands for."""
     match node:
         case ast.Starred(value=ast.List(elts=items) | ast.Tuple(elts=items)):
             for each in items:
-                yield from _options(each, to)
+                yield from _options(each, race, to)
         case ast.Starred(value=items):
             known = concurrency.known(items, to)
             if isinstance(known, list | tuple):
@@ -77,7 +77,7 @@ def _options(node: ast.expr, to: Translator) -> Iterator[ast.Call | Functions]:
         case ast.Call() if _is_function(node, to):
             yield _functions(node, [], to)
         case ast.Call():
-            raise to.refuse(node, _FUNCTIONS)
+            raise to.refuse(race, _FUNCTIONS)
         case _:
             yield _call(node)
 
@@ -88,10 +88,9 @@ def _call(function: ast.expr) -> ast.Call:
 
 def stored(node: ast.expr, to: Translator) -> Known | None:
     """Translates a list comprehension of functions that is assigned to a name. None for other syntax."""
-    is_of_functions = isinstance(node, ast.ListComp) and _is_function(node.elt, to)
-    return (
-        Known(_functions(node.elt, node.generators, to)) if isinstance(node, ast.ListComp) and is_of_functions else None
-    )
+    if not isinstance(node, ast.ListComp) or not _is_function(node.elt, to):
+        return None
+    return Known(_functions(node.elt, node.generators, to))
 
 
 def _is_function(node: ast.expr, to: Translator) -> bool:
