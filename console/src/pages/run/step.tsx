@@ -14,6 +14,7 @@ import { withoutNodeNames } from "../../graph/labels";
 import { link } from "../../routes";
 import { Rewind } from "../repairs/rewind";
 import { useRunTarget } from "../repairs/target";
+import { Checkpoints } from "./checkpoints";
 import { Raised } from "./failure";
 import { type History, isRewound, isSame, positionOf, stepStatus, taskOf, threadNumberOf } from "./history";
 import { attemptsOf, errorOf, type Numbered } from "./retries";
@@ -109,6 +110,7 @@ function Execution({ run, spec, history, step, isChosen }: Shown & { step: NodeR
       {spec.module && !step.entrypoint && !step.exit && status !== "ABANDONED" && (
         <RewindToStep run={run} spec={spec} step={step} />
       )}
+      {task && <Checkpoints task={task} />}
       {task &&
         attemptsOf(task)
           .toReversed()
