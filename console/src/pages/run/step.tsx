@@ -87,6 +87,12 @@ function Execution({ run, spec, history, step, isChosen }: Shown & { step: NodeR
             <Value of={{ str: correlationKey }} masked={maskCorrelationKey} />
           </Fact>
         )}
+        {step.sendEvent?.correlationKey !== undefined && <Fact name="To the key">{step.sendEvent.correlationKey}</Fact>}
+        {step.sendEvent?.wfRunId && (
+          <Fact name="To the run">
+            <a href={link("runs", step.sendEvent.wfRunId)}>{step.sendEvent.wfRunId}</a>
+          </Fact>
+        )}
         {(step.externalEvent?.externalEventId ?? step.throwEvent?.workflowEventId) && (
           <Content step={step} isRunMasked={run.masked} />
         )}
