@@ -24,13 +24,19 @@ def _names() -> dict[str, str]:
     return {each.lower(): each for each in resources.files("tzdata").joinpath("zones").read_text().split()}
 
 
+@cache
+def names() -> frozenset[str]:
+    """Returns the official name of every zone."""
+    return frozenset(_names().values())
+
+
 def official_name(name: str) -> str:
     """Returns the IANA name of a zone that is given in any case. Raises WorkflowError for an unknown one."""
-    names, wanted = _names(), name.strip().lower().replace(" ", "_")
-    if wanted in names:
-        return names[wanted]
-    similar = [each for each in names if each.endswith(f"/{wanted}")] or difflib.get_close_matches(wanted, names, 1)
-    advice = f"did you mean {names[similar[0]]!r}?" if similar else "use an IANA name, such as 'Europe/Berlin'"
+    known, wanted = _names(), name.strip().lower().replace(" ", "_")
+    if wanted in known:
+        return known[wanted]
+    similar = [each for each in known if each.endswith(f"/{wanted}")] or difflib.get_close_matches(wanted, known, 1)
+    advice = f"did you mean {known[similar[0]]!r}?" if similar else "use an IANA name, such as 'Europe/Berlin'"
     raise WorkflowError(f"there is no time zone {abridged(name)!r}; {advice}")
 
 
