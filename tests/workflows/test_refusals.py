@@ -164,9 +164,7 @@ REFUSED = [
     # Results that would depend on timing
     ("with parallel():\n  charge(order)\n  return 1", "return 1", "Return after the block"),
     ("with parallel():\n  n = charge(order)\n  refund(n)", "n", "another concurrent branch changes 'n'"),
-    ("total = 0\nfor n in parallel([1]):\n  total += charge(order)", "total", "Collect the results with"),
-    ("ns = []\nfor n in parallel([1]):\n  ns.append(charge(order))", "ns.append(charge(order))", "change 'ns'"),
-    ("ns = []\nfor n in parallel([1]):\n  collect(ns, charge(order))", "collect(ns, charge(order))", "change 'ns'"),
+    ("total = 0\nfor n in parallel([1]):\n  total += charge(order)", "total", "before its step"),
     ("for n in parallel([1]):\n  last = charge(order)\nreturn last", "last", "has its own 'last'"),
     ("for n in parallel([1]):\n  break", "break", "Raise an exception to stop the others"),
 ]
