@@ -4,9 +4,10 @@ They are repeated across timeouts and failovers.
 """
 
 import math
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from uuid import UUID
 
@@ -16,6 +17,7 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId, WorkflowEventDefId
 from konik.api.pb.runs_pb2 import AwaitWorkflowEventsRequest, PutRequestRequest, WorkflowEventBatch
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.sdk.client import owners
 from konik.sdk.client.failures import Namespace, cause_of, handler_failed
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.errors import ClientClosed, DeadlineExceeded, Unavailable, ValueConversionError, WorkflowError
@@ -130,11 +132,9 @@ def events_request(run: WfRunId, name: str, after: str | None) -> AwaitWorkflowE
     return AwaitWorkflowEventsRequest(wf_run_id=run, event_def_id=WorkflowEventDefId(name=name), after=after)
 
 
-def published(batch: WorkflowEventBatch, event: "WorkflowEvent[T]") -> Iterator[Published[T]]:
-    """Decodes the events of one answer."""
-    for item in batch.results:
-        content: T = from_value(item.event.content, event.content)
-        yield Published(content, item.cursor, item.event.created_at.ToDatetime(UTC))
+def published(item: WorkflowEventBatch.Item, event: "WorkflowEvent[T]") -> Published[T]:
+    content: T = from_value(item.event.content, event.content)
+    return Published(content, item.cursor, item.event.created_at.ToDatetime(UTC))
 
 
 async def stream(
@@ -149,7 +149,8 @@ async def stream(
     request = events_request(run, event.name, after)
     while True:
         batch = await _next_batch(client, request, timeout if follow else timedelta())
-        for each in published(batch, event):
+        for item in batch.results:
+            each = await owners.converted(client, partial(published, item, event))
             request.after = each.cursor
             yield each
         if batch.is_last or not (batch.results or follow):

@@ -1,6 +1,7 @@
 """Forms for people. A record class defines the UserTaskDef, and an instance is a completed form."""
 
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from google.protobuf.empty_pb2 import Empty
@@ -20,9 +21,11 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied, TaskSignatureError
 from konik.sdk.names import dashed
+from konik.sdk.values import transfers
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, walk
 from konik.sdk.values.conversion import to_value, within_json
+from konik.sdk.values.object_names import Owner
 from konik.sdk.values.records import library_of, record_of
 from konik.sdk.values.schema import require_sendable
 from konik.sdk.values.typedefs import type_definition
@@ -85,13 +88,17 @@ async def _asked(client: "ApiClient", form: UserTaskRunId) -> UserTaskDef | None
 
 
 async def complete_form(client: "ApiClient", form: UserTaskRunId, answer: object, user: str) -> None:
-    """Completes an open form with the fields of `answer`."""
+    """Completes an open form with the fields of `answer`. The form's id must come from the cluster."""
+
+    async def owner() -> Owner:
+        return transfers.run_owner(client._tenant, form.wf_run_id)  # pyright: ignore[reportPrivateUsage]
 
     async def send(results: dict[str, VariableValue]) -> None:
         request = CompleteUserTaskRunRequest(user_task_run_id=form, results=results, user_id=user)
         await client.call("CompleteUserTaskRun", request, Empty)
 
-    results = form_results(answer, await _asked(client, form))
+    convert = partial(form_results, answer, await _asked(client, form))
+    results = await transfers.converted(convert, owner, may_block=client._may_block)  # pyright: ignore[reportPrivateUsage]
     not_null = {key: value for key, value in results.items() if value.WhichOneof("value") is not None}
     try:
         await send(results)

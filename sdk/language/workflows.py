@@ -18,7 +18,7 @@ from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
 from konik.sdk.arguments import require_workflow
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
-from konik.sdk.client.starts import IfExists, WithOptions, set_id, start_run
+from konik.sdk.client.starts import IfExists, WithOptions, for_start, set_id, start_run
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language import rehearsal, source_files
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
@@ -136,7 +136,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
 
     async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Starts a run with these arguments, like `client.start`."""
-        started = await start_run(client, self.request(*args, **kwargs))
+        started = await start_run(client, await for_start(client, None, lambda: self.request(*args, **kwargs)))
         return Run(client, started.id, self.returns, self)
 
     @typing.overload
@@ -186,7 +186,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
     @property
     def returns(self) -> Any:
         """The annotation of the workflow's result."""
-        return typing.get_type_hints(self.function).get("return", object)
+        return typing.get_type_hints(self.function, include_extras=True).get("return", object)
 
     @property
     def variable_types(self) -> Mapping[str, Any]:
