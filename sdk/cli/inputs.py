@@ -11,6 +11,7 @@ from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import Array, InlineStructDef, Map, Struct, TypeDefinition, VariableValue
+from konik.sdk.cli.envelopes import enclosed, from_text
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.input_types import InputType
@@ -40,6 +41,8 @@ async def typed(
     client: Client, name: str, text: str, type: TypeDefinition, python_type: InputType | None = None
 ) -> VariableValue:
     """Parses the value of `name`. Structs, arrays and maps are written as JSON. Raises UsageError."""
+    if python_type is not None and python_type.enclosed is not None:
+        return to_value(from_text(name, text, python_type.enclosed))
     if _is_primitive(type):
         return _primitive(name, text, type.primitive_type, python_type)
     try:
@@ -48,7 +51,7 @@ async def typed(
         raise UsageError(f"{name}: {error}") from error
     if python_type is not None:
         document, _ = python_type.read(name, document)  # Only for its durations. The StructDef checks the fields.
-    return await _from_json(client, name, document, type)
+    return await _from_json(client, name, enclosed(document), type)
 
 
 def _is_primitive(type: TypeDefinition) -> bool:
@@ -64,7 +67,7 @@ def _primitive(name: str, text: str, kind: VariableType, python_type: InputType 
             value, problems = python_type.read(name, value)
             if problems:
                 raise UsageError(problems[0])
-        return to_value(value)
+        return to_value(enclosed(value))
     except (ValueError, ValueConversionError) as error:
         raise UsageError(f"{name}: {error}") from error
 

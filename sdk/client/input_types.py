@@ -14,12 +14,13 @@ import json
 from collections.abc import Callable, Collection, Mapping
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 from uuid import UUID
 
 from konik.api.inputs.quantities import parse_seconds
 from konik.sdk.client.machine_version import LOCALS
 from konik.sdk.values.conversion import from_value, within_json
+from konik.sdk.values.markers import MARKINGS, Marking
 from konik.sdk.values.narrowing import class_of, is_dict, is_list
 from konik.sdk.values.records import is_record, record_of
 
@@ -68,6 +69,14 @@ _CLASSES: dict[str, type] = {
 """The scalar types that JSON writes as a plain string or number. A subclass comes before its base class."""
 
 
+class Enclosed(NamedTuple):
+    """What a WfSpec says about a `Stored` or `Sealed` type."""
+
+    marking: Marking
+    content: str
+    """The name of the type inside."""
+
+
 class InputType:
     """The Python type of one input of a workflow."""
 
@@ -83,6 +92,12 @@ class InputType:
     def is_optional(self) -> bool:
         """Whether None is one of its values."""
         return is_list(self._description) and self._description[0] == "union" and "none" in self._description
+
+    @property
+    def enclosed(self) -> Enclosed | None:
+        """None unless the input is `Stored` or `Sealed` as a whole. It may be optional."""
+        members = self._description[1:] if self.is_optional else [self._description]
+        return _enclosed(next(each for each in members if each != "none")) if len(members) <= 2 else None
 
     def read(self, name: str, document: object) -> tuple[Any, list[str]]:
         """Returns the document with durations such as "1h30m" in seconds, and a message for each mismatch."""
@@ -107,6 +122,14 @@ def variable_types(module: str) -> dict[str, InputType]:
     parts = json.loads(module or "{}")
     local = {name: InputType(each, parts.get("classes", {})) for name, each in parts.get(LOCALS, {}).items()}
     return local | input_types(module)
+
+
+def _enclosed(description: Any) -> Enclosed | None:
+    match description:
+        case ["opaque", str(name), ["typeddict", _, [str(key)]]] if key in MARKINGS:
+            return Enclosed(MARKINGS[key], name.partition("[")[2].removesuffix("]"))
+        case _:
+            return None
 
 
 def _is_duration(description: Any) -> bool:
@@ -157,9 +180,19 @@ class _Reader:
                 document, self._recursive = self.read(path, document, inner), enclosing
             case ["back", number]:
                 return self.read(path, document, self._recursive[number])
+            case _ if (enclosed := _enclosed(description)) is not None:
+                return self._content(path, document, enclosed)
             case _:  # Includes "any", opaque types, and types that a newer SDK has added.
                 pass
         return document
+
+    def _content(self, path: str, document: Any, enclosed: Enclosed) -> Any:
+        """Marks the content of an envelope as the command line does, unless it is marked or is an envelope."""
+        key = enclosed.marking.key
+        if is_dict(document) and list(document) == [key]:
+            return document
+        is_bytes = enclosed.content == "bytes" and isinstance(document, str)
+        return {key: {"value": document.encode() if is_bytes else document}}
 
     def _mismatch(self, path: str, document: object, expected: str) -> None:
         self.problems.append(f"{path}: expected {expected}, got {json.dumps(document, ensure_ascii=False)}")
@@ -246,6 +279,10 @@ class _Reader:
 
 class _ValueReader(_Reader):
     """Reads the result of `_with_scalars`. Its messages show no value, because the variable may be masked."""
+
+    def _content(self, path: str, document: Any, enclosed: Enclosed) -> Any:
+        self.problems.append(f"{path} is {enclosed.marking.title}, and this value would be sent as plain data")
+        return document
 
     def _mismatch(self, path: str, document: object, expected: str) -> None:
         self.problems.append(f"the {type(document).__name__} for {path} is not {expected}")

@@ -144,7 +144,7 @@ def _firing(firing: schedules_pb2.Firing) -> Firing:
     )
 
 
-NEEDS_ID = (
+_NEEDS_ID = (
     "a schedule with a Stored or Sealed input needs an id, because equal inputs do not look alike to the cluster. "
     "Write every(…, id='…'), or pass --id"
 )
@@ -182,6 +182,8 @@ class Timing:
 
     def request(self, run: RunWfRequest, id: str | None, time_input: str = "") -> ScheduleWfRequest:
         """Returns the request for a schedule of that run. `time_input` names the input for the scheduled time."""
+        if id is None and any(any(envelopes_in(each)) for each in run.variables.values()):
+            raise WorkflowError(_NEEDS_ID)
         options = ScheduleOptions(overlap=f"OVERLAP_{self.overlap.upper()}", time_variable=time_input)
         if (zone := time_zones.official_name(self.timezone)) != "UTC":
             options.time_zone.CopyFrom(time_zones.rules(zone))
@@ -218,8 +220,6 @@ class Repeated(Generic[P, R]):
         run = self._request(*bound.args, **bound.kwargs)
         for name in timed:
             del run.variables[name]
-        if self._id is None and any(any(envelopes_in(each)) for each in run.variables.values()):
-            raise WorkflowError(NEEDS_ID)
         return self._timing.request(run, self._id, *timed)
 
     async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> "Schedule[R]":
@@ -241,7 +241,7 @@ def schedule_request(
 def schedule_owner(client: "ApiClient", id: str | None) -> Owner:
     """Raises WorkflowError for a schedule without an id."""
     if id is None:
-        raise WorkflowError(NEEDS_ID)
+        raise WorkflowError(_NEEDS_ID)
     return Owner(owners.tenant_of(client), "schedules", (id,))
 
 

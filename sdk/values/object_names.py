@@ -8,14 +8,14 @@ meet a new run that has the id and the content of a deleted one.
 import re
 import time
 from datetime import UTC, datetime
-from typing import Final, Literal, NamedTuple
+from typing import Final, NamedTuple
 
 from konik.sdk.errors import ValueConversionError
 
 DEFAULT_TENANT: Final = "default"
 HOUR_S: Final = 3_600
-SEGMENT_CHARACTERS_MAX: Final = 230
-"""A file name has at most 255 bytes, and the collector's records put an hour before a segment."""
+SEGMENT_CHARACTERS_MAX: Final = 200
+"""A file name has at most 255 bytes, and the collector's notes add to a segment."""
 
 _SEGMENT: Final = r"(?:[a-z0-9_-]|=[0-9a-f]{2})++|="
 _HOUR_FORMAT: Final = "%Y%m%d%H"
@@ -58,7 +58,8 @@ class Owner(NamedTuple):
     """The root run, schedule or keyed event for which objects are written."""
 
     tenant: str
-    kind: Literal["runs", "schedules", "events"]
+    kind: str
+    """`runs`, `schedules` or `events`."""
     names: tuple[str, ...]
     """The id of a run or a schedule, or the name and the key of an event."""
 
@@ -81,13 +82,17 @@ class ObjectName(NamedTuple):
     """The start of the hour in which it was written."""
     digest: bytes
 
+    @property
+    def file(self) -> str:
+        return self.path.rpartition("/")[2]
+
 
 def parse(path: str) -> ObjectName | None:
     """Returns None for a path that `Owner.path_for` cannot have made."""
     if (found := _PATH.fullmatch(path)) is None:
         return None
     kind, *names = found["owner"].split("/")
-    owner = Owner(text_of(found["tenant"]), kind, tuple(map(text_of, names)))  # type: ignore[arg-type]
+    owner = Owner(text_of(found["tenant"]), kind, tuple(map(text_of, names)))
     try:
         return ObjectName(path, owner, hour_start_s(found["hour"]), bytes.fromhex(found["digest"]))
     except ValueError:

@@ -28,7 +28,7 @@ class ObjectStore(Protocol):
     def has(self, path: str) -> bool: ...
 
     def paths(self, folder: str) -> Iterator[str]:
-        """Yields the paths below a folder, at any depth. Those of one folder are adjacent."""
+        """Yields the paths below a folder, at any depth."""
         ...
 
     def remove(self, path: str) -> None:
@@ -74,7 +74,7 @@ class Directory:
 
     def _create_beside(self, target: Path) -> tuple[int, Path]:
         """The file gets the permissions of the umask, because another user's worker may have to read it."""
-        temporary, attempt = target.with_name(f".{os.urandom(8).hex()}.tmp"), 1
+        temporary, attempt = target.with_name(f"{target.name}.{os.urandom(8).hex()}.tmp"), 1
         while True:
             try:
                 target.parent.mkdir(parents=True, exist_ok=True)

@@ -21,9 +21,11 @@ from konik.sdk.values.codec.choices import Enumeration, has_missing_hook, is_por
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import AbstractArray, FixedTuple
+from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson, type_name, walk
 from konik.sdk.values.codec.wrappers import Wrapper
+from konik.sdk.values.markers import Marking
 from konik.sdk.values.records import MISSING, STRUCTS, Field, is_record, library_of, record_of
 
 ClassId = Callable[[type], str]
@@ -93,6 +95,13 @@ def holds_envelope(annotation: Any) -> bool:
     """Whether the type, or any type inside it, is `Stored` or `Sealed`."""
     with _reading(annotation):
         return shape_of(annotation, Dialect.VARIABLE).holds_envelope
+
+
+def holds_stored(annotation: Any) -> bool:
+    """Whether the type, any type inside it or any subclass of those is `Stored`."""
+    with _reading(annotation):
+        shapes = walk(shape_of(annotation, Dialect.VARIABLE), _parts_and_subclasses)
+        return any(isinstance(shape, Enveloped) and Marking.STORED in shape.marking for shape in shapes)
 
 
 def _is_masked(root: Shape) -> bool:

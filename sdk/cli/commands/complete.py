@@ -15,6 +15,7 @@ from konik.api.pb.user_task_pb2 import (
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.sdk.cli.commands.control import Id
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of, typed
 from konik.sdk.client.async_client import Client
@@ -75,7 +76,8 @@ async def _complete(client: Client, asked: UserTaskRun, given: dict[str, str], u
     for name, text in given.items():
         if name not in types:
             raise UsageError(f"{form.name} has no field {name!r}; it has {', '.join(types)}")
-        request.results[name].CopyFrom(await typed(client, name, text, TypeDefinition(primitive_type=types[name])))
+        with sending_to(client, asked.id.wf_run_id):
+            request.results[name].CopyFrom(await typed(client, name, text, TypeDefinition(primitive_type=types[name])))
     if missing := [field.name for field in form.fields if field.required and field.name not in given]:
         raise UsageError(f"{form.name} also requires {', '.join(missing)}: write {missing[0]}=VALUE")
     await client.call("CompleteUserTaskRun", request, Empty)

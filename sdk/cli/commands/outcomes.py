@@ -16,6 +16,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.envelopes import opened, sending_to
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import event_content
 from konik.sdk.cli.values import as_json, in_full
@@ -28,6 +29,8 @@ from konik.sdk.errors import KonikError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
 from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.envelopes import envelopes_in
+from konik.sdk.values.narrowing import is_dict, is_list
 
 HOLD_POLL_S = 2.0
 
@@ -74,7 +77,9 @@ def request(
     """Send a request to a run, and print its handler's reply. The exit code is 1 if the handler raises an exception."""
 
     async def send(client: Client) -> ThreadRun:
-        run_id, value = (await existing(client, run)).id, await event_content(client, name, content)
+        run_id = (await existing(client, run)).id
+        with sending_to(client, run_id):
+            value = await event_content(client, name, content)
         return await send_request(client, put_request(run_id, Request(name, object), value, id), limit_of(timeout))
 
     handler = ask_cluster(server, certificates, send)
@@ -119,6 +124,12 @@ def print_result(run: WfRun) -> None:
 
 
 def _print_value(value: VariableValue) -> None:
+    if any(envelopes_in(value)):
+        content = opened(from_value(value))
+        if is_dict(content) or is_list(content):
+            typer.echo(as_json(content), color=True)
+            return
+        value = to_value(content)
     if value.HasField("bytes") and not sys.stdout.isatty():
         typer.echo(value.bytes, nl=False)
     else:

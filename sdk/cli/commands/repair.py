@@ -10,6 +10,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of, typed
 from konik.sdk.client import repairs
@@ -46,7 +47,8 @@ def set_variables(
     async def assign(client: Client) -> None:
         found = await existing(client, run)
         spec = await client.call("GetWfSpec", found.wf_spec_id, WfSpec)
-        await repairs.repair(client, found.id, await assignment(client, spec, given))
+        with sending_to(client, found.id):
+            await repairs.repair(client, found.id, await assignment(client, spec, given))
 
     ask_cluster(server, certificates, assign)
 

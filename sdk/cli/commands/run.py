@@ -13,15 +13,19 @@ from konik.api.pb.wf_spec_pb2 import ThreadVarDef, WfSpec
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.commands.outcomes import Timeout, ended, print_result
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.envelopes import copied, sending_to, starting
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import event_content, inputs_of, typed
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.input_types import input_types
+from konik.sdk.client.owners import tenant_of
 from konik.sdk.client.recordings import assigned_variables, changed_variables
 from konik.sdk.client.starts import set_id, start_run
 from konik.sdk.errors import NotFound
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.values.conversion import to_value
+from konik.sdk.values.object_names import Owner
+from konik.sdk.values.transfers import owned_by
 
 Workflow = Annotated[str, typer.Argument(help="The workflow's name.")]
 Inputs = Annotated[
@@ -69,11 +73,13 @@ def run(
         raise UsageError(f"--event is {event!r}; write NAME=CONTENT")
 
     async def start(client: Client) -> tuple[str, WfRun | None]:
-        request = await request_of(client, workflow, inputs)
+        async with starting(client, id) as options:
+            request = await request_of(client, workflow, inputs)
+            if event_name:
+                request.event_def_id.name = event_name
+                request.event_content.CopyFrom(to_value(await event_content(client, event_name, content)))
+        request.MergeFrom(options)
         set_id(request, id, if_exists.value)
-        if event_name:
-            request.event_def_id.name = event_name
-            request.event_content.CopyFrom(to_value(await event_content(client, event_name, content)))
         started = await start_run(client, request)
         if not wait:
             return wf_run_id_text(started.id), None
@@ -129,7 +135,8 @@ def send(
     """Publish an event to the runs that wait for it with this key, now or later."""
 
     async def put(client: Client) -> CorrelatedEvent:
-        return await client.put_correlated_event(key, event, await event_content(client, event, content), guid=id)
+        with owned_by(lambda: Owner(tenant_of(client), "events", (event, key))):
+            return await client.put_correlated_event(key, event, await event_content(client, event, content), guid=id)
 
     sent = ask_cluster(server, certificates, put)
     if sent.repeated:
@@ -151,9 +158,9 @@ def interrupt(
     """Send an event to one run. It interrupts the run if the workflow has a handler for it."""
 
     async def put(client: Client) -> None:
-        await client.put_external_event(
-            (await existing(client, run)).id, event, await event_content(client, event, content)
-        )
+        id = (await existing(client, run)).id
+        with sending_to(client, id):
+            await client.put_external_event(id, event, await event_content(client, event, content))
 
     ask_cluster(server, certificates, put)
 
@@ -161,7 +168,7 @@ def interrupt(
 def retry(run: Id, inputs: Inputs = None, server: Server = None, certificates: Certificates = None) -> None:
     """Start a new run with the inputs of an earlier one, and print its id. Given inputs override the earlier ones."""
 
-    async def start(client: Client) -> str:
+    async def repeated(client: Client) -> RunWfRequest:
         earlier = await existing(client, run)
         spec = await client.call("GetWfSpec", earlier.wf_spec_id, WfSpec)
         request = await request_of(client, earlier.wf_spec_id.name, inputs)
@@ -174,7 +181,13 @@ def retry(run: Id, inputs: Inputs = None, server: Server = None, certificates: C
                 if each.masked or name in changed:
                     why = "is masked" if each.masked else "may have changed during the run"
                     raise UsageError(f"{name} {why}, so it must be given: konik retry {run} {name}=VALUE")
-                request.variables[name].CopyFrom(each.value)
+                request.variables[name].CopyFrom(copied(each.value))
+        return request
+
+    async def start(client: Client) -> str:
+        async with starting(client, None) as options:
+            request = await repeated(client)
+        request.MergeFrom(options)
         return wf_run_id_text((await client.call("RunWf", request, WfRun)).id)
 
     typer.echo(ask_cluster(server, certificates, start))

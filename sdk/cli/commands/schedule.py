@@ -19,8 +19,9 @@ from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, 
 from konik.sdk.client import time_zones
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.machine_version import require_version
-from konik.sdk.client.schedules import Schedule, Timing, list_schedules
+from konik.sdk.client.schedules import Schedule, Timing, list_schedules, schedule_owner
 from konik.sdk.errors import NotFound, WorkflowError
+from konik.sdk.values.transfers import owned_by
 
 T = TypeVar("T")
 
@@ -66,7 +67,8 @@ def start(
         placeholder = [f"{time_input}=1970-01-01T00:00Z"] if time_input else []
         if time_input and any(each.startswith(f"{time_input}=") for each in inputs or ()):
             raise UsageError(f"{time_input} receives the scheduled time, so it takes no value")
-        run = await request_of(client, workflow, [*(inputs or ()), *placeholder], complete=True)
+        with owned_by(lambda: schedule_owner(client, id)):
+            run = await request_of(client, workflow, [*(inputs or ()), *placeholder], complete=True)
         run.variables.pop(time_input, None)
         request = timing.request(run, id, time_input)
         try:

@@ -1,0 +1,35 @@
+"""`konik objects` maintains the object store of `Stored` values."""
+
+import logging
+from contextlib import suppress
+from datetime import timedelta
+from typing import Annotated
+
+import typer
+
+from konik.api.inputs.quantities import parse_seconds
+from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.errors import UsageError
+from konik.sdk.client.collector import MIN_AGE, collect_objects
+
+app = typer.Typer(no_args_is_help=True, add_completion=False, help="Maintain the object store of Stored values.")
+
+
+@app.command()
+def collect(
+    min_age: Annotated[str, typer.Option(help="Keep younger objects, whose run may not have started yet.")] = (
+        f"{MIN_AGE.days}d"
+    ),
+    once: Annotated[bool, typer.Option("--once", help="Make one pass and exit.")] = False,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Remove the objects in KONIK_OBJECTS that no run, schedule or event of the tenant can use any more."""
+    try:
+        age = timedelta(seconds=parse_seconds(min_age))
+    except (ValueError, OverflowError) as error:
+        raise UsageError(f"--min-age: {error}") from None
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
+    with suppress(KeyboardInterrupt):
+        count = ask_cluster(server, certificates, lambda client: collect_objects(client, min_age=age, follow=not once))
+        typer.echo(f"removed {count} object{'' if count == 1 else 's'}")

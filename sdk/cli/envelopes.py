@@ -1,0 +1,95 @@
+"""`Stored` and `Sealed` values on the command line, where the Python types of their content are not known."""
+
+from collections.abc import AsyncGenerator, Callable
+from contextlib import AbstractContextManager, asynccontextmanager, suppress
+from pathlib import Path
+from uuid import uuid4
+
+from konik.api.inputs.documents import parse_json
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk.cli.errors import UsageError
+from konik.sdk.client.async_client import Client
+from konik.sdk.client.input_types import Enclosed
+from konik.sdk.client.owners import owner_of, tenant_of
+from konik.sdk.values import transfers
+from konik.sdk.values.codec.messages import document_of, message_of
+from konik.sdk.values.codec.shape import Document
+from konik.sdk.values.envelopes import content_of, enclose, envelopes_in, marking_of_envelope
+from konik.sdk.values.markers import MARKINGS, Marking
+from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
+from konik.sdk.values.object_names import Owner
+
+
+def sending_to(client: Client, run: WfRunId) -> AbstractContextManager[None]:
+    """Makes the run the owner of the objects that the block writes. The id must be the cluster's."""
+    return transfers.owned_by(lambda: transfers.run_owner(tenant_of(client), run))
+
+
+@asynccontextmanager
+async def starting(client: Client, id: str | None) -> AsyncGenerator[RunWfRequest]:
+    """Like `sending_to`, for a new run. If the block writes objects, and there is no `id`, the options get one."""
+    options, chosen = RunWfRequest(), None if id is None else await owner_of(client, id)
+
+    def generated() -> Owner:
+        options.id = options.id or uuid4().hex
+        return Owner(tenant_of(client), "runs", (options.id,))
+
+    with transfers.owned_by(lambda: chosen or generated()):
+        yield options
+
+
+def from_text(name: str, text: str, declared: Enclosed) -> Document:
+    """Returns the envelope for an argument. For a `Stored` one, `@PATH` reads a file. Raises UsageError."""
+    data = text.encode(errors="surrogateescape")
+    try:
+        if Marking.STORED in declared.marking and text.startswith("@"):
+            data = Path(text[1:]).expanduser().read_bytes()
+        content: Document = data if declared.content == "bytes" else data.decode()
+    except (OSError, UnicodeDecodeError) as error:
+        raise UsageError(f"{name}: {error}") from None
+    if declared.content not in ("bytes", "str"):
+        with suppress(ValueError):  # A date, or the value of an enum, needs no quotes.
+            content = parse_json(content)
+    return enclose(declared.marking, lambda: enclosed(content))
+
+
+def enclosed(document: Document) -> Document:
+    """Replaces each `{"$sealed": {"value": …}}` by its envelope, and likewise for the other markers.
+
+    The object of an existing envelope is copied, because it would be removed with its own run.
+    """
+    if marking := marking_of_envelope(document):
+        return enclose(marking, lambda: enclosed(content_of(document)))
+    match list(document.items()) if is_plain_dict(document) else None:
+        case [(key, {"value": content, **others})] if key in MARKINGS and not others:
+            return enclose(MARKINGS[key], lambda: enclosed(content))
+        case _:
+            return _with_parts(document, enclosed)
+
+
+def copied(value: VariableValue) -> VariableValue:
+    """Returns a value of another run, with copies of its objects."""
+    if not any(envelopes_in(value)):
+        return value
+    if value.HasField("json_obj") or value.HasField("json_arr"):
+        return message_of(enclosed(document_of(value)), is_in_struct=False)
+    if marking_of_envelope(document := document_of(value)):
+        return message_of(enclosed(document), is_in_struct=True)
+    copy = VariableValue.FromString(value.SerializeToString())
+    holders = (*copy.struct.struct.fields.values(), *copy.map.entries)
+    for part in (*(each.value for each in holders), *copy.array.items):
+        part.CopyFrom(copied(part))
+    return copy
+
+
+def opened(document: Document) -> Document:
+    """Replaces each envelope by its content. Raises ValueAccessError."""
+    return opened(content_of(document)) if marking_of_envelope(document) else _with_parts(document, opened)
+
+
+def _with_parts(document: Document, change: Callable[[Document], Document]) -> Document:
+    if is_plain_dict(document):
+        return {key: change(item) for key, item in document.items()}
+    return list(map(change, document)) if is_plain_list(document) else document
