@@ -152,6 +152,7 @@ def _names(thread: ThreadSpec, node_name: str) -> list[str]:
         "event": node.external_event.external_event_def_id.name,
         "form": node.user_task.user_task_def_name,
         "publish": node.throw_event.event_def_id.name,
+        "send": node.send_event.external_event_def_id.name,
         "child workflow": node.run_child_wf.wf_spec_name,
     }
     return [*(each for kind, name in named.items() if name for each in (name, f"{kind} {name}")), step_label(node_name)]

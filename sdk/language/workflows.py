@@ -18,9 +18,10 @@ from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
 from konik.sdk.arguments import require_workflow
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
-from konik.sdk.client.starts import IfExists, WithOptions, for_start, set_id, start_run
+from konik.sdk.client.starts import IfExists, for_start, set_id, start_run
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language import rehearsal, source_files
+from konik.sdk.language.children import WithId
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
 from konik.sdk.language.tasks import Task
 from konik.sdk.names import dashed, is_a_name, prefixed
@@ -86,7 +87,10 @@ class WorkflowFunction(Callee, Generic[P, R]):
         self._defining_thread, self._decimal_context = threading.get_ident(), decimal.getcontext()
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
-        return cast(R, rehearsal.perform(self.function, args, kwargs, lambda: timeout(self.deadline)))
+        return self._call_as(None, *args, **kwargs)
+
+    def _call_as(self, id: str | None, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        return cast(R, rehearsal.perform(self.function, args, kwargs, lambda: timeout(self.deadline), id))
 
     @functools.cached_property
     def compiled(self) -> "Compiled":
@@ -140,30 +144,32 @@ class WorkflowFunction(Callee, Generic[P, R]):
         return Run(client, started.id, self.returns, self)
 
     @typing.overload
-    def options(self, *, id: str | UUID | None = None, if_exists: IfExists = "fail") -> WithOptions[P, R]: ...
+    def options(self, *, id: str | UUID | None = None, if_exists: IfExists = "fail") -> WithId[P, R]: ...
     @typing.overload
-    def options(self, *, version: Literal["current"]) -> CurrentVersion[P, R]: ...
+    def options(self, *, id: str | UUID | None = None, version: Literal["current"]) -> CurrentVersion[P, R]: ...
     def options(
         self, *, id: str | UUID | None = None, if_exists: IfExists = "fail", version: str | None = None
-    ) -> WithOptions[P, R] | CurrentVersion[P, R]:
+    ) -> WithId[P, R] | CurrentVersion[P, R]:
         """Chooses the id of a run: `client.start(buy.options(id="order-17", if_exists="use"), order)`.
 
         If a live or finished run of this workflow has the id, `"fail"` raises AlreadyExists, `"use"` returns that run
         and ignores the arguments, and `"replace"` terminates and deletes it and starts a new one. `"use-running"` uses
         a live run and replaces a finished one. If a run of another workflow has the id, all raise AlreadyExists.
 
-        In a workflow, `bill.options(version="current")(plan)` starts the child's current version, instead of the one
-        that was deployed with the parent.
+        In a workflow, `bill.options(id="may")(plan)` runs a child whose id is the parent's, `_` and that id. With
+        `version="current"`, it starts the child's current version, and not the one that was deployed with the parent.
         """
+        options = RunWfRequest()
+        set_id(options, id, if_exists)
+        chosen = None if id is None else options.id
+        call = cast("Callable[P, R]", functools.partial(self._call_as, chosen))
         if version is not None:
             if version != "current":
                 raise WorkflowError(f"the version of a child workflow can only be 'current', not {version!r}")
-            if id is not None or if_exists != "fail":
-                raise WorkflowError("version= is for a child workflow, which has no id= or if_exists=. Leave it out")
-            return CurrentVersion(self, self.__call__, self.request)
-        options = RunWfRequest()
-        set_id(options, id, if_exists)
-        return WithOptions(self, self.request, options)
+            if if_exists != "fail":
+                raise WorkflowError("version= is for a child workflow, which has no if_exists=. Leave it out")
+            return CurrentVersion(self, call, self.request, chosen)
+        return WithId(self, call, self.request, options)
 
     def every(
         self,
