@@ -1,4 +1,4 @@
-"""The attributes of a task's exception that a workflow can read. `statemachine/programs/failures.py` reads the text."""
+"""The attributes of a task's exception. `statemachine/programs/operations/exception_attributes.py` reads them."""
 
 import inspect
 import json
@@ -22,15 +22,20 @@ _ABSENT: Final = object()
 
 
 def attributes_of(error: BaseException) -> str:
-    """Returns the public attributes as a JSON object, or "" if there are none. It calls no property."""
-    names = {*vars(error), *(name for base in type(error).__mro__ for name in vars(base))}
-    names -= {*dir(BaseException), *(_REPORTED if isinstance(error, TaskException) else ())}
-    values = {name: _stored(error, name) for name in names if name.isidentifier() and not name.startswith("_")}
-    entries = [f"{json.dumps(name)}:{_text(value)}" for name, value in values.items() if value is not _ABSENT]
+    """Returns the public attributes as a JSON object, or "" if there are none."""
+    entries = [f"{json.dumps(name)}:{_text(value)}" for name, value in public_attributes(error).items()]
     entries.sort(key=lambda each: (len(each), each))
     while sum(len(each) + 1 for each in entries) >= TEXT_BYTES_MAX:
         entries = [_INCOMPLETE, *(each for each in entries[:-1] if each != _INCOMPLETE)]
     return "{" + ",".join(entries) + "}" if entries else ""
+
+
+def public_attributes(error: BaseException) -> dict[str, object]:
+    """Returns those of the instance and of its class. It calls no property."""
+    names = {*vars(error), *(name for base in type(error).__mro__ for name in vars(base))}
+    names -= {*dir(BaseException), *(_REPORTED if isinstance(error, TaskException) else ())}
+    values = {name: _stored(error, name) for name in names if name.isidentifier() and not name.startswith("_")}
+    return {name: value for name, value in values.items() if value is not _ABSENT}
 
 
 def _stored(error: BaseException, name: str) -> object:
