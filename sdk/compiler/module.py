@@ -11,11 +11,13 @@ from decimal import Decimal
 from types import MappingProxyType, ModuleType
 from typing import Any, TypeGuard, cast
 from uuid import UUID
+from zoneinfo import ZoneInfo
 
+from konik.sdk.client import time_zones
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.ir import Code, Constant, call
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
-from konik.sdk.errors import TaskSignatureError, ValueConversionError
+from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError
 from konik.sdk.language.class_paths import RAISED_BY_CLUSTER, STANDARD, class_path
 from konik.sdk.language.primitives import Failure
 from konik.sdk.names import dashed
@@ -48,6 +50,9 @@ class Module:
     ) -> None:
         self.is_corrected = is_corrected
         """Whether it may use the corrections of language version 3, which the first one cannot run."""
+        self.is_extended = False
+        """Whether it may use the constructs that `require_extension` guards."""
+        self.wants_extension = False
         self.changing = changing
         """The `id` of each object of the user's module that the workflow may change. Only a run can read it."""
         self._qualified = qualified
@@ -61,6 +66,28 @@ class Module:
         self.functions: dict[str, dict[str, Any]] = {}
         self.mutated: dict[str, set[str]] = {}
         """For each function, the parameters whose objects it changes."""
+        self.function_names: dict[int, tuple[str, object]] = {}
+        """By `id`, each function of a table, after the name by which a run holds it."""
+        self.tables: dict[frozenset[str], type] = {}
+        """By their names, the type of the functions of one table."""
+        self.initializers: dict[object, type] = {}
+        """The exception class of each `__init__` that the workflow runs."""
+
+    def require_extension(self) -> None:
+        """Guards a construct that earlier releases refused. Raises WorkflowError in the first translation.
+
+        The compiler works around some refusals, for example in a `__str__` that may never run. Such a workflow must
+        keep its programs, so only one that is refused in the end is translated again, with `extended`.
+        """
+        self.wants_extension = True
+        if not self.is_extended:
+            raise WorkflowError("this needs language version 3")
+
+    def extended(self) -> "Module":
+        """Returns an empty module with the same options, which has all constructs."""
+        module = Module(self._qualified, self.changing, is_corrected=self.is_corrected)
+        module.is_extended = True
+        return module
 
     def describe(self, annotation: Annotation) -> Any:
         """The type as the codec reads it. Raises TaskSignatureError if values of it cannot be stored."""
@@ -154,7 +181,14 @@ class Module:
             return self._record(value)
         if type(value) is bytes:
             return ["bytes", value.hex()]
-        if kind not in _CONSTRUCTORS:
+        if type(value) is ZoneInfo and value.key in time_zones.names():
+            self.wants_extension = True
+            if self.is_extended:
+                return call("zoneinfo.ZoneInfo", value.key)
+        zone = value.tzinfo if isinstance(value, datetime | time) else None
+        if type(value) is time and isinstance(zone, ZoneInfo) and zone.key in time_zones.names() and self.is_corrected:
+            return call("datetime.time", *_clock_fields(value)[:-1], call("zoneinfo.ZoneInfo", zone.key))
+        if kind not in _CONSTRUCTORS or isinstance(zone, ZoneInfo):  # It is stored as it travels, with its fold.
             raise NotData(f"this {kind.__name__}")
         name = kind.__name__ if kind is range else f"{kind.__module__}.{kind.__name__}"
         return call(name, *map(self.constant, _CONSTRUCTORS[kind](value)))

@@ -30,7 +30,7 @@ from konik.sdk.values.annotations import constraints_of
 from konik.sdk.values.narrowing import class_of, is_dict
 from konik.sdk.values.records import MISSING, Field, Validation, is_record, library_of, record_of, validation_of
 
-_CUSTOM_CONSTRUCTION = frozenset({"__init__", "__new__", "__attrs_pre_init__", "model_post_init"})
+CUSTOM_CONSTRUCTION = frozenset({"__init__", "__new__", "__attrs_pre_init__", "model_post_init"})
 
 
 def lookup(kind: enum.EnumType, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
@@ -51,25 +51,25 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     make = _maker(kind, arguments)
     to.use(Operation.CONSTRUCTION, node, kind)
     for each in differences(kind):
-        if Operation.CONSTRUCTION in each.operations and not members.keys() & _CUSTOM_CONSTRUCTION:
+        if Operation.CONSTRUCTION in each.operations and not members.keys() & CUSTOM_CONSTRUCTION:
             problem = f"a workflow cannot build a {kind.__name__}, because it does not follow {each.cause}"
             return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
-    if make is None and not members.keys() & _CUSTOM_CONSTRUCTION and (validation := validation_of(kind)) is not None:
+    if make is None and not members.keys() & CUSTOM_CONSTRUCTION and (validation := validation_of(kind)) is not None:
         return _pydantic_dataclass(kind, validation, arguments, node, to)
-    if record.validator not in (None, *POST_INIT) or members.keys() & _CUSTOM_CONSTRUCTION:
+    if record.validator not in (None, *POST_INIT) or members.keys() & CUSTOM_CONSTRUCTION:
         problem = f"{kind.__name__}() runs {record.validator or 'its own constructor'}, which a workflow cannot run"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     if (argument := _init_var(kind)) is not None:
         problem = f"{kind.__name__}.{argument} is an InitVar, which is not supported"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     given = _given(kind, arguments, node, to)
-    _check_envelopes(kind, given, node, to)
+    check_envelopes(kind, given, node, to)
     if make is not None and library_of(kind) == "pydantic" and _needs_pydantic(make, given):
         return _built_now(make, kind, to.refuse(node, f"only a @task can build this {kind.__name__}"), node, to)
     for name, operand in given.items():
         if library_of(kind) != "pydantic":  # pydantic converts
             to.check_type(operand, record.fields[name].type, node, f"{kind.__name__}.{name}")
-        elif (misfit := _conversion_problem(operand, record.fields[name])) is not None:
+        elif (misfit := conversion_problem(operand, record.fields[name])) is not None:
             return _built_now(make, kind, to.refuse(node, f"{misfit}. Build it first, or in a @task"), node, to)
     first, codes = _in_field_order(kind, given, node, to)
     id = to.class_id(kind, node)
@@ -77,7 +77,7 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
         if field.name in codes:
             continue
         if library_of(kind) == "pydantic":
-            codes |= _model_default(kind, field, described, node, to)
+            codes |= model_default(kind, field, described, node, to)
         else:  # Without a default, __post_init__ sets the field.
             is_unset = field.default is MISSING and field.factory is None
             codes[field.name] = None if is_unset else default_of(kind, field, node, to)
@@ -95,7 +95,7 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     return Computed(ir.last_of(*first, made), kind, make)
 
 
-def _check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to: Translator) -> None:
+def check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to: Translator) -> None:
     """A `Stored` or `Sealed` field needs a value that has arrived as such. Neither a default nor pydantic makes one."""
     for name, field in record_of(kind).fields.items():
         if name in given and (problem := mismatch(type_of(given[name]), field.type)) is not None:
@@ -104,9 +104,7 @@ def _check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to
             raise to.refuse(node, f"{kind.__name__}.{name} is Stored or Sealed, and its default is plain. Pass a value")
 
 
-def _model_default(
-    kind: Any, field: Field, described: dict[str, Any], node: ast.AST, to: Translator
-) -> dict[str, Code]:
+def model_default(kind: Any, field: Field, described: dict[str, Any], node: ast.AST, to: Translator) -> dict[str, Code]:
     """The argument for a field that the call leaves out, if any. A run validates arguments, and no defaults."""
     if kind.model_fields[field.name].validate_default:
         return {field.name: default_of(kind, field, node, to)}
@@ -123,7 +121,7 @@ def _model_default(
     return {}
 
 
-def _conversion_problem(operand: Operand, field: Field) -> str | None:
+def conversion_problem(operand: Operand, field: Field) -> str | None:
     """Names a model that pydantic would make from the argument in a way that runs do not know."""
     wanted, given = (list(classes_in(each, Operation.CONSTRUCTION)) for each in (field.type, type_of(operand)))
     fitting = [each for each in given if is_record(each) and any(base in wanted for base in each.__mro__[:-1])]
@@ -161,7 +159,7 @@ def _pydantic_dataclass(
     if validation.validator is not None and not is_deferred and not validation.runs_afterwards:
         raise refusal
     given = _given(kind, arguments, node, to)
-    _check_envelopes(kind, given, node, to)
+    check_envelopes(kind, given, node, to)
     first, codes = _in_field_order(kind, given, node, to)
     for name, field in validation.fields.items():
         if name in given:
@@ -239,7 +237,7 @@ def _given(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> d
 def _given_to_model(
     kind: Any, fields: list[Field], arguments: Arguments, node: ast.AST, to: Translator
 ) -> dict[str, Operand]:
-    by_keyword = {keyword: each.name for each in fields for keyword in _keywords_of(kind, each.name)}
+    by_keyword = {keyword: each.name for each in fields for keyword in keywords_of(kind, each.name)}
     if arguments.positional and by_keyword.keys() == {"root"}:
         arguments = Arguments(arguments.positional[1:], {"root": arguments.positional[0], **arguments.keywords})
     if arguments.positional:
@@ -254,7 +252,7 @@ def _given_to_model(
     return given
 
 
-def _keywords_of(model: Any, name: str) -> list[str]:
+def keywords_of(model: Any, name: str) -> list[str]:
     """The keywords under which a model's constructor takes a field as it is."""
     config, alias = model.model_config, model.model_fields[name].validation_alias
     if alias is None or not config.get("validate_by_alias", True):
