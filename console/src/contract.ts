@@ -4,6 +4,7 @@ export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REP
 export type ACLResource = "ACL_WORKFLOW" | "ACL_TASK" | "ACL_EXTERNAL_EVENT" | "ACL_USER_TASK" | "ACL_PRINCIPAL" | "ACL_TENANT" | "ACL_ALL_RESOURCES" | "ACL_TASK_WORKER_GROUP" | "ACL_WORKFLOW_EVENT" | "ACL_STRUCT" | "ACL_QUOTA";
 export type AllowedUpdateType = "ALL_UPDATES" | "MINOR_REVISION_UPDATES" | "NO_UPDATES";
 export type BulkJobStatus = "BULK_JOB_RUNNING" | "BULK_JOB_COMPLETED" | "BULK_JOB_FAILED";
+export type ChangeKind = "CHANGE_GAP" | "CHANGE_TASK_RUN" | "CHANGE_WORKFLOW_EVENT" | "CHANGE_WF_RUN" | "CHANGE_USER_TASK_RUN" | "CHANGE_VARIABLE" | "CHANGE_EXTERNAL_EVENT" | "CHANGE_CORRELATED_EVENT" | "CHANGE_TASK_CHECKPOINT" | "CHANGE_DEFINITION" | "CHANGE_DELETED";
 export type Comparator = "LESS_THAN" | "GREATER_THAN" | "LESS_THAN_EQ" | "GREATER_THAN_EQ" | "EQUALS" | "NOT_EQUALS" | "IN" | "NOT_IN";
 export type FailureHandlerDef_LHFailureType = "FAILURE_TYPE_ERROR" | "FAILURE_TYPE_EXCEPTION";
 export type FailureHold_Outcome = "UNDECIDED" | "RETRIED" | "SKIPPED" | "RELEASED" | "EXPIRED" | "CANCELLED";
@@ -50,6 +51,12 @@ export interface Abandonment {
 export interface AbortWfRunRequest {
   wfRunId?: WfRunId;
   reason?: string;
+}
+
+export interface AcknowledgeChangesRequest {
+  name?: string;
+  id?: string;
+  cursor?: FeedCursor;
 }
 
 export interface AcquireNode {
@@ -108,6 +115,13 @@ export interface AuditRequest {
   principal?: string;
   sinceMs?: string;
   untilMs?: string;
+}
+
+export interface AwaitChangesRequest {
+  name?: string;
+  id?: string;
+  after?: FeedCursor;
+  noWait?: boolean;
 }
 
 export interface AwaitWorkflowEventRequest {
@@ -196,6 +210,24 @@ export interface CancelUserTaskRunRequest {
   userTaskRunId?: UserTaskRunId;
 }
 
+export interface Change {
+  id?: string;
+  position?: string;
+  kind?: ChangeKind;
+  timeMs?: string;
+  record?: OutputTopicRecord;
+  definition?: MetadataOutputTopicRecord;
+  deleted?: WfRun;
+}
+
+export interface ChangeBatch {
+  id?: string;
+  changes?: Change[];
+  cursor?: FeedCursor;
+  acknowledged?: string;
+  hasMore?: boolean;
+}
+
 export interface ChangeOfMembers {
   done?: boolean;
 }
@@ -233,6 +265,11 @@ export interface Compensation {
   failure?: Failure;
   threadRunNumber?: number;
   nodeRunPosition?: number;
+}
+
+export interface CompleteTaskRequest {
+  report?: ReportTaskRun;
+  signature?: string;
 }
 
 export interface CompleteUserTaskRunRequest {
@@ -358,6 +395,10 @@ export interface DeleteScheduledWfRunRequest {
 export interface DeleteStructDefRequest {
   id?: StructDefId;
   force?: boolean;
+}
+
+export interface DeleteSubscriptionRequest {
+  name?: string;
 }
 
 export interface DeleteTaskDefRequest {
@@ -523,6 +564,7 @@ export interface Failure {
   raisingThread?: number;
   origins?: ClassOrigins;
   unmaskedMessage?: string;
+  attributes?: string;
 }
 
 export interface FailureBeingHandled {
@@ -552,6 +594,12 @@ export interface FailureHandlerDef {
 export interface FailureHold {
   until?: string;
   outcome?: FailureHold_Outcome;
+}
+
+export interface FeedCursor {
+  firstSlot?: number;
+  endSlot?: number;
+  position?: string;
 }
 
 export interface Finding {
@@ -591,6 +639,12 @@ export interface GetLimitKeyRequest {
   permit?: string;
 }
 
+export interface GetStreamAddressRequest {
+  wfRunId?: WfRunId;
+  name?: string;
+  expiresAt?: string;
+}
+
 export interface GroupRun {
   count?: number;
   limit?: number;
@@ -612,6 +666,11 @@ export interface HaltedByParentNodeHaltReason {
 
 export interface HandlingFailureHaltReason {
   handlerThreadId?: number;
+}
+
+export interface Header {
+  name?: string;
+  value?: string;
 }
 
 export interface IdentifyingInput {
@@ -768,6 +827,7 @@ export interface LHTaskError {
   classes?: string[];
   text?: string;
   origins?: ClassOrigins;
+  attributes?: string;
 }
 
 export interface LHTaskException {
@@ -777,6 +837,7 @@ export interface LHTaskException {
   classes?: string[];
   origins?: ClassOrigins;
   masked?: boolean;
+  attributes?: string;
 }
 
 export interface LegacyEdgeCondition {
@@ -999,6 +1060,15 @@ export interface Member {
   connected?: boolean;
 }
 
+export interface MetadataOutputTopicRecord {
+  wfSpec?: WfSpec;
+  taskDef?: TaskDef;
+  externalEventDef?: ExternalEventDef;
+  workflowEventDef?: WorkflowEventDef;
+  userTaskDef?: UserTaskDef;
+  structDef?: StructDef;
+}
+
 export interface MetricWindow {
   id?: MetricWindowId;
   workflow?: WfMetrics;
@@ -1194,6 +1264,18 @@ export interface OutputTopicConfig {
   defaultRecordingLevel?: OutputTopicConfig_OutputTopicRecordingLevel;
 }
 
+export interface OutputTopicRecord {
+  timestamp?: string;
+  taskRun?: TaskRun;
+  workflowEvent?: WorkflowEvent;
+  wfRun?: WfRun;
+  userTaskRun?: UserTaskRun;
+  variable?: Variable;
+  externalEvent?: ExternalEvent;
+  correlatedEvent?: CorrelatedEvent;
+  taskCheckpoint?: Checkpoint;
+}
+
 export interface OverrideLimitRequest {
   name?: string;
   key?: string;
@@ -1363,6 +1445,13 @@ export interface PutStructDefRequest {
   unlessKnown?: boolean;
 }
 
+export interface PutSubscriptionRequest {
+  name?: string;
+  kinds?: ChangeKind[];
+  maxBytes?: string;
+  unlessKnown?: boolean;
+}
+
 export interface PutTaskDefRequest {
   name?: string;
   inputVars?: VariableDef[];
@@ -1442,6 +1531,12 @@ export interface QuotaUsageMetrics {
   requestsObserved?: number;
   requestsThrottled?: number;
   totalThrottleTimeMs?: string;
+}
+
+export interface ReadStreamRequest {
+  wfRunId?: WfRunId;
+  name?: string;
+  after?: string;
 }
 
 export interface RebalancePlan {
@@ -1547,6 +1642,7 @@ export interface ReportTaskRun {
   exception?: LHTaskException;
   totalCheckpoints?: number;
   retryAfter?: RetryDelay;
+  completesWithinMs?: string;
 }
 
 export interface RescueThreadRunRequest {
@@ -1632,6 +1728,7 @@ export interface RunWfRequest {
   eventGuid?: string;
   ifExists?: IfExists;
   traceParent?: string;
+  headers?: Header[];
 }
 
 export interface SaveUserTaskRunProgressRequest {
@@ -2005,6 +2102,24 @@ export interface StopWfRunRequest {
   threadRunNumber?: number;
 }
 
+export interface StreamAddress {
+  path?: string;
+}
+
+export interface StreamPieces {
+  items?: StreamPieces_Item[];
+  isLast?: boolean;
+}
+
+export interface StreamPieces_Item {
+  name?: string;
+  taskGuid?: string;
+  json?: string;
+  isReset?: boolean;
+  missed?: string;
+  cursor?: string;
+}
+
 export interface Struct {
   structDefId?: StructDefId;
   struct?: InlineStruct;
@@ -2044,6 +2159,26 @@ export interface StructFieldDef {
   description?: string;
 }
 
+export interface Subscription {
+  name?: string;
+  id?: string;
+  kinds?: ChangeKind[];
+  maxBytes?: string;
+  createdAt?: string;
+}
+
+export interface SubscriptionList {
+  results?: SubscriptionSummary[];
+}
+
+export interface SubscriptionSummary {
+  subscription?: Subscription;
+  waiting?: string;
+  waitingSince?: string;
+  sizeBytes?: string;
+  hasGap?: boolean;
+}
+
 export interface TaskAttempt {
   logOutput?: VariableValue;
   scheduleTime?: string;
@@ -2060,6 +2195,8 @@ export interface TaskAttempt {
   dueTime?: string;
   awaitsPermit?: boolean;
   delayMs?: string;
+  completionDeadline?: string;
+  isCompletedFromOutside?: boolean;
 }
 
 export interface TaskDef {
@@ -2197,6 +2334,7 @@ export interface TaskRunSource {
   userTaskTrigger?: UserTaskTriggerReference;
   wfSpecId?: WfSpecId;
   traceParent?: string;
+  headers?: Header[];
 }
 
 export interface TaskTimes {
@@ -2721,6 +2859,7 @@ export interface WfRun {
   handlersKept?: number;
   handlersDropped?: string;
   traceParent?: string;
+  headers?: Header[];
   generation?: number;
   incarnation?: string;
   machineVersion?: number;
@@ -2995,6 +3134,11 @@ export interface Methods {
   "littlehorse.LittleHorse/SearchQuota": [SearchQuotaRequest, QuotaIdList];
   "littlehorse.LittleHorse/DeleteQuota": [DeleteQuotaRequest, Record<string, never>];
   "littlehorse.LittleHorse/GetServerVersion": [Record<string, never>, LittleHorseVersion];
+  "konik.v1.Changes/PutSubscription": [PutSubscriptionRequest, Subscription];
+  "konik.v1.Changes/DeleteSubscription": [DeleteSubscriptionRequest, Record<string, never>];
+  "konik.v1.Changes/ListSubscriptions": [Record<string, never>, SubscriptionList];
+  "konik.v1.Changes/AwaitChanges": [AwaitChangesRequest, ChangeBatch];
+  "konik.v1.Changes/AcknowledgeChanges": [AcknowledgeChangesRequest, FeedCursor];
   "konik.v1.Limits/PutLimit": [PutLimitRequest, LimitDef];
   "konik.v1.Limits/OverrideLimit": [OverrideLimitRequest, Record<string, never>];
   "konik.v1.Limits/DeleteLimit": [DeleteLimitRequest, Record<string, never>];
@@ -3025,12 +3169,15 @@ export interface Methods {
   "konik.v1.Runs/PutRequest": [PutRequestRequest, ExternalEvent];
   "konik.v1.Runs/AwaitReply": [ExternalEventId, ThreadRun];
   "konik.v1.Runs/AwaitWorkflowEvents": [AwaitWorkflowEventsRequest, WorkflowEventBatch];
+  "konik.v1.Runs/CompleteTask": [CompleteTaskRequest, Record<string, never>];
   "konik.v1.Schedules/PauseSchedule": [ScheduledWfRunId, ScheduleState];
   "konik.v1.Schedules/ResumeSchedule": [ScheduledWfRunId, ScheduleState];
   "konik.v1.Schedules/TriggerSchedule": [ScheduledWfRunId, Firing];
   "konik.v1.Schedules/BackfillSchedule": [BackfillScheduleRequest, ScheduleState];
   "konik.v1.Schedules/CancelBackfill": [ScheduledWfRunId, ScheduleState];
   "konik.v1.Schedules/RefreshTimeZone": [RefreshTimeZoneRequest, TimeZone];
+  "konik.v1.Streams/ReadStream": [ReadStreamRequest, StreamPieces];
+  "konik.v1.Streams/GetStreamAddress": [GetStreamAddressRequest, StreamAddress];
   "konik.v1.Cluster/Status": [StatusRequest, NodeStatus];
   "konik.v1.Cluster/TransferLeadership": [TransferLeadershipRequest, TransferLeadershipResponse];
   "konik.v1.Cluster/AddMember": [AddMemberRequest, ChangeOfMembers];

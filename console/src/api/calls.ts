@@ -69,8 +69,12 @@ export async function call<M extends Method>(method: M, request: Request<M>, ord
 }
 
 /** Each answer of a stream, until it ends. */
-export async function* stream<M extends Method>(method: M, request: Request<M>): AsyncGenerator<Answer<M>> {
-  for await (const event of events(await post(method, request, { accept: "text/event-stream" }))) {
+export async function* stream<M extends Method>(
+  method: M,
+  request: Request<M>,
+  signal?: AbortSignal,
+): AsyncGenerator<Answer<M>> {
+  for await (const event of events(await post(method, request, { accept: "text/event-stream", signal }))) {
     if (event.name === "error") throw new Refusal(event.data.code as string, event.data.message as string);
     yield event.data as Answer<M>;
   }
@@ -124,7 +128,7 @@ export function follow<M extends Method>(
 }
 
 /** Waits until the page is visible. */
-async function seen(): Promise<void> {
+export async function seen(): Promise<void> {
   while (document.hidden) await new Promise((go) => document.addEventListener("visibilitychange", go, { once: true }));
 }
 

@@ -26,6 +26,7 @@ import { marksOf } from "./marks";
 import { type Progress, progressOf } from "./progress";
 import { AuditTrail, Children } from "./related";
 import { Executions } from "./step";
+import { Streams } from "./streams";
 import { Timeline } from "./timeline";
 import { Variables } from "./variables";
 import { openSteps, Waits } from "./waits";
@@ -149,6 +150,7 @@ function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
       {hasFailed(run.status) && <Why run={run} spec={spec} history={history} failed={failed} />}
       {!!run.threadsHeld && <Held run={run} spec={spec} history={history} />}
       <Waits run={run} spec={spec} history={history} />
+      <Streams run={run} />
       <Compensations run={run} />
       <Dropped spec={spec} history={history} />
       <div class="workbench" ref={workbench}>
