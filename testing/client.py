@@ -10,6 +10,7 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
 from contextlib import closing
 from datetime import timedelta
 from typing import Any, Never, TypeVar, cast
+from uuid import uuid4
 
 import grpc
 from google.protobuf.message import Message
@@ -34,6 +35,7 @@ from konik.sdk.clock import Clock, seconds
 from konik.sdk.errors import ClientClosed
 from konik.sdk.transport.statuses import BY_STATUS
 from konik.sdk.worker.executors import run_blocking
+from konik.statemachine.entry import ClientId
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs.wf_runs import TERMINAL
@@ -163,6 +165,16 @@ class ApplicationClient(EngineClient):
             outside_event_loop(self._worker.work)
             return response
         return await self._wait_at_most(ask, self._timeout_s if timeout_s is None else seconds(timeout_s))
+
+    async def _new_request_id(self) -> str:
+        return f"{uuid4().hex} {self._engine.now_ms}"
+
+    async def _call_once(self, name: str, request: Message, answer: type[Response], request_id: str) -> Response:
+        text, created_ms = request_id.split()
+        with client_errors(name):
+            response = cast(Response, self._engine.call(name, request, answer, ClientId(text, int(created_ms))))
+        outside_event_loop(self._worker.work)
+        return response
 
     async def _read_stream(self, request: ReadStreamRequest, timeout_s: float) -> AsyncGenerator[StreamPieces]:
         def ask() -> StreamPieces:

@@ -153,9 +153,11 @@ class Engine:
         (result,) = self.apply(self.command(method, request, client_id, **at))
         return result
 
-    def call(self, method: str, request: Message, response: type[Message] | None = None) -> Any:
+    def call(
+        self, method: str, request: Message, response: type[Message] | None = None, client_id: ClientId | None = None
+    ) -> Any:
         with self.lock:
-            result = self.answer(method, request)
+            result = self.answer(method, request, client_id)
             if self.unexpected:
                 raise self.unexpected.pop()
         if result.code is not Code.OK:

@@ -42,6 +42,7 @@ from konik.sdk.cli.commands.schedule import app as schedule
 from konik.sdk.cli.commands.show import record_run, show
 from konik.sdk.cli.commands.status import status
 from konik.sdk.cli.commands.subscription import app as subscription
+from konik.sdk.cli.commands.worker import worker
 from konik.sdk.cli.errors import in_one_line
 
 GROUP = "konik.commands"
@@ -124,6 +125,7 @@ app.command()(status)
 app.command()(new)
 app.command()(graph)
 app.command()(deploy)
+app.command()(worker)
 app.command()(migrate)
 app.command()(rollback)
 app.command()(undeploy)

@@ -86,7 +86,7 @@ def greeting(name: str) -> str:
     return greet(name)
 """
 
-INTEGRATED = tuple(module for module, _ in INTEGRATIONS.values())
+INTEGRATED = (*(module for module, _ in INTEGRATIONS.values()), "konik.sdk.worker.django")
 
 CLIENT = f"""{GREETING}
 import importlib, pkgutil, subprocess, sys, konik.sdk
