@@ -36,9 +36,10 @@ class TaskContext:
         is_async: bool = False,
         is_cancelled: Callable[[], bool] | None = None,
         sink: Sink | None = None,
+        returns: Any = object,
     ) -> None:
         self._scheduled, self._checkpoints, self._is_async = scheduled, checkpoints, is_async
-        self._is_cancelled, self._sink = is_cancelled, sink
+        self._is_cancelled, self._sink, self._returns = is_cancelled, sink, returns
         self._log: list[str] = []
         self._parts = None if checkpoints is None else Parts(scheduled, checkpoints)
 

@@ -105,7 +105,12 @@ async def run(
     """
     cancellation, stage = cancellation or Cancellation(), FUNCTION
     context = TaskContext(
-        scheduled, checkpoints, is_async=task.is_async, is_cancelled=cancellation.is_requested, sink=sink
+        scheduled,
+        checkpoints,
+        is_async=task.is_async,
+        is_cancelled=cancellation.is_requested,
+        sink=sink,
+        returns=task.returns,
     )
 
     def converted(convert: Callable[[], T]) -> Awaitable[T]:
