@@ -27,10 +27,11 @@ from konik.sdk.client.deployment import plans, specs
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
 from konik.sdk.client.deployment.specs import nodes_of, task_calls, version_text
 from konik.sdk.client.deployment.tasks import TaskChange
+from konik.sdk.client.deployment.zone_rules import changed_zones
 from konik.sdk.client.machine_version import language_of, require_version
 from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.drawing import drawing
-from konik.sdk.errors import PermissionDenied
+from konik.sdk.errors import PermissionDenied, abridged
 
 Where = Annotated[
     str, typer.Argument(metavar="MODULE[:WORKFLOW]", help="A module, file or folder: `orders:buy`, `orders.py` or `.`.")
@@ -213,6 +214,8 @@ async def _show_workflow(
     before, after = language_of(change.current.module), language_of(change.request.module)
     if before != after and change.current.module and change.request.module:
         notes.append(f"Its language version changes from {before} to {after}. The changelog lists the differences.")
+    if zones := changed_zones(change.current.module, change.request.module):
+        notes.append(f"It gets new rules for time zones: {abridged(', '.join(zones))}.")
     if not lines and not notes:
         notes.append("Its source is the same. A form, a helper's value or the version of Konik differs.")
     with suppress(PermissionDenied):
