@@ -98,6 +98,7 @@ if TYPE_CHECKING:
     from konik.sdk.builder import ThreadBuilder, Workflow
     from konik.sdk.client.async_client import Client
     from konik.sdk.client.changes import Change, SubscriptionStatus, SyncChange
+    from konik.sdk.client.collector import collect_objects
     from konik.sdk.client.environment import from_environment
     from konik.sdk.client.incidents import Incident, Resolution, StepCount
     from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
@@ -195,6 +196,7 @@ __all__ = [
     "WorkflowFunction",
     "WorkflowSyntaxError",
     "ask",
+    "collect_objects",
     "configure_values",
     "convert",
     "first",
@@ -224,6 +226,7 @@ _LAZY = {
     "Change": "client.changes",
     "Client": "client.async_client",
     "Clock": "clock",
+    "collect_objects": "client.collector",
     "Incident": "client.incidents",
     "LimitKeyStatus": "client.limits",
     "LimitStatus": "client.limits",

@@ -19,7 +19,7 @@ from google.protobuf.message import DecodeError, Message
 from konik.api.pb.enums_pb2 import TASK_ERROR, TASK_OUTPUT_SERDE_ERROR, TASK_PENDING, TASK_RUNNING
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
-from konik.statemachine.limits import DEFINITION_MESSAGES_MAX, OBJECT_BYTES_MAX, WF_RUN_ID_CHARACTERS_MAX
+from konik.statemachine.limits import DEFINITION_MESSAGES_MAX, OBJECT_BYTES_MAX, USE_STORED, WF_RUN_ID_CHARACTERS_MAX
 from konik.statemachine.rejection import Code, Rejection, invalid
 from konik.statemachine.requests import altered
 from konik.statemachine.values import work
@@ -224,6 +224,8 @@ TOTALS: Final[Mapping[str, Totals]] = {
 }
 """The requests whose totals are not the default ones."""
 
+_CARRY_VALUES: Final = {*TOTALS, "CompleteUserTaskRunRequest"} - {"WorkRequest"}
+
 
 def read(kind: type[M], raw: bytes) -> M:
     """Checks and parses a request. Raises Rejection, naming the field, its size and its limit.
@@ -339,7 +341,9 @@ def _check_texts(rule: _Rule, limit: Limit, texts: Iterable[str | bytes]) -> Non
 
 def _exceeded(what: str, size: int, limit: Limit) -> Rejection:
     most = limit.wording or f"{limit.most:,}"
-    return Rejection(limit.code, f"{what} has {size:,} {limit.unit}; the limit is {most}")
+    is_value = what.startswith("VariableValue.") or what.removeprefix("the ") in _CARRY_VALUES
+    advice = f". {USE_STORED}" if is_value else ""
+    return Rejection(limit.code, f"{what} has {size:,} {limit.unit}; the limit is {most}{advice}")
 
 
 def _too_large(rules: _Rules, size: int, most: int, unit: str) -> Rejection:

@@ -4,6 +4,9 @@ Limits are part of the replicated behaviour: changing one changes the result of 
 limits of requests, which are checked before the log.
 """
 
+USE_STORED = "Declare a large value as Annotated[T, Stored()]"
+"""Ends the refusal of a value that is too large. Errors that are stored contain it, so a change needs a version."""
+
 # --- Values ---------------------------------------------------------------------------------------------------------
 
 VALUE_BYTES_MAX = 1_040_000

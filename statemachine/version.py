@@ -154,6 +154,8 @@ TASK_TOKENS: Final = Change(3)
 """A task can be finished from outside, with a signature whose key outlasts the term."""
 CHANGE_FEED: Final = Change(3)
 """A tenant can have subscriptions, for which each entry stores its changes."""
+STORED_ADVICE: Final = Change(3)
+"""The error for a value that is too large names `Stored`. A program asks for it with its language version."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

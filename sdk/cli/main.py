@@ -32,6 +32,7 @@ from konik.sdk.cli.commands.member import app as member
 from konik.sdk.cli.commands.member import leader_app as leader
 from konik.sdk.cli.commands.migrate import migrate
 from konik.sdk.cli.commands.new import new
+from konik.sdk.cli.commands.objects import app as objects
 from konik.sdk.cli.commands.outcomes import events, request, result, variables
 from konik.sdk.cli.commands.partition import app as partition
 from konik.sdk.cli.commands.partition import rebalance
@@ -166,6 +167,7 @@ app.add_typer(backups, name="backups")
 app.add_typer(incidents, name="incidents")
 app.add_typer(leader, name="leader")
 app.add_typer(limit, name="limit")
+app.add_typer(objects, name="objects")
 app.add_typer(subscription, name="subscription")
 app.add_typer(member, name="member")
 app.add_typer(partition, name="partition")

@@ -172,6 +172,8 @@ def _record(task: Task, request: ReportTaskRun, status: TaskStatus) -> TaskStatu
     message = "RESOURCE_EXHAUSTED: the report is too large to be stored"
     if version.EXPLAINED_REPORTS.is_active(task.context.txn):
         message += f": a task's inputs and its result may have {limits.OBJECT_BYTES_MAX} bytes together"
+    if version.STORED_ADVICE.is_active(task.context.txn):
+        message += f". {limits.USE_STORED}"
     return _unusable(task.attempt, LHErrorType.TASK_ERROR, message)
 
 
