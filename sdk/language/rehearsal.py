@@ -21,6 +21,7 @@ from uuid import uuid4
 
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
+from konik.sdk.language.error_attributes import public_attributes
 from konik.sdk.language.retries import RetryAfter, RetryPolicy
 from konik.sdk.language.task_context import TaskContext, activate
 from konik.sdk.names import is_a_name
@@ -465,7 +466,7 @@ def _attempt(name: str, number: int, policy: RetryPolicy, delayed: list[RetryAft
 
 
 def _task_failed(error: Exception) -> TaskFailed:
-    """An exception with the error's name and text, which both the error's class and TaskFailed catch."""
+    """An exception with the error's name, text and attributes, which both the error's class and TaskFailed catch."""
     text = str(error)
 
     def as_text(self: object) -> str:
@@ -476,5 +477,8 @@ def _task_failed(error: Exception) -> TaskFailed:
             kind: Any = type(type(error).__name__, (base, TaskFailed), {"__str__": as_text})
             failed: TaskFailed = kind.__new__(kind)
             failed.args = error.args
+            for name, value in public_attributes(error).items():
+                with suppress(AttributeError, TypeError):  # Some built-in fields cannot be assigned.
+                    setattr(failed, name, value)
             return failed
     return TaskFailed(text)
