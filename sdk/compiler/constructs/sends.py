@@ -38,6 +38,9 @@ def _step(event: Event[Any], content: Operand, node: ast.Call, to: Translator) -
         raise to.refuse(node, f"{event.name} is a Request, and a workflow cannot wait for its reply. Send an Event")
     to.check_type(content, event.content, node, f"the content of {event.name}")
     waits.define(event, node, to)
+    if schema.holds_stored(event.content):
+        reason = "its objects are removed with this run, and the receiver may live longer"
+        raise to.refuse(node, f"{event.name} has Stored content: {reason}. Send it with a client, in a @task")
     to.needs.add("sending an event from a workflow")
     sending = Node()
     sending.send_event.external_event_def_id.name = event.name
