@@ -114,6 +114,7 @@ export type Kind =
   | "wait"
   | "workflow"
   | "publish"
+  | "send"
   | "parallel"
   | "thread"
   | "code"
@@ -135,6 +136,8 @@ export function what(node: Node): { kind: Kind; name: string } {
   if (node.startMultipleThreads) {
     const { group, iterable } = node.startMultipleThreads;
     if (!group) return { kind: "thread", name: `a thread for each of ${expression(iterable)}` };
+    if (group.isTaskGroup) return { kind: "parallel", name: group.branches ? "create tasks" : "task group" };
+    if (group.counts) return { kind: "parallel", name: "first of all items" };
     if (!group.branches) return { kind: "parallel", name: "for each item, in parallel" };
     const count = group.branches.length;
     const branches = `${count} ${group.first ? "" : "parallel "}${count === 1 ? "branch" : "branches"}`;
@@ -155,6 +158,7 @@ export function what(node: Node): { kind: Kind; name: string } {
     return { kind: "workflow", name: node.runChildWf.wfSpecName ?? expression(node.runChildWf.wfSpecVar) };
   if (node.waitForChildWf) return { kind: "wait", name: "for a child workflow" };
   if (node.throwEvent) return { kind: "publish", name: node.throwEvent.eventDefId?.name ?? "" };
+  if (node.sendEvent) return { kind: "send", name: node.sendEvent.externalEventDefId?.name ?? "" };
   if (node.exit?.restart) return { kind: "restart", name: "" };
   if (node.exit) return { kind: node.exit.failureDef ? "fail" : "end", name: node.exit.failureDef?.failureName ?? "" };
   return { kind: node.entrypoint ? "start" : "code", name: "" };

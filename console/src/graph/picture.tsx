@@ -19,6 +19,7 @@ export const KIND_ICONS: Record<Kind, IconName> = {
   wait: "wait",
   workflow: "workflows",
   publish: "publish",
+  send: "publish",
   parallel: "parallel",
   thread: "parallel",
   code: "code",
@@ -29,7 +30,7 @@ export const KIND_ICONS: Record<Kind, IconName> = {
 };
 
 /** The kinds whose names do not explain themselves. */
-const PREFIXED = new Set<Kind>(["undo", "sleep", "wait", "publish", "thread"]);
+const PREFIXED = new Set<Kind>(["undo", "sleep", "wait", "publish", "send", "thread"]);
 
 /** How a page decorates a vertex. */
 export interface Mark {

@@ -7,7 +7,7 @@ import type { RepairAction_Rewind, WfSpec } from "../../contract";
 import { what } from "../../graph/labels";
 import { Retracing, type Target } from "./target";
 
-const NAMED = ["task", "event", "form", "workflow", "publish"];
+const NAMED = ["task", "event", "form", "workflow", "publish", "send"];
 
 export function Rewind(props: { name: string; target: Target; to: RepairAction_Rewind; children?: ComponentChildren }) {
   const { target, to } = props;

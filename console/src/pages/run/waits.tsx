@@ -105,6 +105,7 @@ function subject(step: NodeRun, node: Node): ComponentChildren {
     const { correlationKey: key, maskCorrelationKey: isMasked } = step.externalEvent ?? {};
     return `Waits for the event ${name}${key && !isMasked ? ` with the key ${key}` : ""}`;
   }
+  if (node.sendEvent) return `Waits until the event ${name} is stored`;
   if (form)
     return (
       <>
