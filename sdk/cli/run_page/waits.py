@@ -78,6 +78,9 @@ def _task(task: TaskRun, run: WfRun) -> list[str]:
         return [f"It waits for the cancelled task {name} to stop."]
     if attempt.paused:
         lines = [f"The run is paused: {attempt_of(task)} of {name} starts when it resumes."]
+    elif attempt.HasField("completion_deadline"):
+        until = upcoming(attempt.completion_deadline)
+        lines = [f"{name} waits to be completed with its token: {attempt_of(task)} times out at {until}."]
     elif attempt.awaits_permit:
         lines = [f"{name} waits for a limit."]
     elif task.status == TASK_PENDING:
@@ -112,6 +115,8 @@ def last_error(task: TaskRun, run: WfRun) -> str:
     failed = next(filter(_has_failed, reversed(task.attempts[bool(dropped_attempts(task)) :])), None)
     if failed is None:
         return ""
+    if failed.status == TASK_TIMEOUT and failed.HasField("completion_deadline"):
+        return "nobody completed the attempt in time"
     if failed.status == TASK_TIMEOUT:
         return f"the attempt timed out after {duration(task.timeout_seconds)}"
     error = failed.error

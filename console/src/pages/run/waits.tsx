@@ -137,9 +137,16 @@ function TaskWait({ name, task, end }: { name: string; task?: TaskRun; end?: str
         <b>Waits for the task {name}</b>
       </p>
     );
-  const { status, dueTime, startTime, scheduleTime } = task.attempts?.at(-1) ?? {};
-  const limit = startTime && new Date(Date.parse(startTime) + (task.timeoutSeconds ?? 0) * 1000).toJSON();
-  const doing = isRetrying(task) ? "is being retried" : status === "TASK_RUNNING" ? "is running" : "waits for a worker";
+  const { status, dueTime, startTime, scheduleTime, completionDeadline } = task.attempts?.at(-1) ?? {};
+  const limit =
+    completionDeadline ?? (startTime && new Date(Date.parse(startTime) + (task.timeoutSeconds ?? 0) * 1000).toJSON());
+  const doing = completionDeadline
+    ? "waits to be completed from outside"
+    : isRetrying(task)
+      ? "is being retried"
+      : status === "TASK_RUNNING"
+        ? "is running"
+        : "waits for a worker";
   return (
     <>
       <p>
