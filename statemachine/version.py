@@ -96,6 +96,8 @@ LANGUAGE_VERSIONS: Final = Change(3)
 """A module can state its language version. See `programs/language.py`."""
 HELD_EVENTS: Final = Change(3)
 """A key keeps an event until a wait has taken it, also if the run is held, and a wait that is aborted takes none."""
+LATE_WAITERS: Final = Change(3)
+"""A wait that begins between the batches of a broadcast does not get its event."""
 ORDERED_TURNS: Final = Change(3)
 """After a hold, and in a race, threads and interrupts take their turns in the order of their arrivals."""
 KEPT_INTERRUPTS: Final = Change(3)
