@@ -219,7 +219,7 @@ class _Collector:
         return False
 
     async def _has_events(self, root: str) -> bool:
-        """Whether an event waits for a run with this id, or that run has started since `_has_runs`."""
+        """Whether an event waits for a run with this id to start."""
         request = ListExternalEventsRequest(wf_run_id=WfRunId(id=root), limit=1)
         return bool((await self._client.call("ListExternalEvents", request, ExternalEventList)).results)
 

@@ -5,7 +5,6 @@ import inspect
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Hashable, Iterator
-from contextlib import suppress
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import MappingProxyType, ModuleType
@@ -198,7 +197,7 @@ class Module:
         kind = type(value)
         record, shape = record_of(kind), shape_of(kind, Dialect.JSON)
         for name, field in record.fields.items():
-            if has_content(getattr(value, name, None), field.type):
+            if schema.has_content(getattr(value, name, None), field.type):
                 raise NotData(f"a constant {kind.__name__}, because its field {name} is Stored or Sealed")
         fields = {name: self.constant(getattr(value, name)) for name in record.fields}
         id, is_model = self.class_id(kind), library_of(kind) == "pydantic"
@@ -218,18 +217,6 @@ class Module:
         except NotData:
             return False
         return True
-
-
-def has_content(value: object, annotation: Annotation) -> bool:
-    """Whether a constant of this type has a part that is `Stored` or `Sealed`. A WfSpec would show that part."""
-    with suppress(TaskSignatureError):
-        if schema.holds_envelope(annotation):
-            try:
-                with transfers.defining():
-                    to_value(value, annotation)
-            except ValueConversionError:
-                return True
-    return False
 
 
 def _is_valid(model: Any) -> bool:

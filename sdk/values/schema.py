@@ -97,6 +97,18 @@ def holds_envelope(annotation: Any) -> bool:
         return shape_of(annotation, Dialect.VARIABLE).holds_envelope
 
 
+def has_content(value: object, annotation: Any) -> bool:
+    """Whether a constant of this type has a part that is `Stored` or `Sealed`. A definition would show that part."""
+    with suppress(TaskSignatureError):
+        if holds_envelope(annotation):
+            try:
+                with transfers.defining():
+                    shape_of(annotation, Dialect.VARIABLE).write(value)
+            except ValueConversionError:
+                return True
+    return False
+
+
 def holds_stored(annotation: Any) -> bool:
     """Whether the type, any type inside it or any subclass of those is `Stored`."""
     with _reading(annotation):

@@ -27,7 +27,7 @@ def _interrupt() -> Owner:
 def _no_owner() -> Owner:
     raise ValueConversionError(
         "a Stored value is written for a run, a schedule or an event, so it cannot be converted by itself. "
-        "Pass it to a method of the client, or return it from a task"
+        "Pass it to client.start, send or interrupt, or return it from a task"
     )
 
 

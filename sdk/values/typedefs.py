@@ -20,7 +20,7 @@ from konik.sdk.values.codec.shape import Dialect, Shape, walk
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.conversion import within_struct
 from konik.sdk.values.records import MISSING, STRUCTS, record_of
-from konik.sdk.values.schema import is_masked, require_sendable
+from konik.sdk.values.schema import has_content, is_masked, require_sendable
 
 __all__ = ["Var", "bare", "may_be_none", "remarks", "struct_definition", "structs_in", "type_definition"]
 
@@ -118,7 +118,7 @@ def struct_definition(kind: type) -> PutStructDefRequest:
         defined.field_type.masked = remarks(field.type).masked
         defined.is_nullable = may_be_none(field.type)
         default = field.factory() if field.factory is not None else field.default
-        if default is not MISSING and default is not None and not shape.holds_envelope:
+        if default is not MISSING and default is not None and not has_content(default, field.type):
             defined.default_value.CopyFrom(within_struct(default))
     return request
 

@@ -18,7 +18,7 @@ from konik.sdk.compiler.constructs.names import refuse_metaclass
 from konik.sdk.compiler.constructs.options import add_default, default_of
 from konik.sdk.compiler.envelopes import mismatch
 from konik.sdk.compiler.ir import Code
-from konik.sdk.compiler.module import has_content, own_members, unique
+from konik.sdk.compiler.module import own_members, unique
 from konik.sdk.compiler.operands import Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translator import NeedsInlining, Translator
@@ -100,7 +100,7 @@ def check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to:
     for name, field in record_of(kind).fields.items():
         if name in given and (problem := mismatch(type_of(given[name]), field.type)) is not None:
             raise to.refuse(node, f"{kind.__name__}.{name} {problem}")
-        if name not in given and field.default is not MISSING and has_content(field.default, field.type):
+        if name not in given and field.default is not MISSING and schema.has_content(field.default, field.type):
             raise to.refuse(node, f"{kind.__name__}.{name} is Stored or Sealed, and its default is plain. Pass a value")
 
 

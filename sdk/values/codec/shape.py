@@ -88,8 +88,8 @@ class Shape(ABC):
 
     @cached_property
     def holds_envelope(self) -> bool:
-        """Whether it or a part of it is `Stored` or `Sealed`. Raises NameError like `parts`."""
-        return any(shape.is_envelope for shape in walk(self))
+        """Whether it or a part of it is `Stored` or `Sealed`."""
+        return any(shape.is_envelope for shape in walk(self, _readable_parts))
 
     @abstractmethod
     def dump(self, value: Any) -> Document:
@@ -122,6 +122,13 @@ class Shape(ABC):
     def malformed(self, document: Document) -> ValueConversionError:
         """The error for a document of the right class that stands for no value."""
         return ValueConversionError(f"{self.name} is expected, and this {type_name(type(document))} is not a valid one")
+
+
+def _readable_parts(shape: Shape) -> Iterable[Shape]:
+    try:
+        return shape.parts()
+    except NameError:  # A class that cannot be read cannot be sent either.
+        return ()
 
 
 def type_name(annotation: Any) -> str:
