@@ -27,6 +27,7 @@ from konik.bench.scenarios import neighbours as neighbours_bench
 from konik.bench.scenarios import overhead as overhead_bench
 from konik.bench.scenarios import saga as saga_bench
 from konik.bench.scenarios import search as search_bench
+from konik.bench.scenarios import streams as streams_bench
 from konik.bench.scenarios import throughput as throughput_bench
 from konik.bench.workers import Protocol
 from konik.bench.workloads import LINES_MAX, Style, Workload
@@ -263,6 +264,21 @@ def changes(
     """
     settings = changes_bench.Settings(runs, rounds)
     _run(lambda cluster, bars: changes_bench.measure(cluster, settings, bars), "", nodes, data_dir, json)
+
+
+@app.command()
+def streams(
+    servers: Servers = "",
+    nodes: Nodes = 3,
+    data_dir: Directory = Path("."),
+    runs: Annotated[int, typer.Option(min=2, help="The larger number of concurrent runs.")] = 32,
+    rounds: Annotated[int, typer.Option(min=1, help="How many rounds to run; the medians are reported.")] = 3,
+    seconds: Annotated[float, duration(least_s=1, help="How long to measure each variant in each round.")] = 5.0,
+    json: Json = None,
+) -> None:
+    """Compare a streamed piece with a task: the servers' CPU time for each, and how long each takes to arrive."""
+    settings = streams_bench.Settings(runs, rounds, seconds)
+    _run(lambda cluster, bars: streams_bench.measure(cluster, settings, bars), servers, nodes, data_dir, json)
 
 
 @app.command()

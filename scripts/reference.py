@@ -36,6 +36,7 @@ SERVICES = {
     "konik.v1.Schedules": ("schedule_control.proto", "Controls [schedules](../guides/schedule.md)."),
     "konik.v1.Limits": ("limits.proto", "Declares, changes and shows [limits](../guides/limits.md)."),
     "konik.v1.Changes": ("changes.proto", "Serves [the change feed](../guides/changes.md)."),
+    "konik.v1.Streams": ("streams.proto", "Reads [streams](../guides/streams.md)."),
     "konik.v1.Worker": ("worker.proto", "Serves the workers of Konik's SDK, over gRPC only."),
     "konik.v1.Cluster": ("cluster.proto", "Operates the cluster. All methods except `Status` need an administrator."),
     "konik.v1.Splits": ("splits.proto", "Splits [partitions](../partitions.md). Its methods are for administrators."),
