@@ -198,7 +198,7 @@ class Machine:
             budget.note_tenants(self._view, entry.commands, entry.time_ms)
         progress = _Progress(index, entry.time_ms)
         if subscriptions.exist(self._view, self._plans):
-            progress.writes = recording.Writes()
+            progress.writes = recording.EntryWrites()
         self._budget.begin_phase()
         yield from self._fire_timers(progress)
         yield from self._deliver_deferred(progress)
@@ -558,7 +558,7 @@ class _Progress:
     messages_left: int = 0
     counted: list[Counted] = field(default_factory=list)
     work: int = 0
-    writes: recording.Writes | None = None
+    writes: recording.EntryWrites | None = None
 
     def begin_cause(self) -> None:
         if self.writes is not None:

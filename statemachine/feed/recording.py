@@ -57,7 +57,7 @@ _FIRST, _BETWEEN, _LAST = range(3)
 """The order within one cause: a WfRun that is RUNNING comes first, and one with another status last."""
 
 
-class Writes:
+class EntryWrites:
     """The committed writes of one log entry, by tenant and cause."""
 
     def __init__(self) -> None:
@@ -73,7 +73,7 @@ class Writes:
                 self.by_tenant[each.tenant][self._cause].append(each)
 
 
-def record(context: Context, writes: Writes) -> None:
+def record(context: Context, writes: EntryWrites) -> None:
     """Appends the entry's changes to the subscriptions that want them."""
     for tenant, causes in writes.by_tenant.items():
         context.enter(tenant)

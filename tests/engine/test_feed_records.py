@@ -137,7 +137,7 @@ def test_a_subscription_gets_only_the_changes_of_its_tenant(cluster, feed):
 def test_nothing_is_collected_or_stored_without_a_subscription(cluster, feed, monkeypatch):
     cluster.start("earlier")
     feed.delete()
-    monkeypatch.setattr(recording, "Writes", None)
+    monkeypatch.setattr(recording, "EntryWrites", None)
     cluster.start()
     assert not stored(cluster)
 

@@ -11,6 +11,7 @@ from konik.api.pb.queries_pb2 import SearchVariableRequest, VariableIdList
 from konik.sdk import HandlerFailed, to_value
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.engine.feed import Feed
 from tests.workflows.generated.comparison import load
 from tests.workflows.secrets import library
 from tests.workflows.secrets.library import CANARY, VALUE, Card, Login, Settings
@@ -23,6 +24,7 @@ SETTINGS = Settings(key=pydantic.SecretStr(VALUE))
 def played(story):
     flow = load(story.text(), "story").flow
     cluster = Cluster(flow, retries=True)
+    Feed(cluster.engine)
     if story.source == "event":
         cluster.send(library.told, "key", VALUE)
     run = cluster.start(flow, "public", VALUE, Login("ada", VALUE), Card("ada", VALUE), SETTINGS)
@@ -46,6 +48,7 @@ def leaks(story):
     assert CANARY in last, "the mask has changed what the workflow computes"
     assert run.variables["shown"] == "PUBLIC", "the mask has spread to other data"
     found = {method for method, answer in answers(cluster.engine, run.id) if CANARY in str(answer)}
+    found |= {"AwaitChanges" for change in Feed(cluster.engine).read() if CANARY.encode() in change.SerializeToString()}
     for name in run.variables:
         for value in (VALUE, last):
             with suppress(Refused):
