@@ -446,7 +446,7 @@ class Context(Reader):
             self.txn.delete(key)
         else:
             if len(raw) > self.bytes_max:
-                raise _too_large(table, len(raw))
+                raise _too_large(self.txn, table, len(raw))
             self.txn.put(key, raw)
         if table in counts.COUNTED:
             counts.update(self, table, stored, message, slot.was)
@@ -458,12 +458,18 @@ class Context(Reader):
     def require_capacity(self, table: Table[Any], size: int) -> None:
         """Raises Rejection if an object of that size is too large to store."""
         if size > self.bytes_max:
-            raise _too_large(table, size)
+            raise _too_large(self.txn, table, size)
 
 
-def _too_large(table: Table[Any], size: int) -> Rejection:
+_WITH_VALUES = frozenset(
+    {"Checkpoint", "CorrelatedEvent", "ExternalEvent", "ScheduledWfRun", "TaskRun", "UserTaskRun", "Variable"}
+)
+"""The objects that a single large value can fill."""
+
+
+def _too_large(state: Readable, table: Table[Any], size: int) -> Rejection:
     kind = table.message.DESCRIPTOR.name
-    return Rejection(
-        Code.RESOURCE_EXHAUSTED,
-        f"the {kind} would have {size} bytes; what is stored has {limits.OBJECT_BYTES_MAX} at most",
-    )
+    message = f"the {kind} would have {size} bytes; what is stored has {limits.OBJECT_BYTES_MAX} at most"
+    if kind in _WITH_VALUES and version.STORED_ADVICE.is_active(state):
+        message += f". {limits.USE_STORED}"
+    return Rejection(Code.RESOURCE_EXHAUSTED, message)
