@@ -1,0 +1,93 @@
+"""The reasons for which a workflow cannot call a function.
+
+A reason must be true of the function itself. Most modules that do I/O also have pure functions, so those of the
+standard library are listed by name, and a function that is not listed gets a reason that is true of all.
+"""
+
+from typing import Any
+
+_IO = "does I/O, which a workflow cannot do. Move it into a @task, and call that task here"
+_IO_LIBRARY = "is part of a library that does I/O, which a workflow cannot do. Move it into a @task"
+_NOT_BUILT_IN = "is not supported in a workflow. Move it into a @task, and call that task here"
+_NOT_DATA = "is neither a dataclass, a model nor an enum, so a run cannot hold it. Use it in a @task"
+_PATTERN = "uses a regular expression, which a workflow cannot meter. Use string methods, or move it into a @task"
+_SECRET = "would keep its secret in the run's history. Use uuid4(), or move it into a @task"
+_NOW = "depends on the machine's time zone. Write datetime.now(UTC)"
+_CONCURRENT = "is not supported. Write `await asyncio.gather(a(), b())`, or use parallel()"
+_DEFINITION = "is a definition. Write it at the top level of the module"
+_REFLECTION = "is not supported. Name the attribute, or keep the values in a dict"
+_VALIDATES = "runs pydantic's validation, which a workflow cannot. Call the class with keywords, or build it in a @task"
+
+
+def _named(reason: str, **packages: str) -> dict[str, str]:
+    return {f"{package}.{name}": reason for package, names in packages.items() for name in names.split()}
+
+
+_FILES = "open stat lstat chmod mkdir rmdir unlink rename replace readlink"
+_DOES_IO = _named(
+    _IO,
+    io="open",
+    _io="open",
+    os="makedirs removedirs renames walk popen fdopen",
+    posix=f"{_FILES} listdir scandir remove system read write getcwd chdir access link symlink kill",
+    genericpath="exists isfile isdir getsize getmtime",
+    pathlib=f"{_FILES} read_text read_bytes write_text write_bytes exists is_file is_dir iterdir glob rglob touch",
+    shutil="copy copy2 copyfile copytree move rmtree which disk_usage make_archive unpack_archive",
+    subprocess="run call check_call check_output getoutput getstatusoutput Popen",
+    socket="socket create_connection create_server getaddrinfo getfqdn",
+    _socket="gethostbyname gethostname",
+    _sqlite3="connect",
+    smtplib="SMTP SMTP_SSL",
+    urllib="urlopen urlretrieve",
+    http="HTTPConnection HTTPSConnection",
+    zoneinfo="available_timezones",
+)
+
+_BY_NAME = {
+    **_DOES_IO,
+    **_named(_PATTERN, re="compile match fullmatch search findall finditer split sub subn"),
+    **_named(_SECRET, secrets="token_bytes token_hex token_urlsafe randbelow"),
+    **_named(
+        _CONCURRENT,
+        asyncio="create_task ensure_future as_completed shield to_thread run",
+        threading="Thread Timer",
+        concurrent="ThreadPoolExecutor ProcessPoolExecutor as_completed wait",
+    ),
+    "builtins.print": "writes to a terminal, and a run has none. Use logging.info(), which shows in the run's history",
+    "builtins.input": "reads from a terminal, and a run has none. Use ask() with a form",
+    **dict.fromkeys(("builtins.getattr", "builtins.setattr", "builtins.hasattr", "builtins.vars"), _REFLECTION),
+    **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib in a @task"),
+    "builtins.super": "is not supported. Name the base class: `Base.method(self)`",
+    "time.sleep": "would block a process. Write sleep(timedelta(seconds=…)), with sleep from konik.sdk",
+    "time.monotonic": "belongs to one machine. Subtract two values of datetime.now(UTC)",
+    "datetime.utcnow": _NOW,
+    "datetime.today": f"{_NOW}.date()",
+    "os.getenv": "would be read at compile time. Read it into a constant of the module, or in a @task",
+    "asyncio.wait": "is not supported. Use first() for the first result, or asyncio.gather() for all",
+    **dict.fromkeys(("asyncio.timeout", "asyncio.TaskGroup"), "must stand in an `async with` statement"),
+    "itertools.count": "is not supported. Write `while True:` with a counter",
+    **dict.fromkeys(("konik.Event", "konik.WorkflowEvent", "konik.Limit", "konik.Rate"), _DEFINITION),
+    "functools.partial": "is not supported. Write a lambda or a helper function",
+    "functools.reduce": "is not supported. Write a `for` loop",
+    "konik.parallel": "must stand in `with parallel():`, or be the iterable of a `for` loop or comprehension",
+    "konik.timeout": "must stand in a `with` statement",
+    "konik.interrupt": "must decorate a function inside the workflow",
+}
+_BY_PACKAGE = {
+    **dict.fromkeys("requests httpx aiohttp boto3 botocore psycopg sqlalchemy redis".split(), _IO_LIBRARY),
+    "itertools": "is not supported. Write a comprehension, or slice the list",
+    "pydantic": _VALIDATES,
+}
+
+
+def refusal_of(called: Any, spelled: str) -> str:
+    """The message for a call that is not supported. `spelled` is the function as the source names it."""
+    if not callable(called):
+        return f"{spelled} is not callable"
+    receiver = getattr(called, "__self__", None)
+    owner = receiver if isinstance(receiver, type) else type(receiver)
+    package = str(getattr(called, "__module__", None) or owner.__module__).partition(".")[0]
+    reason = _BY_NAME.get(f"{package}.{getattr(called, '__name__', '')}") or _BY_PACKAGE.get(package)
+    if reason is None and isinstance(called, type) and package != "builtins":
+        reason = _NOT_DATA
+    return f"{spelled}() {reason or _NOT_BUILT_IN}"
