@@ -30,6 +30,7 @@ FUNCTIONS = _table("""
     abs all any ascii bin bool bytes chr dict(*) divmod enumerate(iterable,start) filter float format frozenset hex
     int(base) iter len list map max(default,key) min(default,key) next oct ord pow(base,exp,mod) range repr reversed
     round(ndigits,number) set sorted(key,reverse) str sum(start) tuple type zip(strict) bytes.fromhex dict.fromkeys
+    calendar.isleap(year) calendar.monthrange(month,year) collections.deque(iterable,maxlen) zoneinfo.ZoneInfo(key)
     collections.Counter(*) collections.defaultdict copy.copy copy.deepcopy dataclasses.asdict dataclasses.astuple
     dataclasses.replace(*) attrs.evolve(*) msgspec.structs.replace(*) decimal.Decimal(value)
     datetime.date(day,month,year) datetime.date.fromisoformat datetime.date.fromordinal
@@ -55,13 +56,13 @@ METHODS = _table("""
     bit_length is_integer quantize(exp,rounding) normalize to_integral_value(rounding) is_zero is_nan is_finite sqrt
     astimezone(tz) date isocalendar isoformat(sep,timespec) isoweekday strftime(format) time timestamp toordinal
     total_seconds utcoffset weekday model_copy(deep,update) model_dump(exclude,exclude_none,include,mode) _asdict
-    _replace(*) model_dump_json(indent)
+    _replace(*) model_dump_json(indent) appendleft extendleft popleft rotate tzname
 """)
 
 ATTRIBUTES = frozenset(
     """
     __cause__ __class__ __name__ args content day days fold hex hour int microsecond microseconds message minute month
-    name second seconds start step stop tzinfo value version week weekday year
+    name second seconds start step stop tzinfo value version week weekday year key maxlen
     """.split()
 )
 
@@ -69,7 +70,7 @@ TYPES = frozenset(
     """
     NoneType bool bytes collections.Counter collections.defaultdict datetime.date datetime.datetime datetime.time
     datetime.timedelta datetime.timezone decimal.Decimal dict enum.Enum float frozenset int list object range set str
-    tuple uuid.UUID collections.abc.Mapping collections.abc.Sequence
+    tuple uuid.UUID collections.abc.Mapping collections.abc.Sequence collections.deque zoneinfo.ZoneInfo
     """.split()
 )
 
@@ -77,7 +78,14 @@ _RESTORED = "an object of a class with validators"
 NAMESAKES = "an exception class that shares its name with another one"
 _VALIDATED = "building a pydantic dataclass"
 _SHARED = "the identity of an object of the module"
+_UNPACKED = "`**` in the call of a class"
+_TABLE = "a table of functions"
+_ATTRIBUTES = "an attribute of an exception"
+EXTENSIONS = ("calendar.isleap", "calendar.monthrange", "collections.deque", "zoneinfo.ZoneInfo")
+"""The functions and classes that need `Module.require_extension`."""
 _KEYS = {
+    ("mro", "attributes"): _ATTRIBUTES,
+    ("mro", "methods"): "an exception class with its own __str__",
     ("classes", "decimal"): "a decimal context other than the default",
     ("compare", "reset"): "replacing the fields of a class that has one with init=False",
     ("library", "revalidate"): "revalidate_instances",
@@ -88,6 +96,9 @@ _KEYS = {
 SINCE = {
     "bytes.fromhex()": 3,
     "dict.fromkeys()": 3,
+    ".tzname()": 3,
+    **{f"{name}()": 3 for name in EXTENSIONS},
+    **dict.fromkeys((_UNPACKED, _TABLE), 3),
     _RESTORED: 3,
     _VALIDATED: 3,
     NAMESAKES: 3,
@@ -95,6 +106,9 @@ SINCE = {
     **dict.fromkeys(_KEYS.values(), 3),
 }
 """The features that need more than the first language version, as `features_of` spells them."""
+
+IMPLIED = frozenset({".appendleft()", ".extendleft()", ".popleft()", ".rotate()", ".maxlen", ".key"})
+"""The members of classes whose constructors are in SINCE. A user's class may have the same, in any version."""
 
 
 def features_of(code: Any) -> Iterator[str]:
@@ -111,6 +125,14 @@ def features_of(code: Any) -> Iterator[str]:
             yield _RESTORED
         case ["validate", str(), fields, types] if is_dict(fields) and is_dict(types):
             yield _VALIDATED
+        case ["keywords", str(), [*_], _]:
+            yield _UNPACKED
+        case ["callable", str()] if is_list(code):
+            yield _TABLE
+        case ["own attribute", list(), str()] | ["initialize", list(), list()]:
+            yield _ATTRIBUTES
+        case ["isinstance", _, [*names]]:
+            yield from (f"{name}()" for name in EXTENSIONS if name in names)
         case ["shared", str(), [str(), *_]]:
             yield _SHARED
         case _:

@@ -15,6 +15,7 @@ RAISED_BY_CLUSTER: Final = {
         RuntimeError StopIteration TimeoutError TypeError UnboundLocalError UnicodeDecodeError UnicodeEncodeError
         UnicodeError ValueError ZeroDivisionError Exception BaseException
     """.split(),
+    "calendar": ["IllegalMonthError"],
     "dataclasses": ["FrozenInstanceError"],
     "attr": ["FrozenInstanceError"],
     "decimal": """
@@ -27,6 +28,7 @@ RAISED_BY_CLUSTER: Final = {
         Unsupported
     """.split(),
     "pydantic_core": ["ValidationError"],
+    "zoneinfo": ["ZoneInfoNotFoundError"],
 }
 """By package, the classes that the cluster raises under their plain names."""
 

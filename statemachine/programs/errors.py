@@ -23,6 +23,8 @@ _PARENTS: Final = {
     "ZeroDivisionError": ("ArithmeticError",),
     "UnboundLocalError": ("NameError",),
     "FrozenInstanceError": ("AttributeError",),
+    "ZoneInfoNotFoundError": ("KeyError",),
+    "IllegalMonthError": ("ValueError",),
     "JSONDecodeError": ("ValueError",),
     "ValidationError": ("ValueError",),
     "UnicodeError": ("ValueError",),
@@ -57,14 +59,16 @@ class InvalidProgram(Exception):
 class Error(HeapObject):
     """An exception as a value of a program."""
 
-    __slots__ = ("arguments", "cause", "classes", "content", "failure", "is_masked", "place")
+    __slots__ = ("arguments", "attributes", "cause", "classes", "content", "failure", "is_masked", "place")
 
     def __init__(self, classes: tuple[str, ...], arguments: list[Value], failure: bytes = b"") -> None:
         self.address = 0
         self.classes = classes
         """Bare class names, the most specific first."""
         self.arguments = arguments
-        """Like `cause`, `content` and `failure`, an argument may be a `Reference`."""
+        """Like `attributes`, `cause`, `content` and `failure`, an argument may be a `Reference`."""
+        self.attributes: Value = None
+        """A dict of those that `__init__` has set, or that were read from `failure`. None until there are any."""
         self.cause: Value = None
         self.content: Value = None
         self.failure: Value = failure

@@ -7,11 +7,12 @@ from konik.statemachine import limits
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS, Error, type_error, unsupported
 from konik.statemachine.programs.meter import OBJECT_COST, Meter
 from konik.statemachine.programs.objects import Value, loaded
-from konik.statemachine.programs.operations import exception_arguments
+from konik.statemachine.programs.operations import exception_arguments, exception_attributes
 from konik.statemachine.programs.operations.text import charged, to_str
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.storage.heap import UNBOUND
 from konik.statemachine.programs.values.classes import ExceptionClass
+from konik.statemachine.programs.values.kinds import type_name
 
 _CAUSES_MAX: Final = 8
 _CLASSES_MAX: Final = 64
@@ -40,6 +41,15 @@ def new_error(runtime: Runtime, cls: ExceptionClass, arguments: list[Value]) -> 
     error = Error(cls.ancestry, [charged(runtime, text)])
     error.content = content
     return charge_error(runtime, error)
+
+
+def initialize(runtime: Runtime, error: Value, arguments: list[Value]) -> None:
+    """Implements the `__init__` of a built-in exception class or of `Failure`."""
+    cls = runtime.definitions.exception_class(error)[0] if type(error) is Error and not error.failure else None
+    if cls is None:
+        raise unsupported(f"__init__ of this {type_name(error)}")
+    made = new_error(runtime, cls, arguments)
+    error.arguments, error.content = made.arguments, made.content
 
 
 def keep(runtime: Runtime, error: Error, failure: Failure) -> None:
@@ -130,6 +140,7 @@ def _new_failure(runtime: Runtime, error: Error) -> Failure:
         failure.content.CopyFrom(content_type.encode(content, runtime))
     else:
         exception_arguments.attach(runtime, error, failure)
+    exception_attributes.attach(runtime, error, failure)
     return failure
 
 

@@ -6,6 +6,7 @@ Every number in this file is replicated behaviour: changing one needs a new lang
 import decimal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from datetime import datetime, time
 from typing import Final
 
 from konik.statemachine import version
@@ -144,6 +145,14 @@ class Meter:
     def identity(self, value: HeapObject) -> int:
         """Returns a number that stays the object's own across steps. Only a session's meter has a heap to ask."""
         raise unsupported("using an object that is compared by identity as a key")
+
+    def is_ambiguous(self, moment: datetime) -> bool | None:
+        """Whether a local time is skipped or repeated. None without its zone's rules, which only a session has."""
+        return None
+
+    def abbreviation(self, moment: datetime | time) -> str | None:
+        """Implements `moment.tzname()`."""
+        return moment.tzname()
 
     def enter(self, frames: int = LEVEL_FRAMES) -> None:
         """Counts one level of recursion. Pair it with `leave`; code that catches `Raised` restores `stack` itself."""

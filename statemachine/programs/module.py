@@ -21,6 +21,7 @@ from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.runtime import Code, Definitions, Function, Runtime
 from konik.statemachine.programs.values.classes import ExceptionClass, RecordClass, link_classes
 from konik.statemachine.programs.values.decimals import link_context
+from konik.statemachine.programs.values.zones import link_zones
 
 
 @dataclass(slots=True, frozen=True)
@@ -55,9 +56,11 @@ class Module:
         self.class_names = ClassNames(document.get("exceptions", {})) if version.CLASS_ORIGINS.is_in(stated) else None
         """None in a language version that compares exception classes by name alone."""
         has_context = "decimal" in document and version.DECIMAL_CONTEXTS.is_in(stated)
+        has_zones = "zones" in document and version.ZONE_RULES.is_in(stated)
         self.definitions = Definitions(
             language=stated,
             decimal_context=link_context(document["decimal"]) if has_context else None,
+            zones=link_zones(document["zones"]) if has_zones else {},
             classes=classes,
             codec=codec,
             functions={expect_name(name): _declare(name, entry) for name, entry in entries.items()},

@@ -4,6 +4,7 @@ import decimal
 from collections.abc import Callable
 from collections.abc import Sequence as HostSequence
 from dataclasses import dataclass, field
+from datetime import datetime, time
 from hashlib import blake2b
 from typing import Any, Final, TypeAlias
 
@@ -17,6 +18,7 @@ from konik.statemachine.programs.meter import OBJECT_COST, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
 from konik.statemachine.programs.values.classes import Classes, ExceptionClass
+from konik.statemachine.programs.values.kinds import Zone
 from konik.statemachine.programs.values.packed import (
     COPIED_PER_UNIT,
     HEAP_BYTES_PACKING_MAX,
@@ -24,12 +26,15 @@ from konik.statemachine.programs.values.packed import (
     Packable,
     Packed,
 )
+from konik.statemachine.programs.values.zones import ZoneRules
 
 Code: TypeAlias = Callable[["Frame"], Value]
 """A linked expression, which returns its value, or linked statements (see `statements.py`)."""
 
 _NAME_COST: Final = 60
 """Finding the owner of a name, and storing the name at commit."""
+_ZONE_COST: Final = 100
+"""One or two searches in the rules of a time zone."""
 
 
 @dataclass(slots=True)
@@ -50,6 +55,7 @@ class Definitions:
 
     language: int
     decimal_context: decimal.Context | None
+    zones: dict[str, ZoneRules]
     classes: Classes
     codec: Codec
     functions: dict[str, Function]
@@ -136,6 +142,24 @@ class Runtime(Meter):
 
     def identity(self, value: HeapObject) -> int:
         return self.heap.reserve_address(value)
+
+    def zone_rules(self, zone: object) -> ZoneRules | None:
+        """Returns the module's rules for a named zone, if it has any, and charges for using them."""
+        rules = self.definitions.zones.get(zone.key) if isinstance(zone, Zone) else None
+        if rules is not None:
+            self.spend(_ZONE_COST)
+        return rules
+
+    def is_ambiguous(self, moment: datetime) -> bool | None:
+        if (rules := self.zone_rules(moment.tzinfo)) is None:
+            return None
+        return rules.at_wall_clock(moment, 0).offset_s != rules.at_wall_clock(moment, 1).offset_s
+
+    def abbreviation(self, moment: datetime | time) -> str | None:
+        if (rules := self.zone_rules(moment.tzinfo)) is None:
+            return moment.tzname()
+        period = rules.at_wall_clock(moment, moment.fold) if isinstance(moment, datetime) else rules.only_period
+        return None if period is None else period.abbreviation
 
     def slot(self, thread: int, name: str) -> Slot:
         self.overdraw(_NAME_COST)

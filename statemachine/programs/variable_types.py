@@ -7,13 +7,18 @@ knows the types of most variables. For the others, the value that the variable h
 from typing import Any, Final
 
 from konik.statemachine.programs.codec import WireType
+from konik.statemachine.programs.codec.containers import ArrayType
+from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.scalars import SCALAR_TYPES
+from konik.statemachine.programs.codec.wire_type import Dialect, Tolerance
 from konik.statemachine.programs.errors import InvalidProgram
+from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
+from konik.statemachine.programs.operations import deques
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.values.classes import EnumMember
-from konik.statemachine.programs.values.kinds import List, Opaque, Record, Sequence, Tuple
+from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, Sequence, Tuple
 from konik.statemachine.programs.values.mappings import Counter, Dict, FrozenSet, HashTable, Set
 
 _ARRAYS: Final[dict[type, str]] = {List: "list", Tuple: "vartuple", Set: "set", FrozenSet: "frozenset"}
@@ -21,6 +26,18 @@ _PLAIN: Final = ("any", "none", "bool", "int", "float", "str", ["list", "any"], 
 """The types whose values are read correctly without a type."""
 _ITEMS_MAX: Final = 16
 _DEPTH_MAX: Final = 4
+
+
+class _DequeType(ArrayType):
+    """An annotation says neither what a deque holds nor its `maxlen`, so the present value does."""
+
+    def __init__(self, runtime: Runtime, held: Deque) -> None:
+        item = _union(_members(runtime, held.all()[:_ITEMS_MAX], 0))
+        super().__init__(runtime.definitions.any_type, List, runtime.definitions.codec.link(item))
+        self._maxlen = held.maxlen
+
+    def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        return deques.bounded(meter, super().read(document, meter, dialect, tolerance).all(), self._maxlen)
 
 
 def type_of(runtime: Runtime, thread: int, name: str) -> WireType:
@@ -32,6 +49,8 @@ def type_of(runtime: Runtime, thread: int, name: str) -> WireType:
     described = table.get(name, "any") if isinstance(table, dict) else "any"
     if _has_gaps(described):
         held = runtime.heap.read_name(thread, name)
+        if type(held) is Deque:
+            return _DequeType(runtime, held)
         if held is not UNREAD and held is not UNBOUND and held is not None:
             shown = _describe(runtime, held, 0)
             described = shown if described == "any" or not _has_gaps(shown) else described
@@ -53,6 +72,8 @@ def _describe(runtime: Runtime, value: Value, depth: int) -> Any:
         return ["record" if kind is Record else "enum", value.cls.id]
     if isinstance(value, Opaque):
         return ["opaque", loaded(value.name), "any"]
+    if kind is Deque:
+        return ["opaque", "deque", "any"]
     if not isinstance(value, Sequence | HashTable):
         return next((name for name in SCALAR_TYPES if getattr(codec.link(name), "kind", None) is kind), "any")
     if depth == _DEPTH_MAX:

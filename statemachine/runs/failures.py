@@ -11,6 +11,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.class_names import ROOTS, bare
+from konik.statemachine.programs.operations.exception_attributes import ALL_LOST
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.values.errors import EvaluationError
@@ -214,6 +215,7 @@ def summary(failure: Failure) -> Failure:
     short.ClearField("content")
     short.ClearField("cause")
     short.ClearField("origins")
+    short.ClearField("attributes")
     _shorten_one(short, limits.FAILURE_SUMMARY_BYTES_MAX, 0)
     return short
 
@@ -234,6 +236,8 @@ def _shorten_one(failure: Failure, text_max: int, content_max: int) -> None:
     failure.classes[:] = classes
     if failure.origins.ByteSize() > limits.FAILURE_ORIGINS_BYTES_MAX:
         failure.origins.CopyFrom(ClassOrigins(incomplete=True))
+    if len(failure.attributes.encode()) > limits.FAILURE_ATTRIBUTES_BYTES_MAX:
+        failure.attributes = ALL_LOST
     if failure.content.ByteSize() > content_max:
         failure.ClearField("content")
         failure.message += f" (its content was dropped because it exceeds {content_max:,} bytes)"

@@ -103,7 +103,7 @@ def _are_comparable(value: Value, bound: Value) -> bool:
     if type(value) is not type(bound):
         return False
     if type(value) in (datetime, time):
-        return (value.tzinfo is None) == (bound.tzinfo is None)
+        return (value.utcoffset() is None) == (bound.utcoffset() is None)
     return type(value) in (date, timedelta)
 
 

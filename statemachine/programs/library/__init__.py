@@ -3,7 +3,9 @@
 from konik.statemachine.programs.library import (  # noqa: F401
     attributes,
     builtins,
+    calendars,
     containers,
+    deques,
     json_text,
     numbers,
     randomness,

@@ -6,11 +6,13 @@ from decimal import Decimal
 from types import NoneType
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs import failures
 from konik.statemachine.programs.errors import Error, Raised, raised, unsupported
 from konik.statemachine.programs.library.builtins import type_of
 from konik.statemachine.programs.library.tables import LIBRARIES, attribute, method
 from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.operations import exception_attributes
 from konik.statemachine.programs.operations.exception_arguments import arguments_of
 from konik.statemachine.programs.operations.formatting import Template
 from konik.statemachine.programs.operations.text import class_name, class_of, member_name
@@ -18,8 +20,10 @@ from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, ExceptionClass, RecordClass, UserClass
 from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
+    Deque,
     List,
     Record,
+    TableFunction,
     Tuple,
     Uuid,
     Zone,
@@ -27,7 +31,7 @@ from konik.statemachine.programs.values.kinds import (
     require_open,
     type_name,
 )
-from konik.statemachine.programs.values.mappings import Counter, DefaultDict, Dict, FrozenSet, Set
+from konik.statemachine.programs.values.mappings import GAP, Counter, DefaultDict, Dict, FrozenSet, Set
 
 BoundMethod = Callable[[list[Value], dict[str, Value]], Value]
 
@@ -37,13 +41,20 @@ TYPES: Final[dict[str, tuple[type, ...]]] = {
     **{kind.python_name: (kind,) for kind in (List, Tuple, Dict, Set, FrozenSet)},
     "collections.Counter": (Counter,),
     "collections.defaultdict": (DefaultDict,),
+    "collections.deque": (Deque,),
     "collections.abc.Mapping": (Dict,),
-    "collections.abc.Sequence": (List, Tuple, str, bytes, range),
+    "collections.abc.Sequence": (List, Tuple, Deque, str, bytes, range),
     "decimal.Decimal": (Decimal,),
     "enum.Enum": (EnumMember,),
     "uuid.UUID": (Uuid,),
+    "zoneinfo.ZoneInfo": (Zone,),
 }
 """The built-in names that `isinstance` accepts."""
+
+TYPES_SINCE: Final = {"collections.deque": version.DEQUES, "zoneinfo.ZoneInfo": version.ZONE_RULES}
+
+
+_OF_EVERY_ERROR: Final = frozenset(("args", "__cause__", "__class__"))
 
 
 def is_instance(runtime: Runtime, value: Value, classes: tuple[type, ...], names: frozenset[str]) -> bool:
@@ -70,9 +81,10 @@ def _no_attribute(runtime: Runtime, value: Value, name: str) -> Raised:
     These are None, and a built-in class that lacks a name which the tables have for another class.
     """
     require_open(value)
-    has_own_class = isinstance(value, Record | EnumMember | Error | UserClass | BuiltInClass | Zone)
+    has_own_class = isinstance(value, Record | EnumMember | Error | UserClass | BuiltInClass | Zone | TableFunction)
     library = LIBRARIES[runtime.language]
     is_listed = name in library.methods or name in library.attributes
+    is_listed = is_listed and (type(value), name) != (Decimal, "rotate")  # The tables have only that of a deque.
     if not name.startswith("__") and (value is None or (not has_own_class and is_listed)):
         return raised("AttributeError", f"'{type_name(value)}' object has no attribute '{name}'")
     return unsupported(f"{type_name(value)}.{name}")
@@ -83,6 +95,12 @@ def get_attribute(runtime: Runtime, value: Value, name: str) -> Value:
         return value.get(name)
     runtime.spend(4)
     cls = class_of(runtime, value)
+    if type(value) is Error and name not in _OF_EVERY_ERROR and version.ERROR_ATTRIBUTES.is_in(runtime.language):
+        if (own := exception_attributes.find(runtime, value, name)) is not GAP:
+            return own
+        is_exact = isinstance(cls, ExceptionClass) and cls.ancestry[0] in value.classes[:1]
+        if not is_exact or not exception_attributes.are_known(runtime, value):
+            cls = None  # The instance or a subclass may have another value.
     if cls is not None and name in cls.properties:
         return runtime.call(cls.properties[name], [value], {})
     library = LIBRARIES[runtime.language]

@@ -15,7 +15,15 @@ from konik.statemachine.programs.runtime import Lambda, Runtime
 from konik.statemachine.programs.values import iteration
 from konik.statemachine.programs.values.classes import EnumMember
 from konik.statemachine.programs.values.iteration import DONE, Enumerate, Iterator, Lazy, Zip, each, items_of, iterator
-from konik.statemachine.programs.values.kinds import BuiltInClass, List, Record, mismatch, require_open, type_name
+from konik.statemachine.programs.values.kinds import (
+    BuiltInClass,
+    List,
+    Record,
+    TableFunction,
+    mismatch,
+    require_open,
+    type_name,
+)
 
 
 @function("len")
@@ -50,6 +58,8 @@ def type_of(runtime: Runtime, value: Value, /) -> Value:
         return value.cls
     if isinstance(value, Iterator) and value.python_name == "iterator":
         raise unsupported("the class of an iterator")
+    if type(value) is TableFunction:
+        raise unsupported("the class of a function")
     name = type_name(value)
     return BuiltInClass(name if type(value) is Error else name.rpartition(".")[2])
 

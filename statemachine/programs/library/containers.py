@@ -85,24 +85,24 @@ def _remove(runtime: Runtime, self: List, item: Value, /) -> None:
 @method("index", range)
 def _index_in_range(runtime: Runtime, self: range, item: Value, /) -> int:
     if type(item) is not int:
-        return _index(runtime, _tuple(runtime, self), item)
+        return index_of(runtime, _tuple(runtime, self), item)
     if item not in self:
         raise value_error(f"{item} is not in range")
     return self.index(item)
 
 
 @method("index", List, Tuple)
-def _index(runtime: Runtime, self: Sequence, item: Value, start: int = 0, stop: int = 2**63, /) -> int:
-    index = _find(runtime, self, item, slice(start, stop))
-    if index is None and type(self) is Tuple:
+def index_of(runtime: Runtime, self: Sequence, item: Value, start: int = 0, stop: int = 2**63, /) -> int:
+    found = _find(runtime, self, item, slice(start, stop))
+    if found is None and type(self) is Tuple:
         raise value_error("tuple.index(x): x not in tuple")
-    if index is None:
-        raise value_error(f"{to_repr(runtime, item)} is not in {type_name(self)}")
-    return index
+    if found is None:
+        raise value_error(f"{to_repr(runtime, item)} is not in {type_name(self).rpartition('.')[2]}")
+    return found
 
 
 @method("count", List, Tuple, range)
-def _count(runtime: Runtime, self: Value, item: Value, /) -> int:
+def count_of(runtime: Runtime, self: Value, item: Value, /) -> int:
     return sum(same_item(runtime, candidate, item) for candidate in each(runtime, self))
 
 

@@ -16,6 +16,7 @@ from konik.statemachine.programs.values.iteration import items_of
 from konik.statemachine.programs.values.kinds import (
     List,
     Sequence,
+    Tuple,
     checked_int,
     integer_limit,
     mismatch,
@@ -69,10 +70,10 @@ class _Writer:
             return self._string(value)
         if type(value) in _SCALARS:
             return self._emit(json.dumps(value))
-        if isinstance(value, Sequence | Dict) and any(original is each for each in enclosing):
+        if isinstance(value, List | Tuple | Dict) and any(original is each for each in enclosing):
             raise value_error("Circular reference detected")
         self._runtime.enter()
-        if isinstance(value, Sequence | Dict):
+        if isinstance(value, List | Tuple | Dict):
             self._container(value, (*enclosing, original), depth)
         elif self._default is not None:
             self.write(self._default(original), enclosing, depth)

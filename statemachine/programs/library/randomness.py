@@ -9,7 +9,7 @@ from konik.statemachine.programs.operations.containers import get_item
 from konik.statemachine.programs.operations.text import charged
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.values.iteration import length, range_length
-from konik.statemachine.programs.values.kinds import List, Uuid
+from konik.statemachine.programs.values.kinds import Deque, List, Uuid
 from konik.statemachine.programs.values.mappings import HashTable
 
 
@@ -101,6 +101,6 @@ def _sample(runtime: Runtime, population: Value, /, k: int) -> List:
 
 
 @function("random.shuffle")
-def _shuffle(runtime: Runtime, target: List, /) -> None:
+def _shuffle(runtime: Runtime, target: List | Deque, /) -> None:
     items = target.edit(runtime)
     items[:] = [items[position] for position in _distinct_positions(runtime, len(items), len(items))]

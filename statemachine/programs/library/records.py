@@ -11,7 +11,7 @@ from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.operations import containers as operations
 from konik.statemachine.programs.operations.comparison import contains, truth
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.values.kinds import List, Opaque, Record, Sequence, Tuple, mismatch, type_name
+from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, Sequence, Tuple, mismatch, type_name
 from konik.statemachine.programs.values.mappings import AnySet, Dict, Set
 
 _POST_INIT: Final = ("__post_init__", "__attrs_post_init__")
@@ -82,6 +82,8 @@ def _copy(runtime: Runtime, value: Value, /) -> Value:
         return Set(runtime, value.keys(runtime))
     if type(value) is List:
         return List(runtime, value.all().copy())
+    if type(value) is Deque:
+        return Deque(runtime, value.all().copy(), value.maxlen)
     if isinstance(value, HeapObject) and not isinstance(value, Tuple | AnySet | Opaque):
         raise unsupported(f"copying a {type_name(value)} object")
     return value
@@ -103,6 +105,8 @@ def _copy_deeply(runtime: Runtime, value: Value, copies: dict[HeapObject, Value]
     copy: Value
     if isinstance(value, Sequence):
         copy = copies[value] = type(value)(runtime, [None] * len(value))
+        if isinstance(value, Deque):
+            copy.maxlen = value.maxlen
         copy.items[:] = [_copy_deeply(runtime, item, copies) for item in value.all()]
     elif isinstance(value, Record):
         value.cls.refuse("__deepcopy__")
@@ -129,8 +133,10 @@ def _converted(runtime: Runtime, value: Value, convert: Callable[[Record], Value
         result: Value = Record(runtime, value.cls, fields) if keeps_names else Tuple(runtime, list(fields.values()))
     elif isinstance(value, Record):
         result = convert(value)
-    elif isinstance(value, Sequence):
+    elif isinstance(value, List | Tuple):
         result = type(value)(runtime, [_converted(runtime, item, convert, keeps_names) for item in value.all()])
+    elif isinstance(value, Deque) and not keeps_names:
+        raise unsupported("model_dump of a deque")
     elif isinstance(value, Dict):
         pairs = [(key, _converted(runtime, item, convert, keeps_names)) for key, item in value.pairs(runtime)]
         result = operations.like(runtime, value, pairs)

@@ -1,4 +1,4 @@
-"""The constructors, methods and attributes of dates, times, durations and fixed time zones."""
+"""The constructors, methods and attributes of dates, times, durations and time zones."""
 
 from collections.abc import Callable
 from datetime import UTC, date, datetime, time, timedelta, timezone
@@ -7,6 +7,7 @@ from typing import Final, TypeAlias
 from konik.statemachine.programs.errors import Raised, type_error, unsupported
 from konik.statemachine.programs.library.tables import ABSENT, function, host_attributes, method
 from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.operations.local_times import converted, in_zone
 from konik.statemachine.programs.operations.text import charged
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings import time_text
@@ -25,12 +26,6 @@ _COST: Final = 40
 host_attributes("year month day", date, datetime)
 host_attributes("hour minute second microsecond tzinfo fold", datetime, time)
 host_attributes("days seconds microseconds", timedelta)
-
-
-def _fixed(zone: AnyZone) -> timezone | None:
-    if isinstance(zone, Zone):
-        raise unsupported(f"computing a local time in {zone.key} (convert with astimezone(UTC) first)")
-    return zone
 
 
 def _local_zone() -> Raised:
@@ -56,7 +51,7 @@ def _time(
     fold: int = 0,
 ) -> time:
     runtime.spend(_COST)
-    return checked_time(hour, minute, second, microsecond, fold).replace(tzinfo=_fixed(tzinfo), fold=fold)
+    return in_zone(runtime, checked_time(hour, minute, second, microsecond, fold).replace(fold=fold), tzinfo)
 
 
 @function("datetime.datetime")
@@ -75,7 +70,7 @@ def _datetime(
     fold: int = 0,
 ) -> datetime:
     day_part = _date(runtime, year, month, day)
-    return datetime.combine(day_part, _time(runtime, hour, minute, second, microsecond, tzinfo, fold=fold))
+    return _combine(runtime, day_part, _time(runtime, hour, minute, second, microsecond, fold=fold), tzinfo)
 
 
 @function("datetime.timedelta", invalid="timedelta value out of range")
@@ -130,7 +125,7 @@ def _fromtimestamp(runtime: Runtime, timestamp: Number, /, tz: AnyZone = None) -
 
 @function("datetime.datetime.combine")
 def _combine(runtime: Runtime, /, date: date, time: time, tzinfo: AnyZone = ABSENT) -> datetime:
-    return datetime.combine(date, time, time.tzinfo if tzinfo is ABSENT else _fixed(tzinfo))
+    return in_zone(runtime, datetime.combine(date, time), time.tzinfo if tzinfo is ABSENT else tzinfo)
 
 
 @function("datetime.date.fromordinal", invalid="ordinal is out of range")
@@ -185,7 +180,7 @@ def _astimezone(runtime: Runtime, self: datetime, /, tz: AnyZone = None) -> date
     if tz is None or self.tzinfo is None:
         raise _local_zone()
     runtime.spend(10)
-    return self.astimezone(_fixed(tz))
+    return converted(runtime, self, tz) if isinstance(tz, Zone) else self.astimezone(tz)
 
 
 @method("timestamp", datetime)
@@ -234,8 +229,8 @@ def _replace_datetime(
     fold: int = ABSENT,
 ) -> datetime:
     day_part = _replace_date(runtime, self, year, month, day)
-    return datetime.combine(
-        day_part, _replace_time(runtime, self, hour, minute, second, microsecond, tzinfo, fold=fold)
+    return _combine(
+        runtime, day_part, _replace_time(runtime, self, hour, minute, second, microsecond, tzinfo, fold=fold)
     )
 
 
@@ -263,6 +258,5 @@ _register_getter("total_seconds", timedelta)
 
 
 @method("utcoffset", timezone, Zone)
-def _zone_offset(runtime: Runtime, self: timezone | Zone, moment: datetime | None, /) -> timedelta:
-    _fixed(self)
-    return self.utcoffset(moment)
+def _zone_offset(runtime: Runtime, self: timezone | Zone, moment: datetime | None, /) -> timedelta | None:
+    return (in_zone(runtime, time(), self) if moment is None else in_zone(runtime, moment, self)).utcoffset()

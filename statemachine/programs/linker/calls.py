@@ -10,7 +10,7 @@ from konik.statemachine.programs.codec import models
 from konik.statemachine.programs.codec.records import FINAL_KEY, RecordType
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import InvalidProgram, unsupported, value_error
-from konik.statemachine.programs.library.attributes import TYPES, find_method, is_instance
+from konik.statemachine.programs.library.attributes import TYPES, TYPES_SINCE, find_method, is_instance
 from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.expressions import link_items
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node
@@ -140,6 +140,12 @@ def _exception(linking: Linking, class_id: Node, argument_nodes: Node) -> Code:
     return lambda frame: failures.new_error(frame.runtime, cls, arguments(frame))
 
 
+@form("initialize", since=version.ERROR_ATTRIBUTES)
+def _initialize(linking: Linking, source: Node, argument_nodes: Node) -> Code:
+    error, arguments = linking.expression(source), _arguments(linking, argument_nodes)
+    return lambda frame: failures.initialize(frame.runtime, error(frame), arguments(frame))
+
+
 @form("member")
 def _member(linking: Linking, class_id: Node, name: Node) -> Code:
     member = linking.user_class(EnumClass, class_id).members.get(expect_name(name))
@@ -181,7 +187,7 @@ def _isinstance(linking: Linking, source: Node, name_nodes: Node) -> Code:
         cls = linking.definitions.classes.get(name)
         if cls is not None or name.startswith("exception:"):
             names.add(f"exception:{cls.ancestry[0]}" if isinstance(cls, ExceptionClass) else name)
-        elif name in TYPES:
+        elif name in TYPES and TYPES_SINCE.get(name, version.PYTHON_WORKFLOWS).is_in(linking.definitions.language):
             classes += TYPES[name]
         else:
             raise InvalidProgram(f"isinstance does not know the class {name}")

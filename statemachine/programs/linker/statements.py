@@ -8,6 +8,7 @@ from itertools import islice
 from typing import Final
 
 from konik.api.pb.node_run_pb2 import LogLine
+from konik.statemachine import version
 from konik.statemachine.programs import failures
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
 from konik.statemachine.programs.errors import Error, InvalidProgram, Raised, type_error, unsupported, value_error
@@ -17,6 +18,7 @@ from konik.statemachine.programs.linker.expressions import link_index
 from konik.statemachine.programs.linker.linking import STATEMENTS, TARGETS, Linking, Node, Store, starred
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.operations import exception_attributes
 from konik.statemachine.programs.operations.comparison import truth
 from konik.statemachine.programs.operations.containers import delete_item, set_item
 from konik.statemachine.programs.operations.text import to_str
@@ -365,6 +367,13 @@ def _item(linking: Linking, source: Node, index: Node) -> Store:
 def _attribute(linking: Linking, source: Node, node: Node) -> Store:
     owner, name = linking.expression(source), expect_name(node, "an attribute")
     return lambda frame, value: set_attribute(frame.runtime, owner(frame), name, value)
+
+
+@TARGETS.form("own attribute", since=version.ERROR_ATTRIBUTES)
+def _own_attribute(linking: Linking, source: Node, node: Node) -> Store:
+    """Of an exception, in its `__init__`."""
+    owner, name = linking.expression(source), expect_name(node, "an attribute")
+    return lambda frame, value: exception_attributes.assign(frame.runtime, owner(frame), name, value)
 
 
 @TARGETS.form("unpack")

@@ -11,13 +11,15 @@ from konik.statemachine import version
 from konik.statemachine.programs.errors import Raised, raised, type_error, unsupported, value_error
 from konik.statemachine.programs.meter import INT_BITS_MAX
 from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.operations import containers, powers
+from konik.statemachine.programs.operations import containers, deques, powers
 from konik.statemachine.programs.operations.comparison import NUMBERS, is_set_like, on_one_clock
 from konik.statemachine.programs.operations.formatting import percent
+from konik.statemachine.programs.operations.local_times import in_zone
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember
 from konik.statemachine.programs.values.decimals import decimal_error, in_context, precision_factor
 from konik.statemachine.programs.values.kinds import (
+    Deque,
     List,
     Sequence,
     Zone,
@@ -134,6 +136,10 @@ def _in_place(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
     elif type(a) is List and symbol == "*" and isinstance(plain(runtime, b), int):
         repeated = _repeated(runtime, a, plain(runtime, b))
         a.edit(runtime)[:] = repeated.all()
+    elif type(a) is Deque and symbol == "+":
+        deques.extend(runtime, a, b)
+    elif type(a) is Deque and symbol == "*":
+        raise unsupported("*= on a deque")
     elif type(a) is Set and isinstance(b, AnySet) and symbol in _SET_OPERATORS:
         containers.update_set(runtime, symbol, a, b)
     elif type(a) is Counter and symbol in ("+", "-", "|", "&"):
@@ -175,7 +181,7 @@ def _others(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
         runtime.spend_text(len(a) + len(b))
         return a + b
     if symbol == "+" and type(a) is type(b) and isinstance(a, Sequence):
-        return type(a)(runtime, a.all() + b.all())
+        return _like(runtime, a, a.all() + b.all())
     if symbol == "*":
         for repeated, count in ((a, b), (b, a)):
             if isinstance(repeated, str | bytes | Sequence) and isinstance(count, int):
@@ -215,9 +221,13 @@ def _repeated(runtime: Runtime, value: str | bytes | Sequence, count: int) -> Va
         raise raised("OverflowError", "cannot fit 'int' into an index-sized integer")
     if isinstance(value, Sequence):
         runtime.spend_items(len(value) * max(count, 0))
-        return type(value)(runtime, value.all() * count if len(value) else [])
+        return _like(runtime, value, value.all() * count if len(value) else [])
     runtime.spend_text(len(value) * max(count, 0))
     return value * count
+
+
+def _like(runtime: Runtime, model: Sequence, items: list[Value]) -> Sequence:
+    return deques.bounded(runtime, items, model.maxlen) if isinstance(model, Deque) else type(model)(runtime, items)
 
 
 def _update_counter(runtime: Runtime, symbol: str, target: Counter, other: Counter) -> Counter:
@@ -256,7 +266,7 @@ def _times(runtime: Runtime, symbol: str, a: Value, b: Value) -> Value:
     except ValueError:
         raise value_error("cannot convert NaN to integer ratio") from None
     if type(result) is datetime and isinstance(result.tzinfo, Zone):
-        raise unsupported(f"arithmetic in the time zone {result.tzinfo.key} (convert with astimezone(UTC) first)")
+        return in_zone(runtime, result, result.tzinfo, "arithmetic in the time zone")
     return result
 
 

@@ -7,6 +7,7 @@ from decimal import Decimal
 from types import NoneType
 from typing import Final, TypeAlias
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
 from konik.statemachine.programs.meter import SCAN_PER_UNIT, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
@@ -17,6 +18,7 @@ from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
     Record,
     Sequence,
+    TableFunction,
     Tuple,
     Uuid,
     Zone,
@@ -62,6 +64,8 @@ def identical(meter: Meter, a: Value, b: Value) -> bool:
         return a.cls is b.cls and a.value == b.value
     if not equal(meter, a, b) and not (_is_nan(a) and _is_nan(b)):
         return False
+    if kind is TableFunction or (kind is Zone and version.ZONE_RULES.is_in(meter.language)):
+        return True  # ZoneInfo gives one object for each key.
     if kind is BuiltInClass or (kind is int and -5 <= a <= 256) or (kind is timezone and a.tzname(None) == "UTC"):
         return True
     raise unsupported(f"`is` between two equal {type_name(a)} values (use ==)")
@@ -99,6 +103,7 @@ def equal(meter: Meter, a: Value, b: Value) -> bool:
         return False
     if kind is datetime:
         a, b = on_one_clock(a, b)
+        return a == b and not meter.is_ambiguous(a) and not meter.is_ambiguous(b)  # Across zones, see PEP 495.
     return bool(a.key == b.key if kind is Zone else a == b)
 
 
@@ -222,7 +227,7 @@ def ordered(meter: Meter, symbol: str, a: Value, b: Value) -> bool:
         meter.spend(min(len(a), len(b)) // SCAN_PER_UNIT)
         return bool(compare(a, b))
     if kind is type(b) and kind in (datetime, time):
-        if (a.tzinfo is None) != (b.tzinfo is None):
+        if (a.utcoffset() is None) != (b.utcoffset() is None):
             raise type_error(f"can't compare offset-naive and offset-aware {kind.__name__}s")
         meter.spend(8)
         return bool(compare(*on_one_clock(a, b)) if kind is datetime else compare(a, b))

@@ -5,11 +5,13 @@ from typing import Final
 from konik.statemachine.programs.errors import raised, unsupported, value_error
 from konik.statemachine.programs.meter import Meter, check_size
 from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.operations import deques
 from konik.statemachine.programs.operations.comparison import contains, is_set_like
 from konik.statemachine.programs.runtime import Lambda, Runtime
 from konik.statemachine.programs.values.classes import EnumClass
 from konik.statemachine.programs.values.iteration import Iterator, each, is_iterable, items_of, range_length
 from konik.statemachine.programs.values.kinds import (
+    Deque,
     List,
     Sequence,
     checked_int,
@@ -29,7 +31,7 @@ from konik.statemachine.programs.values.mappings import (
     key_token,
 )
 
-_NOUNS: Final[dict[type, str]] = {str: "string", bytes: "byte", range: "range object"}
+_NOUNS: Final[dict[type, str]] = {str: "string", bytes: "byte", range: "range object", Deque: "deque"}
 _FACTORY_FRAMES: Final = 40
 
 
@@ -47,7 +49,7 @@ def get_item(runtime: Runtime, container: Value, key: Value) -> Value:
     source = container if isinstance(container, Sequence) else plain(runtime, container)
     if not isinstance(source, Sequence | str | bytes | range):
         raise mismatch(f"'{type_name(container)}' object is not subscriptable", container)
-    if type(key) is slice:
+    if type(key) is slice and type(source) is not Deque:
         return _get_slice(runtime, source, bounds(runtime, key))
     position = _position(runtime, source, key, "index")
     return source.items[position] if isinstance(source, Sequence) else source[position]
@@ -93,6 +95,9 @@ def _position(meter: Meter, source: Value, key: Value, action: str) -> int:
     noun = _NOUNS.get(type(source)) or source.python_name
     if isinstance(index, int):
         raise raised("IndexError", f"{noun} {action} out of range".removeprefix("byte "))
+    if type(source) is Deque:
+        named = "slice" if type(key) is slice else type_name(key)
+        raise mismatch(f"sequence index must be integer, not '{named}'", key)
     if type(source) is str:
         raise mismatch(f"string indices must be integers, not '{type_name(key)}'", key)
     raise mismatch(f"{noun.split()[0]} indices must be integers or slices, not {type_name(key)}", key)
@@ -130,6 +135,8 @@ def set_item(runtime: Runtime, container: Value, key: Value, value: Value) -> No
     runtime.spend(4)
     if isinstance(container, Dict):
         container.put(runtime, _hashable(key), value)
+    elif type(container) is Deque:
+        container.items[_position(runtime, container, key, "index")] = value
     elif type(container) is not List:
         raise mismatch(f"'{type_name(container)}' object does not support item assignment", container)
     elif type(key) is slice:
@@ -155,6 +162,8 @@ def delete_item(runtime: Runtime, container: Value, key: Value) -> None:
     if isinstance(container, Dict):
         if container.remove(runtime, _hashable(key)) is GAP and type(container) is not Counter:
             raise raised("KeyError", key)
+    elif type(container) is Deque:
+        deques.remove_at(runtime, container, _position(runtime, container, key, "index"))
     elif type(container) is not List:
         raise mismatch(f"'{type_name(container)}' object doesn't support item deletion", container)
     elif type(key) is slice:

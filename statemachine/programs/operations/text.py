@@ -14,7 +14,17 @@ from konik.statemachine.programs.operations.sorting import sort
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.strings import unicode
 from konik.statemachine.programs.values.classes import EnumMember, UserClass
-from konik.statemachine.programs.values.kinds import List, Record, Sequence, Tuple, Uuid, Zone, require_open, type_name
+from konik.statemachine.programs.values.kinds import (
+    Deque,
+    List,
+    Record,
+    Sequence,
+    Tuple,
+    Uuid,
+    Zone,
+    require_open,
+    type_name,
+)
 from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, DictView, FrozenSet
 
 _HOST_TEXT: Final = frozenset((NoneType, bool, int, float, range, Decimal, date, datetime, time, timedelta, timezone))
@@ -78,13 +88,15 @@ def to_repr(runtime: Runtime, value: Value, enclosing: tuple[Value, ...] = ()) -
     return charged(runtime, text)
 
 
-_CYCLES: Final[dict[type, str]] = {List: "[...]", Tuple: "(...)", Dict: "{...}"}
+_CYCLES: Final[dict[type, str]] = {List: "[...]", Deque: "[...]", Tuple: "(...)", Dict: "{...}"}
 
 
 def _compound_repr(runtime: Runtime, value: Value, enclosing: tuple[Value, ...]) -> str:
     def listed(items: list[Value]) -> str:
         return ", ".join([to_repr(runtime, item, enclosing) for item in items])
 
+    if type(value) is Deque:
+        return f"deque([{listed(value.all())}]{'' if value.maxlen is None else f', maxlen={value.maxlen}'})"
     if isinstance(value, Sequence):
         inside = listed(value.all())
         return f"[{inside}]" if type(value) is List else f"({inside},)" if len(value) == 1 else f"({inside})"

@@ -19,8 +19,8 @@ from konik.statemachine.programs.storage.cells import BUCKET, PACKED, PAGE, Cell
 from konik.statemachine.programs.storage.packing import Packing
 from konik.statemachine.programs.storage.scalars import scalar, scalar_text
 from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE, RecordClass
-from konik.statemachine.programs.values.iteration import Cursor, Enumerate, TableCursor, Zip
-from konik.statemachine.programs.values.kinds import Expired, List, Opaque, Record, Sequence, Tuple
+from konik.statemachine.programs.values.iteration import Cursor, DequeCursor, Enumerate, TableCursor, Zip
+from konik.statemachine.programs.values.kinds import Deque, Expired, List, Opaque, Record, Sequence, Tuple
 from konik.statemachine.programs.values.mappings import (
     GAP,
     Counter,
@@ -46,6 +46,7 @@ _JSON_SCALARS: Final = frozenset((NoneType, bool, float))
 _TABLE: Final = ("first", "version")
 _STORED: Final[dict[str, tuple[type, tuple[str, ...]]]] = {
     "list": (List, ()),
+    "deque": (Deque, ("maxlen", "version")),
     "tuple": (Tuple, ()),
     "dict": (Dict, _TABLE),
     "counter": (Counter, _TABLE),
@@ -57,6 +58,7 @@ _STORED: Final[dict[str, tuple[type, tuple[str, ...]]]] = {
     "opaque": (Opaque, ("name", "text")),
     "view": (DictView, ("table", "part")),
     "cursor": (Cursor, ("source", "position", "step")),
+    "deque cursor": (DequeCursor, ("source", "position", "step", "version")),
     "table cursor": (TableCursor, ("table", "part", "position", "step", "size", "version")),
     "enumerate": (Enumerate, ("inner", "count")),
     "zip": (Zip, ("inners", "strict")),
@@ -167,7 +169,8 @@ class Heap:
                 stored[added] = self._codec.added_field(class_id, added, loaded(value.extra), self._meter)
             value.fields = {field: stored[field] for field in value.cls.fields}
         elif kind is Error:
-            value.classes, value.is_masked = tuple(content[0]), len(content) > 2
+            value.classes, value.is_masked = tuple(content[0]), "masked" in content[2:]
+            value.attributes = self._values(content[-1])[0] if type(content[-1]) is list and content[2:] else None
             value.cause, value.content, value.failure, *value.arguments = self._values(content[1])
         elif isinstance(value, Sequence):
             value.items = self._restore_items(address, layout, content)
@@ -291,6 +294,7 @@ class Heap:
         elif isinstance(value, Error):
             values = [value.cause, value.content, value.failure, *value.arguments]
             content = [value.classes, self._items(values, references), *(["masked"] if value.is_masked else [])]
+            content += [] if value.attributes is None else [self._items([value.attributes], references)]
         elif isinstance(value, Sequence):
             layout, content = self._store_collection(address, value.items, None, references)
         elif isinstance(value, HashTable):
@@ -352,7 +356,7 @@ def _parts(value: HeapObject) -> list[Value]:
     if isinstance(value, Packable):
         held += objects_in(value.content())
     elif isinstance(value, Error):
-        held += [value.cause, value.content, value.failure, *value.arguments]
+        held += [value.attributes, value.cause, value.content, value.failure, *value.arguments]
     return held
 
 

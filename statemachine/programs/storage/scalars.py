@@ -7,7 +7,7 @@ from typing import Final
 
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, UserClass
-from konik.statemachine.programs.values.kinds import BuiltInClass, Expired, Uuid, Zone, type_name
+from konik.statemachine.programs.values.kinds import BuiltInClass, Expired, TableFunction, Uuid, Zone, type_name
 
 _MICROSECOND: Final = timedelta(microseconds=1)
 
@@ -16,9 +16,9 @@ def _zone_text(zone: tzinfo | None) -> str:
     """Returns the offset in microseconds, then `@` and the key of a named zone or `=` and a fixed offset's name."""
     if zone is None:
         return ""
-    offset = zone.utcoffset(None) or timedelta()
     if isinstance(zone, Zone):
-        return f"{offset // _MICROSECOND} @{zone.key}"
+        return f"{'' if zone.offset is None else zone.offset // _MICROSECOND} @{zone.key}"
+    offset = zone.utcoffset(None) or timedelta()
     name = zone.tzname(None)
     return f"{offset // _MICROSECOND} " + ("" if name == timezone(offset).tzname(None) else f"={name}")
 
@@ -27,9 +27,9 @@ def _zone(text: str) -> tzinfo | None:
     if not text:
         return None
     microseconds, _, name = text.partition(" ")
-    offset = int(microseconds) * _MICROSECOND
+    offset = int(microseconds or 0) * _MICROSECOND
     if name.startswith("@"):
-        return Zone(name[1:], offset)
+        return Zone(name[1:], offset if microseconds else None)
     return timezone(offset, name[1:]) if name else timezone(offset)
 
 
@@ -71,6 +71,7 @@ _WRITERS: Final[dict[type, Callable[[Value], str]]] = {
     Uuid: lambda value: f"u{value.number:x}",
     EnumMember: _member_text,
     BuiltInClass: lambda value: "y" + value.name,
+    TableFunction: lambda value: "f" + value.name,
     Expired: lambda value: "x" + value.description,
 }
 
@@ -87,6 +88,7 @@ _READERS: Final[dict[str, Callable[[str], Value]]] = {
     "r": lambda text: range(*map(int, text.split())),
     "u": lambda text: Uuid(int(text, 16)),
     "y": BuiltInClass,
+    "f": TableFunction,
     "x": Expired,
 }
 

@@ -56,7 +56,6 @@ _DIRECTIVES: Final[dict[str, Callable[[datetime], str]]] = {
     "y": lambda moment: f"{moment.year % 100:02}",
     "Y": lambda moment: _year(moment.year),
     "z": _offset,
-    "Z": lambda moment: moment.tzname() or "",
 }
 _UNPADDED: Final = frozenset(f"-{letter}" for letter in "dHIjmMS")
 _DIRECTIVE: Final = re.compile(r"%(-?.?)", re.DOTALL)
@@ -64,11 +63,12 @@ _DIRECTIVE: Final = re.compile(r"%(-?.?)", re.DOTALL)
 
 def strftime(meter: Meter, value: date | time, template: str) -> str:
     meter.spend(10 + len(template) // 4 + 20 * template.count("%"))
-    if isinstance(value, time):
-        value = datetime.combine(date(1900, 1, 1), value)
-    moment = value if isinstance(value, datetime) else datetime.combine(value, time())
+    clock = value if isinstance(value, datetime | time) else datetime.combine(value, time())
+    moment = clock if isinstance(clock, datetime) else datetime.combine(date(1900, 1, 1), clock)
 
     def expand(found: re.Match[str]) -> str:
+        if found[1] == "Z":
+            return meter.abbreviation(clock) or ""
         if found[1] in _UNPADDED:
             return str(int(_DIRECTIVES[found[1][1]](moment)))
         if found[1] not in _DIRECTIVES:

@@ -8,7 +8,7 @@ from konik.statemachine.programs.errors import raised, unsupported, value_error
 from konik.statemachine.programs.meter import OBJECT_COST, Meter, check_size
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember
-from konik.statemachine.programs.values.kinds import Record, Sequence, Tuple, mismatch, plain, type_name
+from konik.statemachine.programs.values.kinds import Deque, Record, Sequence, Tuple, mismatch, plain, type_name
 from konik.statemachine.programs.values.mappings import GAP, AnySet, DictView, HashTable
 
 DONE: Final = object()
@@ -48,6 +48,22 @@ class Cursor(Iterator):
             return DONE
         item = items[self.position]
         self.position += self.step
+        return item
+
+
+class DequeCursor(Cursor):
+    __slots__ = ("version",)
+
+    def __init__(self, meter: Meter, source: Deque, position: int = 0, step: int = 1) -> None:
+        super().__init__(meter, source, position, step)
+        self.version = source.version
+
+    def advance(self, meter: Meter) -> Value:
+        source = self.source
+        if source.version != self.version and self.position >= 0:  # CPython's reverse iterator ends first.
+            raise raised("RuntimeError", "deque mutated during iteration")
+        item = super().advance(meter)
+        self.source = source
         return item
 
 
@@ -186,6 +202,8 @@ def iterator(meter: Meter, value: Value) -> Iterator:
     if isinstance(value, Iterator):
         return value
     source = _container(meter, value)
+    if type(source) is Deque:
+        return DequeCursor(meter, source)
     if isinstance(source, Sequence | str | bytes | range):
         return Cursor(meter, source)
     if isinstance(source, HashTable):
@@ -206,6 +224,8 @@ def is_iterable(meter: Meter, value: Value) -> bool:
 def reverse_iterator(meter: Meter, value: Value) -> Iterator:
     """Implements `reversed(value)`."""
     source = plain(meter, value) if type(value) is EnumMember else _container(meter, value)
+    if type(source) is Deque:
+        return DequeCursor(meter, source, len(source) - 1, -1)
     if isinstance(source, Sequence | str | bytes | range):
         return Cursor(meter, source, (range_length(source) if type(source) is range else len(source)) - 1, -1)
     if isinstance(source, DictView):
@@ -229,7 +249,7 @@ def length(meter: Meter, value: Value) -> int:
 
 def each(meter: Meter, value: Value) -> collections.abc.Iterator[Value]:
     """Iterates lazily over a value and charges every item."""
-    if isinstance(value, Sequence) and isinstance(value.items, list):
+    if isinstance(value, Sequence) and isinstance(value.items, list) and type(value) is not Deque:
         return _charged(meter, value.items)
     if isinstance(value, str | range):
         return _charged(meter, value)

@@ -57,16 +57,17 @@ class Uuid:
 class Zone(tzinfo):
     """The named time zone of one datetime, with the offset that it had there.
 
-    Replicas may have different time zone databases, so an operation that needs the zone's rules is unsupported.
+    Replicas may have different time zone databases, so the zone's rules come from the module (`zones.py`).
     """
 
     key: str
-    offset: timedelta
+    offset: timedelta | None
+    """None for a zone without a datetime, unless its offset never changes."""
 
     def __repr__(self) -> str:
         return f"zoneinfo.ZoneInfo(key={self.key!r})"
 
-    def utcoffset(self, moment: datetime | None) -> timedelta:
+    def utcoffset(self, moment: datetime | None) -> timedelta | None:
         return self.offset
 
     def dst(self, moment: datetime | None) -> None:
@@ -79,6 +80,13 @@ class Zone(tzinfo):
 @dataclass(slots=True, frozen=True)
 class BuiltInClass:
     """The value of `type(x)` for a built-in value or an exception."""
+
+    name: str
+
+
+@dataclass(slots=True, frozen=True)
+class TableFunction:
+    """A task or function that a program has taken from a table. The compiler has emitted the code for each call."""
 
     name: str
 
@@ -103,7 +111,7 @@ class Opaque(HeapObject):
 
 
 class Sequence(Packable):
-    """A list or tuple. It takes ownership of the list that it is given."""
+    """A list, tuple or deque. It takes ownership of the list that it is given."""
 
     __slots__ = ("items",)
 
@@ -128,9 +136,8 @@ class Sequence(Packable):
         return items if isinstance(items, list) else items.all()
 
 
-class List(Sequence):
+class MutableSequence(Sequence):
     __slots__ = ()
-    python_name = "list"
 
     def edit(self, meter: Meter) -> list[Value]:
         """Returns all items for changing in place. A stored list is then rewritten as a whole."""
@@ -138,6 +145,22 @@ class List(Sequence):
             meter.spend_items(len(self.items))
             self.items = self.items.all()
         return self.items
+
+
+class List(MutableSequence):
+    __slots__ = ()
+    python_name = "list"
+
+
+class Deque(MutableSequence):
+    __slots__ = ("maxlen", "version")
+    python_name = "collections.deque"
+
+    def __init__(self, meter: Meter, items: list[Value], maxlen: int | None = None) -> None:
+        super().__init__(meter, items)
+        self.maxlen = maxlen
+        self.version = 0
+        """Counts the changes that an iterator notices. Replacing an item is none."""
 
 
 class Tuple(Sequence):
@@ -225,6 +248,8 @@ def mismatch(text: str, *operands: Value) -> Raised:
     for operand in operands:
         if isinstance(operand, Record | EnumMember):
             operand.cls.refuse_operators()
+        if type(operand) is TableFunction:
+            return unsupported("this operation on a function")
         if isinstance(operand, UserClass | BuiltInClass):
             return unsupported(f"this operation on the class {operand.name}")
     return type_error(text)
@@ -237,6 +262,7 @@ _TYPE_NAMES: Final[dict[type, str]] = {
     Uuid: "UUID",
     Zone: "zoneinfo.ZoneInfo",
     BuiltInClass: "type",
+    TableFunction: "function",
     Expired: "object",
     EnumClass: "EnumType",
 }

@@ -6,15 +6,17 @@ from decimal import Decimal
 from hashlib import blake2b
 from typing import ClassVar, Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import type_error, unsupported
 from konik.statemachine.programs.meter import ENTRY_COST, OBJECT_COST, Meter, check_size
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.values.classes import EnumMember, UserClass
 from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
-    List,
+    MutableSequence,
     Opaque,
     Record,
+    TableFunction,
     Tuple,
     Uuid,
     Zone,
@@ -234,6 +236,10 @@ def _describe(meter: Meter, key: Value) -> str:
         return "r" + _joined([key.cls.id, *_tokens(meter, compared)])
     if kind in (date, datetime, time, timedelta, timezone):
         return _describe_time(meter, key)
+    if kind is Zone and version.ZONE_RULES.is_in(meter.language):
+        return f"Z{key.key}"
+    if kind is TableFunction:
+        return f"f{key.name}"
     if kind is Uuid:
         return f"u{key.number:x}"
     if kind is range:
@@ -241,7 +247,7 @@ def _describe(meter: Meter, key: Value) -> str:
     if kind is BuiltInClass or isinstance(key, UserClass):
         return f"y{key.name}" if kind is BuiltInClass else f"c{key.id}"
     if (
-        isinstance(key, List | HashTable)
+        isinstance(key, MutableSequence | HashTable)
         or (kind is Record and key.cls.eq)
         or (kind is DictView and key.part != "values")
     ):
@@ -281,8 +287,12 @@ def _describe_time(meter: Meter, key: date | time | timedelta | timezone) -> str
         return f"l{key}"
     if not isinstance(key, datetime | time):
         return f"d{key.toordinal()}"
-    if isinstance(key.tzinfo, Zone) and key.fold:
-        raise unsupported("using an ambiguous local time as a key")
+    if isinstance(key, datetime) and isinstance(key.tzinfo, Zone):
+        is_ambiguous = meter.is_ambiguous(key)
+        if is_ambiguous:  # It equals only the same wall clock in its own zone.
+            return f"w{key.replace(tzinfo=None)} {key.tzinfo.key}"
+        if is_ambiguous is None and key.fold:
+            raise unsupported("using an ambiguous local time as a key")
     days = key.toordinal() if isinstance(key, datetime) else 0
     span = timedelta(days, key.hour * 3600 + key.minute * 60 + key.second, key.microsecond)
     offset = key.utcoffset()

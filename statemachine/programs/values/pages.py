@@ -11,6 +11,8 @@ PAGE_ITEMS: Final = 32
 BUCKET_KEYS: Final = 16
 """The average number of keys in one bucket of an index."""
 
+_PAGES_IN_FRONT: Final = 2**32
+
 
 class PagedList:
     """The items of a stored collection, with the constant-time part of the interface of `list`.
@@ -58,6 +60,18 @@ class PagedList:
             self.pages[number] = []
         self._changed_page(number).append(value)
         self.stop += 1
+
+    def prepend(self, value: Value) -> None:
+        """The first call renumbers the pages, which leaves positions for all later ones."""
+        if self.start == 0:
+            self._meter.spend_items(len(self))
+            self.pages = {number + _PAGES_IN_FRONT: self.page(number) for number in self.page_numbers()}
+            self.changed = set(self.pages)
+            self.start, self.stop = _PAGES_IN_FRONT * PAGE_ITEMS, _PAGES_IN_FRONT * PAGE_ITEMS + self.stop
+        if self.start % PAGE_ITEMS == 0:
+            self.pages[self.start // PAGE_ITEMS - 1] = [None] * PAGE_ITEMS
+        self.start -= 1
+        self[0] = value
 
     def __delitem__(self, index: int) -> None:
         """Removes the first or the last item."""

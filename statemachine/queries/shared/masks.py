@@ -102,11 +102,13 @@ def _hide_report(attempt: TaskAttempt) -> None:
         attempt.exception.masked = True
     elif attempt.HasField("error") and (attempt.status != TASK_TIMEOUT or attempt.error.classes):
         attempt.error.message, attempt.error.text = ": ".join((*attempt.error.classes[:1], MASK.str)), MASK.str
+        attempt.error.ClearField("attributes")
 
 
 def _hide_in_exception(exception: LHTaskException) -> None:
     if exception.masked:
         exception.message = MASK.str
+        exception.ClearField("attributes")
         exception.content.CopyFrom(MASK)
 
 
@@ -121,6 +123,7 @@ def _hide_in_failure(failure: Failure) -> None:
     if failure.masked:
         failure.text = MASK.str
         failure.ClearField("unmasked_message")
+        failure.ClearField("attributes")
         if failure.HasField("content"):
             failure.content.CopyFrom(MASK)
 

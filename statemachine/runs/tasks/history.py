@@ -80,3 +80,4 @@ def _clear_details(attempt: TaskAttempt) -> None:
     attempt.ClearField("output")
     if attempt.HasField("error"):
         attempt.error.message = attempt.error.message[: limits.OLD_ERROR_CHARACTERS_MAX]
+        attempt.error.ClearField("attributes")

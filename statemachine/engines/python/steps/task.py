@@ -117,6 +117,7 @@ def _failure(at: At, task: Task) -> Failure:
         described = ": ".join(filter(None, (f"Task {task.task_def} failed", *error.classes[:1], text)))
         failure = failures.technical(_NAMES.get(status, "TASK_FAILURE"), described, classes, text)
     failures.keep_origins(plan, failure, reported.origins)
+    failure.attributes = reported.attributes
     if task.task_run.masked or raised.masked:
         failures.mask(at.run.context.txn, failure)
     return failure

@@ -7,6 +7,7 @@ from konik.statemachine.programs.operations.comparison import COMPARISONS
 from tests.unit.statemachine.programs.samples import ATTRIBUTES, FUNCTIONS, METHODS
 
 D, T = "decimal.Decimal", "datetime"
+BERLIN = "zoneinfo.ZoneInfo('Europe/Berlin')"
 FAMILIES = {
     "int": ["0", "1", "2", "3", "-1", "-7", "12", "40", "True", "False", "Level.HIGH", "Level.ZERO"],
     "float": ["0.0", "-0.0", "0.5", "2.0", "-2.25", "1234.5", "1e300", "float('inf')", "float('nan')"],
@@ -19,6 +20,7 @@ FAMILIES = {
     "bytes": ["b''", "b'a'", "b' a,B '", "b'\\xff\\x00'", "b'12'", "b'ab' * 40"],
     "list": ["[]", "[3, 1, 2]", "['b', 'a', 'b']", "[1, 'a', None]", "[(1, 'x'), (0, 'y')]", "[[1], [0.5, 2]]"],
     "long list": ["list(range(70))", "[[i] for i in range(33)]"],
+    "deque": [f"collections.deque({each})" for each in ("", "[3, 1, 2]", "'ab', 2", "range(70)", "[[1]], 3", "(), 0")],
     "tuple": ["()", "(1,)", "(1, 2)", "('a', 'x')", "(1, [2])", "Point(1, 2)"],
     "dict": ["{}", "{'a': 1, 'b': 2}", "{1: 'x', (1, 2): [], None: 0.5}", "{i: -i for i in range(40)}"],
     "counter": ["collections.Counter('abca')", "collections.Counter(a=-1, b=3)"],
@@ -32,10 +34,14 @@ FAMILIES = {
         f"{T}.datetime(2024, 2, 29, 23, 59, 58, 1200, {T}.UTC)",
         f"{T}.datetime(2024, 3, 1, 1, 0, tzinfo={T}.timezone({T}.timedelta(hours=-5.5), 'X'))",
         f"{T}.datetime(2026, 1, 4, 12)",
+        f"{T}.datetime(2026, 3, 29, 2, 30, tzinfo={BERLIN})",
+        f"{T}.datetime(2026, 10, 25, 2, 30, tzinfo={BERLIN})",
+        f"{T}.datetime(2026, 10, 25, 2, 30, tzinfo={BERLIN}, fold=1)",
+        f"{T}.datetime(2026, 10, 25, 0, 30, tzinfo={T}.UTC)",
     ],
-    "time": [f"{T}.time(0)", f"{T}.time(13, 5, 9, 70, {T}.UTC)"],
+    "time": [f"{T}.time(0)", f"{T}.time(13, 5, 9, 70, {T}.UTC)", f"{T}.time(9, tzinfo={BERLIN})"],
     "timedelta": [f"{T}.timedelta()", f"{T}.timedelta(1, 3661, 5)", f"{T}.timedelta(minutes=-90)"],
-    "zone": [f"{T}.UTC", f"{T}.timezone({T}.timedelta(hours=2))"],
+    "zone": [f"{T}.UTC", f"{T}.timezone({T}.timedelta(hours=2))", BERLIN, "zoneinfo.ZoneInfo('UTC')"],
     "record": ["Item('a', 1)", "Item('a', [2])", "Version(1, 2)", "Version(1, 10)", "Tag('t')", "Pair(1, 2)"],
     "model": ["Order(id='o', lines=[1])"],
     "enum": ["Color.RED", "Color.GREEN", "Access.READ", "Access.READ | Access.RUN", "Access(0)", "Bits.A", "Bits(3)"],
@@ -66,7 +72,8 @@ KEYWORD_VALUES = {
     **dict.fromkeys(["tz", "tzinfo"], [*FAMILIES["zone"], "None"]),
     **dict.fromkeys(["reverse", "strict", "keepends", "deep", "sort_keys"], ["True", "False"]),
 }
-NOT_REPEATABLE = ("random.", "uuid.uuid4", "time.time", "konik.", "datetime.datetime.now")
+# The module has the rules of only two zones, so `ZoneInfo` cannot take any key.
+NOT_REPEATABLE = ("random.", "uuid.uuid4", "time.time", "konik.", "zoneinfo.", "datetime.datetime.now")
 FUNCTION_NAMES = [name for name in sorted(FUNCTIONS) if not name.startswith(NOT_REPEATABLE)]
 FAMILIES_OF_CLASSES = {
     "bool": "int",

@@ -11,19 +11,20 @@ import uuid
 import warnings
 
 from konik.sdk.client.machine_version import LANGUAGE, with_language
+from konik.sdk.compiler.zones import with_zones
 from konik.statemachine.programs.errors import Error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.objects import HeapObject, loaded
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
 from konik.statemachine.programs.values.classes import EnumMember, UserClass
-from konik.statemachine.programs.values.kinds import BuiltInClass, Expired, List, Record, Sequence, Uuid
+from konik.statemachine.programs.values.kinds import BuiltInClass, Deque, Expired, List, Record, Sequence, Uuid
 from konik.statemachine.programs.values.mappings import AnySet, Dict, DictView
 from tests.unit.statemachine.programs.lowering import lower
 from tests.unit.statemachine.programs.memory import Run
 from tests.unit.statemachine.programs.samples import CLASSES, NAMES, RECORDS
 
-MODULE_TEXT = with_language(json.dumps({"classes": CLASSES}), LANGUAGE)
+MODULE_TEXT = with_language(with_zones(json.dumps({"classes": CLASSES}), ["Europe/Berlin", "UTC"]), LANGUAGE)
 MODULE = link_module(MODULE_TEXT)
 OBSERVED = ("a", "b", "c", "r")
 
@@ -61,6 +62,8 @@ def to_python(meter, value):
     def of(item):
         return to_python(meter, loaded(item))
 
+    if isinstance(value, Deque):
+        return collections.deque(map(of, value.all()), value.maxlen)
     if isinstance(value, Sequence):
         return (list if type(value) is List else tuple)(map(of, value.all()))
     if isinstance(value, AnySet):
@@ -89,8 +92,14 @@ def to_python(meter, value):
 
 def described(value):
     """Returns a form that is equal for two values exactly if they have the same classes and contents."""
-    if isinstance(value, enum.Enum | str | bytes | range | datetime.date | datetime.time | decimal.Decimal):
+    if isinstance(value, datetime.datetime | datetime.time):
+        return repr(value), value.utcoffset()
+    if type(value).__name__ == "Day":  # From Python 3.12 on, `monthrange` gives an IntEnum.
+        return repr(int(value))
+    if isinstance(value, enum.Enum | str | bytes | range | datetime.date | decimal.Decimal):
         return repr(value)
+    if isinstance(value, collections.deque):
+        return "deque", value.maxlen, [described(item) for item in value]
     if isinstance(value, type):
         return "class", value.__name__
     if hasattr(value, "__next__") or callable(value):

@@ -20,7 +20,7 @@ from konik.sdk import to_value
 from konik.sdk.client.machine_version import LANGUAGE, with_language
 from konik.statemachine import programs
 from konik.statemachine.programs.errors import InvalidProgram
-from konik.statemachine.programs.library.attributes import TYPES
+from konik.statemachine.programs.library.attributes import TYPES, TYPES_SINCE
 from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, STATEMENTS, TARGETS
 from konik.statemachine.programs.module import link_module
@@ -65,7 +65,7 @@ def operations(language):
                 for cls, each in by_class.items()
             ),
             *(f"attribute {cls.__name__}.{name}" for name, getters in library.attributes.items() for cls in getters),
-            *(f"class {name}" for name in TYPES),
+            *(f"class {name}" for name in TYPES if name not in TYPES_SINCE or TYPES_SINCE[name].is_in(language)),
             *(f"expression {name}" for name in EXPRESSIONS.linkers[language]),
             *(f"statement {name}" for name in STATEMENTS.linkers[language]),
             *(f"target {name}" for name in TARGETS.linkers[language]),

@@ -1,5 +1,6 @@
 """The names that test programs can use, and the module that describes them."""
 
+import calendar
 import collections
 import copy
 import dataclasses
@@ -11,6 +12,7 @@ import math
 import random
 import typing
 import uuid
+import zoneinfo
 
 import attrs
 import msgspec
@@ -96,7 +98,21 @@ RECORDS = {
 ENUMS = (Color, Size, Mode, Level, Access, Bits)
 EXCEPTIONS = (ValueError, KeyError, TypeError, LookupError, TimeoutError, StopIteration, Exception)
 
-MODULES = (attrs, collections, copy, dataclasses, datetime, decimal, json, math, msgspec, random, uuid)
+MODULES = (
+    attrs,
+    calendar,
+    collections,
+    copy,
+    dataclasses,
+    datetime,
+    decimal,
+    json,
+    math,
+    msgspec,
+    random,
+    uuid,
+    zoneinfo,
+)
 NAMES = {each.__name__: each for each in (*RECORDS, *ENUMS, *MODULES)}
 
 

@@ -38,7 +38,8 @@ def test_the_catalog_knows_which_language_version_a_feature_needs():
     for language in LANGUAGES[1:]:
         added = features(LIBRARIES[language]) - features(LIBRARIES[language - 1])
         # A keyword of a new function needs no row of its own.
-        assert {each for each in added if re.sub(r"\(\w+=", "(", each) not in added - {each}} <= catalog.SINCE.keys()
+        own = {each for each in added if re.sub(r"\(\w+=", "(", each) not in added - {each}}
+        assert own - catalog.IMPLIED <= catalog.SINCE.keys()
         assert all(catalog.SINCE.get(each, language) == language for each in added)
 
 

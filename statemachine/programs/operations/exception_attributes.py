@@ -1,0 +1,93 @@
+"""The attributes of an exception: those that its `__init__` has set, or the plain ones that came with its `Failure`.
+
+`sdk/language/error_attributes.py` writes the same JSON for the exception of a task.
+"""
+
+import json
+import math
+from typing import Final
+
+from konik.api.pb.node_run_pb2 import Failure
+from konik.statemachine import limits
+from konik.statemachine.programs import documents
+from konik.statemachine.programs.errors import Error, InvalidProgram, unsupported
+from konik.statemachine.programs.meter import Meter
+from konik.statemachine.programs.objects import Value, loaded
+from konik.statemachine.programs.values.kinds import Expired, type_name
+from konik.statemachine.programs.values.mappings import GAP, Dict
+
+_STRING_MAX: Final = 500
+_OTHERS: Final = "*"
+"""The key that stands for the attributes which did not fit."""
+ALL_LOST: Final = '{"*":[]}'
+
+_LOST: Final = Expired("an attribute that is not plain")
+
+
+def assign(meter: Meter, error: Value, name: str, value: Value) -> None:
+    """Implements `self.name = value` in `__init__`."""
+    if type(error) is not Error or error.failure:
+        raise unsupported(f"assigning to {type_name(error)}.{name}")
+    if error.attributes is None:
+        error.attributes = Dict(meter)
+    loaded(error.attributes).put(meter, name, value)
+
+
+def find(meter: Meter, error: Error, name: str) -> Value:
+    """Returns the instance's attribute, or GAP if it has none. Raises Unsupported for one that has not arrived."""
+    if error.attributes is None and (stored := loaded(error.failure)):
+        meter.spend(10 + len(stored) // 32)
+        if text := Failure.FromString(stored).attributes:
+            error.attributes = _parse(meter, text)
+    if error.attributes is None:
+        return GAP
+    value = loaded(error.attributes).get(meter, name)
+    if type(value) is Expired:
+        raise unsupported(
+            f"reading {error.classes[0]}.{name}, which is no short string, number, bool or None, after it has left "
+            "its task or workflow"
+        )
+    return value
+
+
+def are_known(meter: Meter, error: Error) -> bool:
+    """Whether `find` has seen every attribute, so that the class's applies. An older worker reports none."""
+    if error.attributes is None:
+        return "TaskFailed" not in error.classes
+    return not loaded(error.attributes).has(meter, _OTHERS)
+
+
+def _parse(meter: Meter, text: str) -> Dict:
+    """Any worker may have written the text."""
+    meter.spend(len(text))
+    try:
+        document = documents.expect(dict, documents.parse(text), "attributes")
+    except InvalidProgram:
+        document = {_OTHERS: []}
+    return Dict(meter, [(name, value if _is_plain(value) else _LOST) for name, value in document.items()])
+
+
+def attach(meter: Meter, error: Error, failure: Failure) -> None:
+    """Lets the attributes of an exception that a program has made travel to the parent workflow."""
+    if error.attributes is None:
+        return
+    entries: list[str] = []
+    for name, value in loaded(error.attributes).pairs(meter):
+        entries.append(f"{json.dumps(name)}:{json.dumps(value if _is_plain(value) else [])}")
+        meter.spend_text(len(entries[-1]))
+    entries.sort(key=lambda each: (len(each), each))
+    kept, free = list[str](), limits.FAILURE_ATTRIBUTES_BYTES_MAX - len(ALL_LOST)
+    for entry in entries:
+        if (free := free - len(entry) - 1) < 0:
+            kept.append(ALL_LOST[1:-1])
+            break
+        kept.append(entry)
+    failure.attributes = "{" + ",".join(kept) + "}"
+
+
+def _is_plain(value: Value) -> bool:
+    if type(value) is str:
+        return len(value) <= _STRING_MAX
+    if type(value) is int:
+        return -(2**63) <= value < 2**63
+    return value is None or type(value) is bool or (type(value) is float and math.isfinite(value))
