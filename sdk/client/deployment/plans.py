@@ -26,6 +26,7 @@ from konik.sdk.client.deployment.registration import (
 )
 from konik.sdk.client.deployment.specs import latest_version, required_inputs, started_by, version_text, versions
 from konik.sdk.client.deployment.tasks import TaskChange, task_change
+from konik.sdk.client.deployment.zone_rules import Zones, with_latest
 from konik.sdk.client.machine_version import language_of, require_version
 from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.migrations import Destination, OnProgress
@@ -103,6 +104,7 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         current = await latest_version(client, each.name)
         request = copy.deepcopy(fitting.request)
         request.module, request.fingerprint = stored_module(fitting, language), marks[each.name]
+        request.module = with_latest(request.module, current)
         is_changed = current is None or not _has_same_code(current, request)
         changes.append(await _change(client, request, current, is_changed, each.function))
     tasks = {task.function: task for each in every for task in each.compiled.tasks}.values()
@@ -246,7 +248,8 @@ def refuse(refusals: Sequence[str], force: bool) -> None:
 def _has_same_code(one: WfSpec, other: WfSpec | PutWfSpecRequest) -> bool:
     is_same_source = bool(one.fingerprint) and one.fingerprint == other.fingerprint
     is_same_language = language_of(one.module) == language_of(other.module)
-    return is_same_source and is_same_language and Contract.of(one) == Contract.of(other)
+    has_same_zones = Zones.of(one.module) == Zones.of(other.module)
+    return is_same_source and is_same_language and has_same_zones and Contract.of(one) == Contract.of(other)
 
 
 async def _change(

@@ -25,6 +25,7 @@ from konik.sdk.client.deployment.contracts import Contract, retention_of
 from konik.sdk.client.deployment.signatures import Signature, digest
 from konik.sdk.client.deployment.specs import latest_version, nodes_of, required_inputs, task_calls, version_text
 from konik.sdk.client.deployment.tasks import is_stub, register_call, register_task
+from konik.sdk.client.deployment.zone_rules import Zones, changed_zones, with_latest
 from konik.sdk.client.machine_version import (
     PROGRAMS,
     REPAIRS,
@@ -33,7 +34,7 @@ from konik.sdk.client.machine_version import (
     require_version,
     with_language,
 )
-from konik.sdk.errors import DeployError, PermissionDenied
+from konik.sdk.errors import DeployError, PermissionDenied, abridged
 from konik.sdk.language.tasks import Task
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.values.typedefs import struct_definition, structs_in
@@ -100,11 +101,24 @@ async def register_workflows(
         revisions = await _register_definitions(client, workflow, marks, is_known=known is not None, force=force)
         await _register_events(client, workflow, workflows)
         request = _pinned(workflow.request, revisions, specs)
-        request.module = stored_module(workflow, language)
+        request.module = await _with_zones(client, name, stored_module(workflow, language), known)
         request.fingerprint, request.unless_known = marks[name], not is_deploy
         specs[name] = await client.put_wf_spec(request)
         client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
     return list(specs.values())
+
+
+async def _with_zones(client: ApiClient, name: str, module: str, known: WfSpec | None) -> str:
+    """Keeps later rules of time zones. `known` is the version that has this code and stays as it is, if any."""
+    if not Zones.of(module).rules:
+        return module
+    module = with_latest(module, known or await _readable_version(client, name))
+    if known is not None and (changed := changed_zones(known.module, module)):
+        log.warning(
+            "%s %s keeps its rules for %s. `konik deploy` gives its new runs those of tzdata %s",
+            *(name, version_text(known.id), abridged(", ".join(changed)), Zones.of(module).tzdata),
+        )
+    return module
 
 
 async def require_sound_limits(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> None:
