@@ -6,7 +6,8 @@ from typing import Any, NamedTuple
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.ir import Block, Code
 
-MUTATORS = frozenset(
+DEQUE_MUTATORS = frozenset({"appendleft", "extendleft", "popleft", "rotate"})
+MUTATORS = DEQUE_MUTATORS.union(
     """
     append clear extend insert pop remove reverse sort popitem setdefault update add discard subtract
     difference_update intersection_update symmetric_difference_update

@@ -29,7 +29,7 @@ _ARRIVED = "an input, or the output of a step"
 _CONTAINED = "anything that a collection, a record or an argument holds"
 
 _PICKING_FUNCTIONS = frozenset({"min", "max", "next", "sum", "random.choice", "copy.copy", "dict.fromkeys"})
-_PICKING_METHODS = frozenset({"get", "pop", "setdefault"})
+_PICKING_METHODS = frozenset({"get", "pop", "popleft", "setdefault"})
 
 
 class Identities:
@@ -81,7 +81,9 @@ class Identities:
                     self._store(target, self._parts(self._objects(iterable)))
             case ["list" | "tuple" | "set", *items] | ["exception", str(), [*items]] | ["lambda", list(), *items]:
                 kept = items
-            case ["dict", *entries]:
+            case ["initialize", _, [*items]]:
+                kept = items
+            case ["dict", *entries] | ["keywords", str(), [*entries], _]:
                 kept = [part for entry in entries for part in ir.parts_of(entry)]
             case ["new" | "restore" | "validate", str(), fields, *_] if is_dict(fields):
                 kept = list(fields.values())

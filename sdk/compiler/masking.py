@@ -108,7 +108,7 @@ class Masking:
 
     def _makes_mask(self, code: Code) -> bool:
         match code:
-            case ["new" | "restore" | "validate" | "exception", str(id), _, *_]:
+            case ["new" | "model" | "restore" | "validate" | "exception", str(id), _, *_]:
                 return id in self._classes
             case _:
                 return any(self.is_masked(self.result_of(each)) for each in self._called(code))

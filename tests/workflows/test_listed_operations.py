@@ -2,6 +2,7 @@
 
 import re
 from pathlib import Path
+from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -11,11 +12,12 @@ from tests.workflows.shop import release
 PAGE = (Path(__file__).parents[2] / "docs" / "programs.md").read_text()
 
 MODULE = """
-import copy, dataclasses, enum, json, math, random, time as clock, typing
-from collections import Counter, defaultdict
+import calendar, copy, dataclasses, enum, json, math, random, time as clock, typing
+from collections import Counter, defaultdict, deque
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from uuid import UUID, uuid4
+from zoneinfo import ZoneInfo
 
 import attrs, msgspec, pydantic
 from konik.sdk import Failure, run_id, workflow
@@ -79,6 +81,9 @@ FUNCTIONS = {
         date.fromisoformat(s); datetime.fromisoformat(s); time.fromisoformat(s[5:7]); date.fromordinal(n)
         datetime.now(UTC).tzinfo; datetime.fromtimestamp(x, UTC); datetime.combine(date(2026, n, 1), time(n))
         datetime.strptime(s, '%Y-%m-%d')""",
+    "`zoneinfo`, `calendar`": """
+        datetime(2026, n, 29, 3, tzinfo=ZoneInfo('Europe/Berlin')).isoformat(); calendar.monthrange(2026, n)[1]
+        calendar.isleap(n)""",
     "`random`": """
         0 <= random.random() < 1; random.uniform(n, n); random.randint(n, n); random.randrange(n, n + 1)
         random.choice([n]); sorted(random.sample(xs, k=3)); sorted(shuffled([n, 1]))""",
@@ -90,7 +95,7 @@ FUNCTIONS = {
         dataclasses.astuple(Item(n)); attrs.evolve(Tag(1), count=n); msgspec.structs.replace(Pair(1), count=n)""",
     "Others": """
         Decimal(n); UUID(int=n); uuid4().version; Counter(s); defaultdict(list)[n]; clock.time() >= 0
-        bool(run_id())""",
+        bool(run_id()); deque(xs, maxlen=2)""",
 }
 
 SPELLED_OTHERWISE = {"shuffle": "shuffled(", "time.time": "clock.time("}
@@ -103,6 +108,8 @@ RECEIVERS = {
     "`str` only": [STR],
     "`bytes` only": [BYTES],
     "`list`": ["[n, 1, 2]"],
+    "`deque`": ["deque([n, 1, 2], 4)"],
+    "`ZoneInfo`": ["ZoneInfo('Asia/Tokyo')"],
     "`tuple`, `range`": ["(n, 1)", "range(n)"],
     "`dict`": ["{1: n}"],
     "`Counter`": ["Counter([1, n, n])"],
@@ -132,6 +139,8 @@ USES = {
     "symmetric_difference_update": "v.{}([1])",
     "update": "v.{}({{1: 2}})",
     "elements": "list(v.{}())",
+    "appendleft": "v.{}(1)",
+    "extendleft": "v.{}([1, 2])",
     "insert": "v.{}(0, 1)",
     "join": "v.{}([v, v])",
     "%": "(v + '%s') % n",
@@ -143,6 +152,7 @@ USES = {
     "model_dump_json": "v.{}(indent=1)",
     "__class__": "v.{}.__name__",
     "replace": {str: "v.replace('a', 'b')", bytes: "v.replace(b'a', b'b')"},
+    "utcoffset": {ZoneInfo: "v.utcoffset(datetime(2026, n, 1))"},
     "pop": {dict: "v.pop(1)"},
 }
 """How to use a member of `v` that needs arguments, if necessary by the class of `v`."""

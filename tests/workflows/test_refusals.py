@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import os
+import pkgutil
 import re
 import time
 from dataclasses import dataclass
@@ -28,6 +29,7 @@ from konik.sdk import (
     wait_until,
     workflow,
 )
+from konik.sdk.compiler.constructs.refusals import refusal_of
 from tests.workflows.generated.comparison import load
 
 
@@ -55,8 +57,8 @@ class Checked(pydantic.BaseModel):
 
 
 class Counted(Failure):
-    def __init__(self, n: int) -> None:
-        super().__init__(f"{n} times")
+    def __new__(cls, n: int) -> "Counted":
+        return super().__new__(cls, n)
 
 
 voted = Event("voted", int)
@@ -127,7 +129,7 @@ REFUSED = [
     ("forever(1)", "forever(n + 1)", "Write a loop"),
     ("cached(1)", "cached(1)", "Move it into a @task"),
     ("Checked(n=charge(order))", "Checked(n=charge(order))", "runs the validator is_even"),
-    ("raise Counted(3)", "Counted(3)", "has its own __init__"),
+    ("raise Counted(3)", "Counted(3)", "has its own __new__"),
     ("order.costumer", "order.costumer", "Order has no attribute 'costumer'"),
     ("order.customer.expandtabs()", "order.customer.expandtabs()", "does not support .expandtabs() of str"),
     ("Frozen(1).n = 2", "Frozen(1).n", "dataclasses.replace()"),
@@ -150,7 +152,7 @@ REFUSED = [
     ("wait_until(lambda: charge(order) > 1)", "lambda: charge(order) > 1", "write a loop with sleep()"),
     ("ask(Order, user='a', reminders=[reminder(timedelta(1))])", "reminder(timedelta(1))", "a timedelta, a task"),
     ("charge(order)\n@interrupt(voted)\ndef count(n): ...", "voted", "before the first step"),
-    ("try:\n  charge(order)\nexcept OSError as e:\n  refund(e.errno)", "e.errno", "Use str(error)"),
+    ("try:\n  charge(order)\nexcept OSError as e:\n  refund(e.code)", "e.code", "Use str(error)"),
     # Unknown arguments
     ("wait_until(lambda: True, limit=1)", "wait_until(lambda: True, limit=1)", "unexpected keyword argument 'limit'"),
     ("sleep(timedelta(1), jitter=1)", "sleep(timedelta(1), jitter=1)", "unexpected keyword argument 'jitter'"),
@@ -199,3 +201,27 @@ def test_a_function_without_source_is_refused():
     exec("def typed() -> None: ...", typed)
     with pytest.raises(WorkflowError, match="has no source that can be read"):
         workflow(typed["typed"]).compile()
+
+
+PURE = """
+urllib.parse.quote urllib.parse.urlparse urllib.request.pathname2url os.fspath os.fsencode os.strerror os.path.join
+pathlib.PurePath pathlib.Path io.StringIO http.cookies.SimpleCookie socket.htons subprocess.list2cmdline
+smtplib.quoteaddr sqlite3.complete_statement shutil.ignore_patterns re.escape asyncio.iscoroutine
+"""
+
+
+def reason_for(path):
+    return refusal_of(pkgutil.resolve_name(path), "f").removeprefix("f() ")
+
+
+@pytest.mark.parametrize("path", PURE.split())
+def test_a_pure_function_of_the_standard_library_is_not_said_to_do_anything_else(path):
+    assert reason_for(path).startswith(("is not supported in a workflow", "is neither a dataclass"))
+
+
+@pytest.mark.parametrize(
+    "path",
+    "urllib.request.urlopen os.listdir os.path.getsize pathlib.Path.read_text subprocess.run sqlite3.connect".split(),
+)
+def test_a_function_that_does_io_is_said_to(path):
+    assert reason_for(path).startswith("does I/O")

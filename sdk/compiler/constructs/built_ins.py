@@ -5,17 +5,19 @@ import builtins
 import logging
 import pkgutil
 import sys
+from collections import deque
 from collections.abc import Callable, Hashable
 from functools import cache
 from typing import Any
 from uuid import UUID
 
-from konik.sdk.compiler import catalog, effects, ir
-from konik.sdk.compiler.constructs import comprehensions
+from konik.sdk.client import time_zones
+from konik.sdk.compiler import catalog, effects, ir, zones
+from konik.sdk.compiler.constructs import comprehensions, tables
 from konik.sdk.compiler.constructs.arguments import arguments_of, keywords_of, saved
 from konik.sdk.compiler.constructs.names import iterable_code
 from konik.sdk.compiler.constructs.operators import unpacking
-from konik.sdk.compiler.effects import MUTATORS
+from konik.sdk.compiler.effects import DEQUE_MUTATORS, MUTATORS
 from konik.sdk.compiler.ir import Code
 from konik.sdk.compiler.module import own_members
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, maker_of, type_of
@@ -23,6 +25,7 @@ from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import MemberUse, Translator, expression
 from konik.sdk.compiler.types import Annotation, class_of, element_of, generic, item_of
 from konik.sdk.compiler.uses import Operation
+from konik.sdk.errors import WorkflowError
 
 _CONVERSIONS = frozenset({"decimal.Decimal", "float", "int", "len", "str"})
 _STAYS_LAZY = frozenset({"enumerate", "filter", "iter", "map", "zip"})
@@ -34,7 +37,8 @@ _STOPS_AT: dict[str, Callable[[Code], Code] | None] = {
 _RESULTS: dict[str, Annotation] = {
     **dict.fromkeys(("len", "ord", "math.ceil", "math.floor", "random.randint", "random.randrange"), int),
     **dict.fromkeys(("format", "repr", "chr", "json.dumps", "konik.run_id"), str),
-    **dict.fromkeys(("any", "all"), bool),
+    **dict.fromkeys(("any", "all", "calendar.isleap"), bool),
+    "calendar.monthrange": tuple[int, int],
     **dict.fromkeys(("math.sqrt", "math.fsum", "random.random", "random.uniform"), float),
 }
 _TEXT_METHODS = frozenset({"format", "isoformat", "join", "lower", "strftime", "strip", "title", "upper", "zfill"})
@@ -54,6 +58,8 @@ def name_of(function: object) -> str | None:
 
 
 def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> Operand:
+    if name in catalog.EXTENSIONS:
+        to.module.require_extension()
     keywords, allowed = keywords_of(node, to), catalog.FUNCTIONS[name]
     for keyword in keywords.keys() - allowed if allowed is not None else ():
         raise to.refuse(node, f"a workflow does not support `{keyword}=` of {name}(). Move this into a @task")
@@ -62,10 +68,21 @@ def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> O
     _, operands, positional, named = _arguments(name, node, [], to)
     if name == "random.shuffle" and positional:
         to.mutate(positional[0], None, node)
+    if name == zones.FUNCTION and operands and isinstance(key := [*positional, *named.values()][0], str):
+        _require_zone(key, node, to)
     _use_function(name, operands, positional, named, node, to)
     is_plain = name in _CONVERSIONS and not named and not any(isinstance(each, ast.Starred) for each in node.args)
     make = maker_of(operands, lambda given: function(*given)) if is_plain else None
     return Computed(["call", name, positional, named], _result_type(name, function, operands), make)
+
+
+def _require_zone(key: str, node: ast.Call, to: Translator) -> None:
+    try:
+        official = time_zones.official_name(key)
+    except WorkflowError as error:
+        raise to.refuse(node, str(error)) from None
+    if official != key:
+        raise to.refuse(node, f"there is no time zone {key!r}; did you mean {official!r}?")
 
 
 def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand:
@@ -81,19 +98,24 @@ def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Op
         raise to.refuse(node, "astimezone() depends on the machine's time zone. Write astimezone(UTC)")
     to.members.append(MemberUse(name, type_of(owner), tuple(named), node, to.context.scope.source))
     _use_method(name, Computed(receiver, type_of(owner)), operands, positional, named, node, to)
-    if name in MUTATORS:
+    is_users = name in DEQUE_MUTATORS and class_of(type_of(owner)) is not deque and _has_method(name, to)
+    if name in MUTATORS and not is_users:
         is_read = any(each.variable is ir.root_of(to.code(owner, node)) for each in to.accesses[accesses:])
         to.mutate(receiver, [positional, named], node)
-        is_built_in = name in _TAKES_ITEMS and not any(hasattr(kind, name) for kind in to.module.class_ids)
+        is_built_in = name in _TAKES_ITEMS and not _has_method(name, to)
         if steps and is_built_in and [*map(type, node.args)] == [ast.GeneratorExp] and not named:
             if (is_read or _may_catch(to)) and comprehensions.feed(steps, positional[0], receiver, name):
                 return NONE
-    elif name not in catalog.METHODS:  # a method of the user's may keep its arguments
+    elif is_users or name not in catalog.METHODS:  # a method of the user's may keep its arguments
         to.masking.on_mutation(receiver, [positional, named])
     return Computed(["method", receiver, name, positional, named], _method_type(type_of(owner), name))
 
 
-_TAKES_ITEMS = frozenset({"extend", "update", "subtract", "difference_update"})
+def _has_method(name: str, to: Translator) -> bool:
+    return any(hasattr(kind, name) for kind in to.module.class_ids)
+
+
+_TAKES_ITEMS = frozenset({"extend", "extendleft", "update", "subtract", "difference_update"})
 """These change their object after each item of a generator."""
 
 
@@ -190,7 +212,7 @@ def _arguments(
         if argument in arities:
             return _callback(argument, arities[argument], to)
         if not isinstance(argument, ast.GeneratorExp) or name in _STAYS_LAZY:
-            return comprehensions.expression_or_generator(argument, to)
+            return tables.as_value(comprehensions.expression_or_generator(argument, to), argument, to)
         if name in _STOPS_AT:
             return comprehensions.searched(argument, _STOPS_AT[name], to)
         return comprehensions.exhausted(argument, to)
@@ -219,7 +241,7 @@ def _callback(function: ast.expr, arity: int, to: Translator) -> Operand:
     )
     outer = to.context.scope
     scope = Scope(outer.source, bindings_of(stores), outer, prefix=f"%{next(to.numbers)}.")
-    called = ast.copy_location(ast.Call(function, list(loads), []), function)
+    called = ast.copy_location(tables.Callback(function, list(loads), []), function)
     message = "a function that has steps or several statements cannot be passed here. Write a comprehension"
     with to.within(scope=scope):
         body = to.pure(function, lambda: to.value(called), message)
@@ -235,6 +257,8 @@ def _result_type(name: str, function: Any, arguments: list[Operand]) -> Annotati
     first = type_of(arguments[0]) if arguments else None
     if name in ("list", "sorted", "set", "reversed"):
         return generic(set if name == "set" else list, element_of(first))
+    if name == "collections.deque":
+        return generic(deque, element_of(first))
     if name in ("enumerate", "zip"):
         elements = (
             [int, element_of(first)] if name == "enumerate" else [element_of(type_of(each)) for each in arguments]
@@ -254,6 +278,8 @@ def _method_type(owner: Annotation, name: str) -> Annotation:
         key, value = element_of(owner), item_of(owner, None)
         views = {"items": generic(tuple, key, value), "keys": key, "values": value}
         return generic(list, views[name]) if name in views else value
+    if class_of(owner) is deque and name in ("pop", "popleft"):
+        return element_of(owner)
     if name in ("copy", "model_copy", "_replace", "replace", "quantize"):
         return owner
     return str if name in _TEXT_METHODS else list[str] if name == "split" else None

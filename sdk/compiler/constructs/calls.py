@@ -24,6 +24,7 @@ from konik.sdk.compiler.constructs import (
     deadlines,
     exceptions,
     functions,
+    initializers,
     members,
     names,
     permits,
@@ -31,15 +32,18 @@ from konik.sdk.compiler.constructs import (
     records,
     restarts,
     sends,
+    tables,
     task_groups,
     tasks,
+    unpacked_keywords,
     waits,
 )
 from konik.sdk.compiler.constructs.arguments import Arguments, arguments_of
+from konik.sdk.compiler.constructs.refusals import refusal_of
 from konik.sdk.compiler.module import own_members
 from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translator import Translator, expression
-from konik.sdk.compiler.types import IMMUTABLE, class_of, is_exception_class
+from konik.sdk.compiler.types import IMMUTABLE, class_of, is_exception_class, item_of
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import primitives
 from konik.sdk.language.limits import Limit
@@ -75,16 +79,35 @@ def _(node: ast.Await, to: Translator) -> Operand:
 
 @expression.register
 def _(node: ast.Call, to: Translator) -> Operand:
+    if (initialized := initializers.base_call(node, to)) is not None:
+        return initialized
     if isinstance(node.func, ast.Attribute):
         owner = expression(node.func.value, to)
+        if node.func.attr in tables.READERS and (read := _table_method(owner, node.func.attr, node, to)) is not None:
+            return read
         if isinstance(owner, Computed) or to.module.is_data(owner.value):
             return _method(owner, node.func.attr, node, to)
         called = names.attribute(owner, node.func.attr, node.func, to)
     else:
         called = expression(node.func, to)
-    if not isinstance(called, Known):
-        raise to.refuse(node.func, "the function that is called must be known at compile time. Choose it with `if`")
-    return _call(called.value, node, to)
+    if isinstance(called, Known):
+        return _call(called.value, node, to)
+    if tables.is_chosen(called):
+        return tables.call(called, node, lambda each: _call(each, node, to), to)
+    advice = "Choose it with `if`, or take it from a dict of functions: `HANDLERS[kind](…)`"
+    raise to.refuse(node.func, f"the function that is called must be known at compile time. {advice}")
+
+
+def _table_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand | None:
+    """None unless the owner is a table of functions."""
+    if (table := tables.as_value(owner, node, to)) is owner:
+        return None
+    if name != "get" or len(node.args) != 2 or node.keywords:
+        return built_ins.call_method(table, name, node, to)
+    key, default = to.operands(node.args)
+    table, default = tables.with_default(owner, default, node, to)
+    code = ir.method(to.code(table, node), name, to.code(key, node), to.code(default, node))
+    return Computed(code, item_of(type_of(table), None))
 
 
 def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
@@ -129,6 +152,8 @@ def _instantiate(kind: Any, node: ast.Call, to: Translator) -> Operand:
         return records.lookup(kind, arguments_of(node, to), node, to)
     if is_exception_class(kind):
         return exceptions.construct(kind, arguments_of(node, to), node, to)
+    if is_record(kind) and unpacked_keywords.is_needed(node):
+        return unpacked_keywords.construct(kind, node, to)
     if is_record(kind):
         return records.construct(kind, arguments_of(node, to), node, to)
     if (name := built_ins.name_of(kind)) is not None:  # `list[int]()`
@@ -295,58 +320,3 @@ _INTRINSIC_METHODS: dict[object, Callable[[Any, ast.Call, Translator], Operand]]
     WorkflowEvent[Any].throw: waits.throw,
     Task[Any].options: tasks.options,
 }
-
-
-_IO = "does I/O, which a workflow cannot do. Move it into a @task, and call that task here"
-_NOW = "depends on the machine's time zone. Write datetime.now(UTC)"
-_CONCURRENT = "is not supported. Write `await asyncio.gather(a(), b())`, or use parallel()"
-_DEFINITION = "is a definition. Write it at the top level of the module"
-_REFLECTION = "is not supported. Name the attribute, or keep the values in a dict"
-_VALIDATES = "runs pydantic's validation, which a workflow cannot. Call the class with keywords, or build it in a @task"
-
-_BY_NAME = {
-    "builtins.print": "writes to a terminal, and a run has none. Use logging.info(), which shows in the run's history",
-    "builtins.input": "reads from a terminal, and a run has none. Use ask() with a form",
-    **dict.fromkeys(("builtins.getattr", "builtins.setattr", "builtins.hasattr", "builtins.vars"), _REFLECTION),
-    **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib in a @task"),
-    "builtins.super": "is not supported. Name the base class: `Base.method(self)`",
-    "time.sleep": "would block a process. Write sleep(timedelta(seconds=…)), with sleep from konik.sdk",
-    "time.monotonic": "belongs to one machine. Subtract two values of datetime.now(UTC)",
-    "datetime.utcnow": _NOW,
-    "datetime.today": f"{_NOW}.date()",
-    "os.getenv": "would be read at compile time. Read it into a constant of the module, or in a @task",
-    "asyncio.wait": "is not supported. Use first() for the first result, or asyncio.gather() for all",
-    **dict.fromkeys(("asyncio.timeout", "asyncio.TaskGroup"), "must stand in an `async with` statement"),
-    "itertools.count": "is not supported. Write `while True:` with a counter",
-    **dict.fromkeys(("konik.Event", "konik.WorkflowEvent", "konik.Limit", "konik.Rate"), _DEFINITION),
-    "functools.partial": "is not supported. Write a lambda or a helper function",
-    "functools.reduce": "is not supported. Write a `for` loop",
-    "konik.parallel": "must stand in `with parallel():`, or be the iterable of a `for` loop or comprehension",
-    "konik.timeout": "must stand in a `with` statement",
-    "konik.interrupt": "must decorate a function inside the workflow",
-}
-_BY_PACKAGE = {
-    **dict.fromkeys("io _io os posix pathlib shutil socket subprocess sqlite3 smtplib urllib http".split(), _IO),
-    **dict.fromkeys("requests httpx aiohttp boto3 botocore psycopg sqlalchemy redis".split(), _IO),
-    "re": "uses a regular expression, which a workflow cannot meter. Use string methods, or move it into a @task",
-    "asyncio": _CONCURRENT,
-    "threading": _CONCURRENT,
-    "concurrent": _CONCURRENT,
-    "itertools": "is not supported. Write a comprehension, or slice the list",
-    "zoneinfo": "reads the machine's time zone data. Convert in a @task, or use a fixed timezone(timedelta(…))",
-    "pydantic": _VALIDATES,
-    "secrets": "would keep its secret in the run's history. Use uuid4(), or move it into a @task",
-}
-
-
-def refusal_of(called: Any, spelled: str) -> str:
-    """The message for a call that is not supported. `spelled` is the function as the source names it."""
-    if not callable(called):
-        return f"{spelled} is not callable"
-    receiver = getattr(called, "__self__", None)
-    owner = receiver if isinstance(receiver, type) else type(receiver)
-    package = str(getattr(called, "__module__", None) or owner.__module__).partition(".")[0]
-    reason = _BY_NAME.get(f"{package}.{getattr(called, '__name__', '')}") or _BY_PACKAGE.get(package)
-    if reason is None and isinstance(called, type) and package != "builtins":
-        reason = "is neither a dataclass, a model nor an enum, so a run cannot hold it. Use it in a @task"
-    return f"{spelled}() {reason or 'is not supported in a workflow. Move it into a @task, and call that task here'}"

@@ -77,4 +77,6 @@ def _class_name(kind: type[object], node: ast.AST, to: Translator) -> str:
         return to.class_id(kind, node)
     if kind not in _built_in_classes():
         raise to.refuse(node, f"a workflow cannot test for {kind.__name__}. Name the concrete classes")
+    if _built_in_classes()[kind] in catalog.EXTENSIONS:
+        to.module.require_extension()
     return _built_in_classes()[kind]

@@ -2,12 +2,11 @@
 
 import ast
 import asyncio
-import inspect
 from collections.abc import Iterator
 from contextlib import nullcontext
 
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs import classes
+from konik.sdk.compiler.constructs import classes, initializers, members
 from konik.sdk.compiler.constructs.arguments import Arguments
 from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED, cleanup_after
 from konik.sdk.compiler.constructs.operators import truth
@@ -25,14 +24,14 @@ def construct(kind: type[BaseException], arguments: Arguments, node: ast.AST, to
     """A call of an exception class."""
     if issubclass(kind, RetryAfter):
         raise to.refuse(node, "only a task raises RetryAfter. In a workflow, call sleep()")
-    for name in ("__init__", "__new__", "__str__"):
-        member = inspect.getattr_static(kind, name)
-        if inspect.isfunction(getattr(member, "__func__", member)) and member is not Failure.__init__:
-            raise to.refuse(
-                node,
-                f"{kind.__name__} has its own {name}, which a workflow cannot run. Subclass Failure without one, and "
-                "pass the details as its content",
-            )
+    if (name := initializers.obstacle(kind, to) or members.add_text_methods(kind, node, to)) is not None:
+        raise to.refuse(
+            node,
+            f"{kind.__name__} has its own {name}, which a workflow cannot run. Subclass Failure without one, and "
+            "pass the details as its content",
+        )
+    if initializers.own_initializer(kind) is not None:
+        return initializers.construct(kind, arguments, node, to)
     given = list(arguments.positional)
     if issubclass(kind, Failure):
         given += [arguments.keywords["content"]] if arguments.keywords.keys() == {"content"} else []

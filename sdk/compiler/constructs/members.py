@@ -15,7 +15,8 @@ from typing import Any
 
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.class_options import FURTHER_OPERATORS, OPERATORS
-from konik.sdk.compiler.constructs.functions import function_id
+from konik.sdk.compiler.constructs import initializers, sequences
+from konik.sdk.compiler.constructs.functions import function_id, is_users
 from konik.sdk.compiler.constructs.options import Options, is_assigned_by
 from konik.sdk.compiler.module import NotData, content_type, own_members, unique
 from konik.sdk.compiler.operands import Known
@@ -39,6 +40,7 @@ def resolve(to: Translator) -> None:
     while options.implement():
         _add_members(done, _add_if_possible, to)
     options.check()
+    sequences.admit_deques(to)
 
 
 def _add_members(
@@ -49,15 +51,57 @@ def _add_members(
         (kind, name)
         for kind in to.module.class_ids
         for name in (None, *dict.fromkeys(each.name for each in to.members))
-        if (kind, name) not in done and not is_exception_class(kind)
+        if (kind, name) not in done
     ]:
         for kind, name in pending:
             done.add((kind, name))
-            if name is None:
+            if is_exception_class(kind):
+                _add_to_exception(kind, name, add, to)
+            elif name is None:
                 _add_special_methods(kind, to)
                 _add_factories(kind, to)
             elif name not in _data_names(kind) and name in dict(own_members(kind)):
                 add(kind, name, to)
+
+
+def _add_to_exception(
+    kind: type, name: str | None, add: Callable[[type, str, Translator], None], to: Translator
+) -> None:
+    """Adds a constant or a property of the class. The instance has its other attributes."""
+    uses = [each for each in to.members if each.name == name and each.keywords is None and _may_be(each, kind)]
+    if name is None or name.startswith("__") or name not in initializers.attribute_names(kind):
+        return
+    if any(is_exception_class(class_of(each.owner)) or not _is_data_member(each, to) for each in uses):
+        to.module.classes[to.module.class_ids[kind]].setdefault("attributes", []).append(name)
+        if name in dict(own_members(kind)):
+            add(kind, name, to)
+
+
+def _is_data_member(use: MemberUse, to: Translator) -> bool:
+    """Whether a value that is no exception has the attribute. The table of such code does not list exceptions."""
+    kinds = (each for each in to.module.class_ids.items() if not is_exception_class(each[0]))
+    is_of_class = any(use.name in _names(kind, to.module.classes[id], use) for kind, id in kinds)
+    return is_of_class or use.name in catalog.ATTRIBUTES
+
+
+def add_text_methods(kind: type, node: ast.AST, to: Translator) -> str | None:
+    """Adds the `__str__` and `__repr__` of an exception that the workflow makes. Names one that a run cannot call."""
+    is_plain = initializers.own_initializer(kind) is None and not inspect.isfunction(kind.__str__)
+    if is_plain:
+        return None
+    to.module.require_extension()
+    for name in ("__str__", "__repr__"):
+        if inspect.isfunction(method := inspect.getattr_static(kind, name)):
+            if not is_users(method, to):
+                return name
+            to.class_id(kind, node)
+            try:
+                _add(kind, name, to)
+            except WorkflowSyntaxError:
+                raise
+            except WorkflowError as error:
+                raise to.refuse(node, str(error)) from None
+    return None
 
 
 def _add_failures(to: Translator) -> None:
@@ -221,7 +265,7 @@ def _check(use: MemberUse, to: Translator) -> None:
     if owner is not None and is_record(owner) and owner in to.module.class_ids and not hasattr(owner, use.name):
         raise use.source.error(use.node, f"{owner.__name__} has no attribute {use.name!r}")
     if owner is not None and issubclass(owner, BaseException):
-        advice = "Use str(error), type(error).__name__ or error.args, or raise a Failure that has content"
+        advice = "Use str(error) or error.args, catch a class that has it, or annotate it in that class"
         raise use.source.error(use.node, f"a workflow cannot read {spelled} of an exception. {advice}")
     subject = f"{spelled} of {owner.__name__}" if owner else spelled
     raise use.source.error(use.node, f"a workflow does not support {subject}. {_MOVE}")
@@ -238,4 +282,8 @@ def _is_hopeless(owner: type | None, name: str) -> bool:
 def _names(kind: type, entry: dict[str, Any], use: MemberUse) -> Any:
     if use.keywords is not None:
         return entry.get("methods", ())
-    return [*entry.get("properties", ()), *(record_of(kind).fields if is_record(kind) else ())]
+    return [
+        *entry.get("properties", ()),
+        *entry.get("attributes", ()),
+        *(record_of(kind).fields if is_record(kind) else ()),
+    ]

@@ -3,16 +3,19 @@
 import ast
 import enum
 import inspect
+import types
 from contextlib import suppress
 from typing import get_args, get_type_hints
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.class_options import metaclass_method
+from konik.sdk.compiler.constructs import tables
 from konik.sdk.compiler.ir import Code, Variable
 from konik.sdk.compiler.module import content_type
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
+from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translator import MODULE_STATE, MemberUse, Translator, expression
-from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, common, element_of, item_of
+from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, common, element_of, is_exception_class, item_of
 from konik.sdk.compiler.uses import Operation
 from konik.sdk.language.primitives import Failure
 from konik.sdk.values import schema
@@ -104,7 +107,7 @@ def _(node: ast.Subscript, to: Translator) -> Operand:
     if isinstance(owner, Known) and isinstance(owner.value, enum.EnumType):
         refuse_metaclass(owner.value, "__getitem__", node, to)
         return Computed(["item", ["class", to.class_id(owner.value, node)], to.code(index, node)], owner.value)
-    is_slice = isinstance(node.slice, ast.Slice)
+    owner, is_slice = tables.as_value(owner, node, to), isinstance(node.slice, ast.Slice)
     kind = type_of(owner) if is_slice else item_of(type_of(owner), index.value if isinstance(index, Known) else None)
     container, key = to.code(owner, node.value), to.code(index, node.slice)
     if not is_slice:
@@ -160,7 +163,12 @@ def part_target(node: ast.expr, owner: Operand, index: Operand | None, given: Co
             to.use(Operation.HASH, node, type_of(index))
         return ["item", owner.code, key]
     assert isinstance(node, ast.Attribute)
+    if _is_initialized(node, to):
+        to.mutate(owner.code, given, node)
+        return ["own attribute", owner.code, node.attr]
     kind = class_of(owner.type)
+    if is_exception_class(kind):
+        raise to.refuse(node, "only __init__ can set an attribute of an exception. Raise a new one")
     if is_record(kind) and not record_of(kind).is_changeable:
         if not record_of(kind).is_frozen:
             raise to.refuse(node, f"{kind.__name__} validates assignments, which a workflow cannot. Assign in a @task")
@@ -172,6 +180,20 @@ def part_target(node: ast.expr, owner: Operand, index: Operand | None, given: Co
     to.mutate(owner.code, given, node)
     to.use(Operation.ASSIGNMENT, node, owner.type)
     return ["attribute", owner.code, node.attr]
+
+
+def _is_initialized(node: ast.Attribute, to: Translator) -> bool:
+    """Whether the target is `self.name` in the `__init__` of an exception. Refuses a name with a special meaning."""
+    source, name = to.context.scope.source, node.attr
+    kind = to.module.initializers.get(source.function)
+    if kind is None or not isinstance(node.value, ast.Name) or node.value.id != parameters_of(source.tree)[0]:
+        return False
+    member = inspect.getattr_static(kind, name, None)
+    is_slot = isinstance(member, types.MemberDescriptorType) and member.__objclass__.__module__ != "builtins"
+    is_reported = issubclass(kind, Failure) and name in ("name", "message", "content")
+    if is_reported or name.startswith("__") or (inspect.isdatadescriptor(member) and not is_slot):
+        raise to.refuse(node, f"{kind.__name__}.{name} is no plain attribute, so a workflow cannot set it. Rename it")
+    return True
 
 
 def assigned(name: str, annotation: Annotation, node: ast.AST, to: Translator) -> Variable:
@@ -204,15 +226,15 @@ def one_meaning(name: str) -> str:
 
 def loop_target(node: ast.expr, iterable: Operand, code: Code, to: Translator) -> Code:
     """The target of a `for`."""
-    annotation = type_of(iterable)
+    annotation = type_of(tables.as_value(iterable, node, to))
     hint = iterable.value if isinstance(iterable, Known) and isinstance(iterable.value, enum.EnumType) else None
     message = "the target of a loop cannot contain a step. Assign in the loop's body"
     return to.pure(node, lambda: target(node, code, hint or element_of(annotation), to), message)
 
 
 def iterable_code(operand: Operand, node: ast.AST, to: Translator) -> Code:
-    """Like `Translator.code`, where an enum class stands for its members."""
+    """Like `Translator.code`, where an enum class stands for its members, and a table of functions is a value."""
     if isinstance(operand, Known) and isinstance(operand.value, enum.EnumType):
         refuse_metaclass(operand.value, "__iter__", node, to)
         return ["class", to.class_id(operand.value, node)]
-    return to.code(operand, node)
+    return to.code(tables.as_value(operand, node, to), node)

@@ -13,6 +13,7 @@ from typing import Any
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.class_options import metaclass_method
+from konik.sdk.compiler.constructs import tables
 from konik.sdk.compiler.constructs.arguments import Arguments
 from konik.sdk.compiler.constructs.classes import class_code
 from konik.sdk.compiler.constructs.functions import call_function, is_users
@@ -104,6 +105,11 @@ def _(node: ast.Dict, to: Translator) -> Operand:
     parts = [part for key, value in zip(node.keys, node.values, strict=True) for part in (key, value) if part]
     kinds = [kind for key in node.keys for kind in ((None, None) if key else (dict,))]
     operands = to.operands(parts, consume=unpacking(kinds))
+    known = [each.value for each in operands if isinstance(each, Known)]
+    if len(known) == len(operands) and all(node.keys) and not all(map(to.module.is_data, known[1::2])):
+        to.module.require_extension()
+        with to.inspecting(node):
+            return Known(dict(zip(known[::2], known[1::2], strict=True)))  # a table of functions
     make = maker_of(operands, lambda each: dict(zip(each[::2], each[1::2], strict=True))) if all(node.keys) else None
     found = iter(operands)
     entries: list[Code] = []
@@ -287,6 +293,7 @@ def _comparison(left: Operand, op: ast.cmpop, right: Operand, node: ast.Compare,
         if inspect.isfunction(method := metaclass_method(right.value, "__contains__")) and is_users(method, to):
             found = to.code(call_function(method, Arguments([right, left], {}), node, to), node)
             return Computed(ir.call("bool", found) if symbol == "in" else ["unary", "not", found], bool)
+    right = tables.as_value(right, node, to) if symbol.endswith("in") else right
     codes = [class_code(left, node, to), class_code(right, node, to)]
     use_comparison(symbol, (type_of(left), type_of(right)), codes, node, to)
     return Computed(["compare", symbol, *codes], bool)

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from konik.sdk.compiler import effects, ir
-from konik.sdk.compiler.constructs import classes, names, operators
+from konik.sdk.compiler.constructs import classes, names, operators, sequences
 from konik.sdk.compiler.ir import Block, Code
 from konik.sdk.compiler.operands import Computed, Operand, type_of
 from konik.sdk.compiler.source import bindings_of
@@ -97,14 +97,14 @@ def _capture(name: str | None, value: Computed, node: ast.AST, to: Translator) -
 
 def _sequence(subject: Computed, patterns: Sequence[ast.pattern], to: Translator) -> Code:
     star = next((index for index, each in enumerate(patterns) if isinstance(each, ast.MatchStar)), None)
-    tests: list[Code] = [["isinstance", subject.code, ["list", "tuple", "range"]]]
+    tests: list[Code] = [sequences.Test(["isinstance", subject.code, ["list", "tuple", "range"]])]
     length = ir.call("len", subject.code)
     tests.append(
         ["compare", "==", length, len(patterns)] if star is None else ["compare", ">=", length, len(patterns) - 1]
     )
     for index, each in enumerate(patterns):
         if isinstance(each, ast.MatchStar):
-            middle = ["item", subject.code, ["slice", index, index + 1 - len(patterns) or None, None]]
+            middle = sequences.Slice(["item", subject.code, ["slice", index, index + 1 - len(patterns) or None, None]])
             tests.append(_capture(each.name, Computed(ir.call("list", middle), list), each, to))
         else:
             position = index if star is None or index < star else index - len(patterns)

@@ -28,6 +28,8 @@ EXPRESSIONS = {
                 "retried({int})",
                 "sum(double(x) for x in xs[:2])",
             ),
+            *("STEPS[{int} % 4]({int})", "RULES[{str}]({int})", "RULES.get({str}, abs)({int})", "{queue}.popleft()"),
+            *("calendar.monthrange({int}, {int} % 13)[1]", "status({int})"),
             *("check.options(retries={int} * 0)({int})", "first(lambda: never.wait(a), lambda: rested({int} % 5))"),
         ],
     ),
@@ -45,6 +47,7 @@ EXPRESSIONS = {
                 "({list} < {list})",
             ),
             *("isinstance({int} or None, int)", "({dict}.get({str}) is None)", "is_even({int})", "is_even({int})"),
+            *("({str} in RULES)", "({queue} == {queue})"),
             *("any(is_even(x) for x in xs[:3])", "({int} < double({int}) < {int})"),
         ],
     ),
@@ -84,9 +87,11 @@ EXPRESSIONS = {
             *("[{int} % 97, {int} % 97]", "({list} + {list})[:6]", "{list}[1:]", "sorted({list}, reverse=True)"),
             *("[x + 1 for x in {list} if x != a]", "[x * y % 97 for x, y in zip({list}, {list})]", "sorted({set})"),
             *("list(reversed({list}))", "list({dict}.values())", "[*{list}[:4], 5]", "list(range({int} % 4))"),
+            "list({queue})",
             *("[double(x) % 97 for x in xs[:2]]", "sorted({list}, key=lambda x: (x % 2, -x))", "spread({list})"),
         ],
     ),
+    "queue": (["deque(xs, 3)"], ["deque({list})", "({queue} + {queue})", "rotated({queue}, {int})"]),
     "set": (["{1, 2}", "set(xs)"], ["set({list})", "({set} | {set})", "({set} - {set})", "{{x % 3 for x in {list}}}"]),
     "dict": (
         ["table", "{'ink': 1}"],
@@ -99,7 +104,13 @@ EXPRESSIONS = {
     ),
     "line": (
         ["line", "Line('pen')"],
-        ["Line({str}[:5], {int} % 97)", "replace({line}, amount={int} % 97)", "restock({line})"],
+        [
+            "Line({str}[:5], {int} % 97)",
+            "replace({line}, amount={int} % 97)",
+            "restock({line})",
+            "Line({str}[:5], **dict(amount={int} % 97))",
+            "Line(**{dict})",
+        ],
     ),
     "size": (["Size.SMALL", "Size.LARGE"], ["Size({int} % 3)", "(Size.LARGE if {bool} else Size.SMALL)"]),
     "decimal": (
@@ -110,7 +121,12 @@ EXPRESSIONS = {
         ],
     ),
     "moment": (
-        ["datetime(2026, 2, 27, 22, tzinfo=UTC)"],
-        ["({moment} + timedelta(hours={int} % 999))", "{moment}.replace(day={int} % 31)", "later({moment})"],
+        ["datetime(2026, 2, 27, 22, tzinfo=UTC)", "datetime(2026, 3, 28, 2, 30, tzinfo=BERLIN)"],
+        [
+            "({moment} + timedelta(hours={int} % 999))",
+            "{moment}.replace(day={int} % 31)",
+            "later({moment})",
+            "{moment}.astimezone(BERLIN)",
+        ],
     ),
 }

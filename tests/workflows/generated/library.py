@@ -6,6 +6,7 @@ The oracle executes this file a second time, with its own functions in place of 
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from enum import Enum
+from zoneinfo import ZoneInfo
 
 from konik.sdk import (  # noqa: F401  the workflows import these from here
     Aborted,
@@ -24,6 +25,7 @@ from konik.sdk import (  # noqa: F401  the workflows import these from here
 )
 
 FEES = {0: 5, 1: 10}
+BERLIN = ZoneInfo("Europe/Berlin")
 never, nudged = Event("never", int), Event("nudged", int)
 on_task = [lambda: None]
 """The test's hook, which is called while a task runs."""
@@ -37,6 +39,12 @@ class VeryOdd(Odd): ...
 
 
 class Big(Failure): ...
+
+
+class Refused(Exception):
+    def __init__(self, code: int) -> None:
+        super().__init__(f"refused with {code}")
+        self.code = code
 
 
 class Size(Enum):
@@ -140,6 +148,24 @@ def retried(n: int) -> int:
 def rested(hours: int) -> int:
     sleep(timedelta(hours=hours + 1))
     return hours
+
+
+def rotated(queue, steps: int):
+    queue.rotate(steps)
+    return queue
+
+
+def status(n: int) -> int:
+    try:
+        if n % 2:
+            raise Refused(n % 97)
+        return double(n)
+    except Refused as error:
+        return error.code
+
+
+STEPS = [double, check, status]
+RULES = {"pen": double, "ink": abs}
 
 
 def describe(error: BaseException) -> str:

@@ -5,7 +5,9 @@ import random
 from tests.workflows.generated.expressions import EXPRESSIONS
 
 IMPORTS = """\
+import calendar
 import math
+from collections import deque
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, date, datetime, timedelta

@@ -67,6 +67,12 @@ class Declined(Failure):
     content: str
 
 
+class Rejected(Exception):
+    def __init__(self, *, detail: str) -> None:
+        super().__init__("rejected")
+        self.detail = detail
+
+
 class Refusal(Failure):
     content: Secret
 
@@ -126,6 +132,11 @@ def crash(text: str) -> None:
     raise ValueError(text)
 
 
+@task(retries=0)
+def reject(text: str) -> None:
+    raise Rejected(detail=text)
+
+
 @task(retries="unlimited")
 def keep_crashing(text: str) -> None:
     raise ValueError(text)
@@ -173,6 +184,11 @@ def guards(text: Secret) -> Secret:
 @workflow
 def crashes(text: str) -> None:
     crash(text)
+
+
+@workflow
+def rejects(text: str) -> None:
+    raise Rejected(detail=text)
 
 
 @workflow

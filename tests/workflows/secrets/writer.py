@@ -49,6 +49,17 @@ LINKS = {
     "unpacking around a step": "a_N = {}\na_N[echo('k')], b_N = IN, 1\nOUT = a_N['k']",
     "generator with a step": "a_N = []\ntry: a_N.extend(x + echo('') for x in [IN])\nfinally: OUT = a_N[0]",
     "late pattern": "OUT = ''\nmatch [IN, 1]:\n    case [OUT, 1]: pass",
+    "deque": "a_N = deque(maxlen=1)\nb_N = a_N\nb_N.appendleft(IN)\npause()\nOUT = a_N.popleft()",
+    "deque from the left": "a_N = deque()\na_N.extendleft([IN])\nOUT = a_N[0]",
+    "unpacked keywords": "a_N = {'text': IN}\nOUT = Box(**a_N).text",
+    "unexpected keyword": "try: Box(**{IN: 1})\nexcept TypeError as e: OUT = str(e)",
+    "table of tasks": "OUT = {True: echo, False: complaint}[bool(public)](IN)",
+    "table of helpers": "a_N = []\n{True: keep, False: extend}[bool(public)](a_N, IN)\nOUT = a_N[0]",
+    "key of a table": "try: {'': echo}[IN]('')\nexcept KeyError as e: OUT = str(e)",
+    "key of a zone": "try: ZoneInfo(IN)\nexcept KeyError as e: OUT = str(e)",
+    "attribute": "try:\n    pause()\n    raise Rejected(detail=IN)\nexcept Rejected as e: OUT = e.detail",
+    "attribute from a task": "try: reject(IN)\nexcept Rejected as e: OUT = e.detail",
+    "attribute from a child": "try: rejects(IN)\nexcept Rejected as e: OUT = e.detail",
     "unmasked field": "a_N = Login(IN, '')\nOUT = a_N.user",
     "caught": "try: int(IN)\nexcept ValueError as e: OUT = str(e)",
     "caught key": "try: {}[IN]\nexcept KeyError as e: OUT = e.args[0]",
@@ -87,6 +98,8 @@ LINKS = {
 ENDINGS = {
     "log": "logging.warning('got %s', IN)",
     "raise": "raise ValueError(IN)",
+    "raise with an attribute": "error = Rejected(detail=IN)\npause()\nraise error",
+    "rejecting task": "reject(IN)",
     "assert": "assert not IN, IN",
     "business error": "raise Declined(IN)",
     "masked content": "refuse()",
@@ -109,7 +122,8 @@ ENDINGS = {
 
 _WORKFLOW = """
 import asyncio, logging
-from collections import defaultdict
+from collections import defaultdict, deque
+from zoneinfo import ZoneInfo
 from konik.sdk import Limit, first, interrupt, parallel, spawn, undo, wait_until
 from tests.workflows.secrets.library import *
 

@@ -1,0 +1,176 @@
+"""Tables of tasks and functions, such as `HANDLERS[kind](order)`.
+
+A table stays an object of the compiler until a run looks into it. It then becomes a plain collection in which each
+function is a name. A call of such a name compiles to one call for each function of the table, and runs one of them.
+"""
+
+import ast
+import inspect
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from types import MappingProxyType
+from typing import Any, ClassVar, cast
+
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.ir import Code
+from konik.sdk.compiler.module import unique
+from konik.sdk.compiler.operands import Closure, Computed, Known, Operand, type_of
+from konik.sdk.compiler.translator import Translator
+from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, common, generic
+from konik.sdk.language.primitives import Callee
+from konik.sdk.language.tasks import Task
+
+READERS = frozenset({"get", "items", "keys", "values"})
+"""The methods of a table that a workflow can call."""
+
+_FUNCTIONS_MAX = 200
+_NAME_CHARACTERS_MAX = 45
+_COLLECTIONS = (dict, MappingProxyType, list, tuple)
+
+
+class Chosen:
+    """The type of a function that a run has taken from a table. Each table has a subclass."""
+
+    functions: ClassVar[dict[str, object]]
+
+
+class Callback(ast.Call):
+    """The call of a `key=` or of the function of `map`, which the compiler has written."""
+
+
+def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
+    """Returns a table as a value of the run, and any other operand as it is."""
+    table = operand.value if isinstance(operand, Known) else None
+    if type(table) not in _COLLECTIONS:
+        return operand
+    leaves = list(_leaves(table, ""))
+    functions = [(path, each) for path, each in leaves if _is_function(each)]
+    if not functions or not all(_is_function(each) or isinstance(each, IMMUTABLE) for _, each in leaves):
+        return operand
+    to.module.require_extension()
+    named = {_name(each, path, to): each for path, each in functions}
+    if len(named) > _FUNCTIONS_MAX:
+        raise to.refuse(node, f"a table has {_FUNCTIONS_MAX} functions at most. Choose between more in a @task")
+    kind = to.module.tables.setdefault(frozenset(named), type("function", (Chosen,), {"functions": named}))
+    code, annotation = _built(table, kind, node, to)
+    return Computed(ir.Constant(code, table, False), annotation)
+
+
+def _is_function(value: object) -> bool:
+    return isinstance(value, Task | Callee | Closure) or inspect.isfunction(value) or _is_plain_built_in(value)
+
+
+def _is_plain_built_in(value: object) -> bool:
+    return inspect.isbuiltin(value) and inspect.ismodule(value.__self__)
+
+
+def _leaves(value: Any, path: str) -> Iterator[tuple[str, object]]:
+    if type(value) not in _COLLECTIONS:
+        yield path, value
+        return
+    entries: Any = enumerate(value) if type(value) in (list, tuple) else value.items()
+    for key, item in entries:
+        yield from _leaves(item, f"{path}[{key if isinstance(key, IMMUTABLE) else '…'!s}]")
+
+
+def _name(function: Any, path: str, to: Translator) -> str:
+    """A stored name must mean the same function after a migration, so it does not depend on a table's order."""
+    names = to.module.function_names
+    if id(function) not in names:
+        own = getattr(function.tree if isinstance(function, Closure) else function, "name", None)
+        name = own if isinstance(own, str) else getattr(function, "__name__", "<lambda>")
+        taken = {each for each, _ in names.values()}
+        name = (name + path if name in taken or name == "<lambda>" else name)[:_NAME_CHARACTERS_MAX]
+        names[id(function)] = unique(name, taken), function
+    return names[id(function)][0]
+
+
+def _built(value: Any, kind: type, node: ast.AST, to: Translator) -> tuple[Code, Annotation]:
+    if _is_function(value):
+        return ["callable", _name(value, "", to)], kind
+    form = type(cast(object, value))
+    if form not in _COLLECTIONS:
+        return to.code(Known(value), node), form
+    items = [_built(each, kind, node, to) for each in (value if form in (list, tuple) else value.values())]
+    codes, types = [code for code, _ in items], [each for _, each in items]
+    if form is tuple and types:
+        return ["tuple", *codes], generic(tuple, *types)
+    if form in (list, tuple):
+        return [form.__name__, *codes], generic(form, _common(types))
+    keys = [to.code(Known(each), node) for each in value]
+    return ["dict", *map(list, zip(keys, codes, strict=True))], generic(dict, common(map(type, value)), _common(types))
+
+
+def _common(types: list[Annotation]) -> Annotation:
+    """An empty list says nothing about its items."""
+    return common([each for each in types if each not in (list, tuple, dict)] or types)
+
+
+def with_default(table: Operand, default: Operand, node: ast.AST, to: Translator) -> tuple[Operand, Operand]:
+    """Returns the operands of `table.get(key, default)`, whose result may be a function of either."""
+    if not isinstance(table, Known) or not isinstance(default, Known) or not _is_function(default.value):
+        return as_value(table, node, to), default
+    both = as_value(Known((table.value, default.value)), node, to)
+    if not isinstance(both, Computed):
+        return table, default
+    (_, first, second), types = both.code, both.type.__args__
+    return Computed(ir.Constant(first, table.value, False), types[0]), Computed(second, types[1])
+
+
+def is_chosen(operand: Operand) -> bool:
+    kind = class_of(type_of(operand))
+    return kind is not None and issubclass(kind, Chosen)
+
+
+def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand], to: Translator) -> Operand:
+    """Translates the call once for each function that it can reach. Only one of them evaluates the arguments."""
+    if isinstance(node, Callback):
+        raise to.refuse(node, "a function from a table cannot be passed here. Write `lambda item: function(item)`")
+    functions: dict[str, object] = class_of(chosen.type).functions
+    function, position = to.temporary(), to.temporary(int)
+    branches = [_branch(partial(call_one, each), node, to) for each in functions.values()]
+    before, arguments = _branch(partial(_arguments_alone, node, to), node, to)
+    is_missing, which = ["compare", "is", function, None], ["which", function, list(functions)]
+    hint = common(each.type for _, each in branches)
+    if not before and not any(steps for steps, _ in branches):
+        for each in (function, position):
+            each.name, each.thread = to.local().name, None
+        prelude = to.let(function, chosen.code), ["and", is_missing, arguments.code], to.let(position, which)
+        return Computed(ir.last_of(*prelude, _expression(position, [each.code for _, each in branches], 0)), hint)
+    result = to.temporary(hint)
+    to.assign(function, chosen.code)
+    to.emit(ir.If(is_missing, [*before, ["do", arguments.code]]))
+    to.assign(position, which)
+    blocks = [[*steps, ["assign", to.bind(result, each.code), each.code]] for steps, each in branches]
+    to.emit(*_statements(position, blocks, 0))
+    return Computed(result, hint)
+
+
+def _branch(translate: Callable[[], Operand], node: ast.AST, to: Translator) -> tuple[ir.Block, Computed]:
+    with to.collecting(is_conditional=True) as steps:
+        found = translate()
+    return steps, Computed(to.code(found, node), type_of(found))
+
+
+def _arguments_alone(node: ast.Call, to: Translator) -> Operand:
+    """Python evaluates the arguments before it finds that None is not callable."""
+    nodes = [each.value if isinstance(each, ast.Starred) else each for each in node.args]
+    nodes += [each.value for each in node.keywords]
+    with to.within(awaited=None):
+        found = to.operands([each for each in nodes if not isinstance(each, ast.GeneratorExp)])
+    return Computed(["tuple", *(each.code for each in found if isinstance(each, Computed))])
+
+
+def _expression(position: Code, codes: Sequence[Code], start: int) -> Code:
+    """A binary search, because a chain would exceed the nesting of a program."""
+    if (half := len(codes) // 2) == 0:
+        return codes[0]
+    lower, upper = _expression(position, codes[:half], start), _expression(position, codes[half:], start + half)
+    return ["choose", ["compare", "<", position, start + half], lower, upper]
+
+
+def _statements(position: Code, blocks: Sequence[ir.Block], start: int) -> ir.Block:
+    if (half := len(blocks) // 2) == 0:
+        return blocks[0]
+    lower, upper = _statements(position, blocks[:half], start), _statements(position, blocks[half:], start + half)
+    return [ir.If(["compare", "<", position, start + half], lower, upper)]

@@ -1,0 +1,133 @@
+"""`Item(**row)`, and the keyword-only parameters of tasks."""
+
+from random import Random
+
+import pytest
+
+from konik.sdk import TaskContext, task, undo, workflow
+from konik.testing import Cluster
+from tests.workflows.python import locally, outcome_of, same_as_python
+from tests.workflows.values import assert_refused, assert_same, flow_of
+
+PRELUDE = """
+import dataclasses, typing, attrs, msgspec, pydantic
+
+@dataclasses.dataclass
+class Item:
+    sku: str
+    count: int
+    tags: list[str] = dataclasses.field(default_factory=list)
+    size: int = dataclasses.field(init=False, default=0)
+
+    def __post_init__(self):
+        self.size = len(self.tags)
+
+class Row(typing.NamedTuple):
+    sku: str
+    count: int = 1
+
+@attrs.define
+class Tag:
+    _sku: str
+    count: int = 1
+
+class Pair(msgspec.Struct, kw_only=True):
+    sku: str
+    count: int = 1
+    tags: list[str] = []
+
+class Model(pydantic.BaseModel):
+    sku: str
+    amount: int = pydantic.Field(default=1, alias="count", gt=0)
+    tags: list[str] = pydantic.Field(default_factory=list)
+
+class Closed(Model, extra="forbid", populate_by_name=True): ...
+
+class Checked(Model):
+    @pydantic.field_validator("sku")
+    def known(cls, sku):
+        return sku
+
+@pydantic.dataclasses.dataclass
+class Validated:
+    sku: str
+
+@task
+def clear(n: int) -> int:
+    return n
+"""
+ENTRIES = [("sku", "pen"), ("sku", "ink"), ("count", 2), ("count", "3"), ("count", 0), ("tags", ["a"]), ("amount", 4)]
+
+
+@pytest.mark.parametrize("kind", ["Item", "Row", "Tag", "Pair", "Model", "Closed"])
+def test_random_rows_give_pythons_record_or_exception_class(kind):
+    flow = flow_of(PRELUDE, "row: dict", f"made = {kind}(**row)\npause()\nreturn repr(made)")
+    cluster, random, built = Cluster(flow), Random(kind), 0
+    for _ in range(16):
+        row = dict(random.sample(ENTRIES, random.randint(0, 4)))
+        ours, theirs = outcome_of(cluster.start(flow, row)), locally(flow, row)
+        assert ours.partition("Error: ")[0] == theirs.partition("Error: ")[0], row
+        built += ours.startswith(kind)
+    assert 0 < built < 16
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        "Item(**row)",
+        "Item('cap', **row)",
+        "Item(count=clear(5), **row)",
+        "Item(**row, **dict(tags=[str(len(row))]))",
+        "Item(**row, count=row.pop('count', 9))",
+        "Item(**row, tags=[str(clear(row.pop('count', 9)))])",
+        "Item(**(row or None))",
+        "Item(**{1: row})",
+        "[Item(**each) for each in (row, row | {'sku': 'cap'})]",
+    ],
+)
+def test_keywords_are_checked_in_pythons_order_and_words(call):
+    rows = [{"sku": "pen", "count": 1}, {"count": 1}, {"sku": "pen"}, {}, {"sku": "pen", "count": 1, "size": 2}]
+    words = "str(e).rpartition('() ')[2]"  # Python names the callee differently from one check to the next.
+    flow = flow_of(PRELUDE, "row: dict", f"try:\n  return repr({call})\nexcept TypeError as e:\n  return {words}")
+    assert_same(flow, [(row,) for row in rows])
+
+
+@pytest.mark.parametrize(("call", "message"), [("Checked(**row)", "known"), ("Validated(**row)", "pydantic dataclass")])
+def test_a_class_that_a_run_cannot_validate_is_refused(call, message):
+    assert_refused(flow_of(PRELUDE, "row: dict", f"return repr({call})"), call, message)
+
+
+@task
+def charge(cents: int = 1, *, currency: str, context: TaskContext = None, note: str = "-") -> str:
+    return f"{cents} {currency} {note}"
+
+
+@task
+def refund(*, cents: int) -> None: ...
+
+
+def test_a_task_has_keyword_only_parameters():
+    @workflow
+    def pays(cents: int) -> list[str]:
+        return [charge(cents, note=charge(2, currency="USD", note=""), currency="EUR")]
+
+    assert same_as_python(pays, 5) == ["5 EUR 2 USD "]
+    assert [each.name for each in charge.definition().input_vars] == ["cents", "currency", "note"]
+
+
+def test_keyword_only_parameters_take_defaults_and_reach_compensations_and_replacements():
+    @workflow
+    def fails() -> None:
+        undo(refund, cents=3)
+        raise ValueError(charge(currency="EUR"))
+
+    cluster = Cluster(fails)
+    assert outcome_of(cluster.start(fails)) == "ValueError: 1 EUR -"
+    assert cluster.calls == [("charge", 1, "EUR", "-"), ("refund", 3)]
+    cluster.replace(charge, lambda cents, *, currency, context, note: currency.lower())
+    assert outcome_of(cluster.start(fails)) == "ValueError: eur"
+
+
+def test_a_keyword_only_parameter_cannot_be_passed_by_position():
+    flow = flow_of(f"from {__name__} import charge", "", "return charge(1, 'EUR')")
+    assert_refused(flow, "charge(1, 'EUR')", "too many positional arguments")
