@@ -1,0 +1,154 @@
+"""`konik export` copies a subscription of the change feed to Kafka or to a webhook."""
+
+import asyncio
+import logging
+import os
+from collections.abc import Generator
+from contextlib import AbstractAsyncContextManager, contextmanager, suppress
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from konik.sdk.cli.arguments import duration
+from konik.sdk.cli.connection import Certificates, Server, ask_cluster
+from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.output import printable
+from konik.sdk.client.async_client import Client
+from konik.sdk.errors import KonikError
+from konik.sdk.export import kafka_settings, relay, webhook_messages
+from konik.sdk.worker.signals import SIGNALS
+
+app = typer.Typer(no_args_is_help=True, add_completion=False, help="Copy the change feed to Kafka or to a webhook.")
+
+SECRET = "KONIK_WEBHOOK_SECRET"
+STOP_S = relay.GRACE_S + 15
+"""After a signal: the grace period, and time for the last acknowledgement. Kubernetes waits 30 s by default."""
+
+Subscription = Annotated[
+    str, typer.Argument(help="The subscription to read, which is created if it is missing. Give each exporter its own.")
+]
+
+
+@app.command()
+def kafka(
+    subscription: Subscription,
+    brokers: Annotated[str, typer.Argument(help="Kafka's bootstrap servers: HOST:PORT,…")],
+    cluster_id: Annotated[
+        str, typer.Option(metavar="NAME", help="The first part of the topics' names, as LHS_CLUSTER_ID.")
+    ] = "cluster1",
+    partitions: Annotated[
+        int, typer.Option(min=1, max=100_000, help="The partitions of the execution topic, if it is created.")
+    ] = 12,
+    producer_config: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE",
+            exists=True,
+            dir_okay=False,
+            help="librdkafka's settings, as lines of name=value. "
+            f"A variable such as {kafka_settings.PREFIX}SASL_PASSWORD takes precedence.",
+        ),
+    ] = None,
+    skip_gaps: Annotated[
+        bool, typer.Option("--skip-gaps", help="Log a gap in the subscription and continue, instead of exiting.")
+    ] = False,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Write changes to Kafka, as LittleHorse's output topics.
+
+    The topics are CLUSTER_TENANT_execution and CLUSTER_TENANT_metadata, and are created if they are missing. Delivery
+    is at least once, and in order for each run. Masked values stay masked. The command runs until it is stopped.
+    """
+    with _extra("kafka"):
+        from konik.sdk.export.kafka import Topics, connect
+
+    settings = kafka_settings.producer_settings(brokers, producer_config, os.environ)
+    opening = connect(settings, Topics.of(cluster_id, _tenant()), partitions, skips_gaps=skip_gaps)
+    _run(server, certificates, subscription, opening)
+
+
+@app.command()
+def webhook(
+    subscription: Subscription,
+    url: Annotated[str, typer.Argument(envvar="KONIK_WEBHOOK_URL", help="The endpoint that gets a POST per change.")],
+    secret_file: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE",
+            exists=True,
+            dir_okay=False,
+            help=f"The signing secret, whsec_…, instead of {SECRET}. To rotate it, list the new and the old one.",
+        ),
+    ] = None,
+    types: Annotated[
+        list[str] | None,
+        typer.Option("--type", metavar="TYPE", help="Send only this type, such as wf_run or wf_run.error. Repeatable."),
+    ] = None,
+    concurrency: Annotated[
+        int, typer.Option(min=1, max=relay.WINDOW_CHANGES_MAX, help="The most requests at once, each of another run.")
+    ] = 8,
+    timeout: Annotated[float, duration(help="How long one request may take.", least_s=0.1)] = 30,
+    server: Server = None,
+    certificates: Certificates = None,
+) -> None:
+    """Post changes to a URL, signed by the Standard Webhooks specification.
+
+    A change is retried until the endpoint answers 2xx, and the later changes of its run wait for it. The command runs
+    until it is stopped, or the endpoint answers 410.
+    """
+    with _extra("webhook"):
+        from konik.sdk.export.webhook import Endpoint, connect, origin_of, signers_of
+
+    origin_of(url)
+    chosen = webhook_messages.selected(types) if types else None
+    if secret_file is None:
+        signers = signers_of(os.environ.get(SECRET, ""), SECRET)
+    elif os.environ.get(SECRET):
+        raise UsageError(f"both --secret-file and {SECRET} are set; remove one of them")
+    else:
+        signers = signers_of(secret_file.read_text(encoding="utf-8-sig", errors="replace"), str(secret_file))
+    _run(server, certificates, subscription, connect(Endpoint(url, signers, chosen, concurrency, timeout), _tenant()))
+
+
+@contextmanager
+def _extra(name: str) -> Generator[None]:
+    """Turns a missing package into the command that installs it."""
+    try:
+        yield
+    except ModuleNotFoundError as missing:
+        advice = f"run pip install '.[{name}]' in a clone of Konik"
+        raise KonikError(f"this exporter needs the package {missing.name}; {advice}") from None
+
+
+def _tenant() -> str:
+    return os.environ.get("LHC_TENANT_ID", "").strip() or "default"
+
+
+class _Printable(logging.Formatter):
+    """Escapes control characters, because lines quote runs and other systems."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        return printable(super().format(record))
+
+
+def _run(
+    server: str | None,
+    certificates: Path | None,
+    subscription: str,
+    opening: AbstractAsyncContextManager[relay.Destination],
+) -> None:
+    async def until_a_signal(client: Client) -> None:
+        handler = logging.StreamHandler()
+        handler.setFormatter(_Printable("%(asctime)s %(levelname)s %(message)s"))
+        logging.basicConfig(level=logging.INFO, handlers=[handler])
+        exporting = asyncio.create_task(relay.export(client, subscription, opening))
+
+        def stop() -> None:
+            exporting.get_loop().call_soon_threadsafe(exporting.cancel)
+
+        with SIGNALS.stopping(stop, STOP_S), suppress(asyncio.CancelledError):
+            await exporting
+
+    ask_cluster(server, certificates, until_a_signal)

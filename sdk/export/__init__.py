@@ -1,0 +1,1 @@
+"""Exporters: client processes that copy a subscription of the change feed to another system."""

@@ -1,0 +1,180 @@
+"""Writes changes to Kafka, as LittleHorse's two output topics."""
+
+import asyncio
+import logging
+import re
+from collections.abc import AsyncGenerator, Callable, Mapping
+from concurrent.futures import Future
+from contextlib import asynccontextmanager
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from typing import Any, Final, NamedTuple, TypeVar
+
+from confluent_kafka import KafkaError, KafkaException, Message, Producer, TopicCollection
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.cimpl import NewTopic
+
+from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord
+from konik.sdk.client.changes import Change
+from konik.sdk.errors import SettingError
+from konik.sdk.export.relay import ExportError, key_of
+
+log = logging.getLogger(__name__)
+# librdkafka warns of this setting at every start, and users cannot change it.
+log.addFilter(lambda record: "enable.gapless.guarantee is experimental" not in record.getMessage())
+
+T = TypeVar("T")
+
+START_TIMEOUT_S: Final = 30.0
+POLL_INTERVAL_S: Final = 0.05
+"""How often the event loop collects the reports of librdkafka's threads. Sending does not wait for it."""
+
+_TOPIC_NAME: Final = re.compile(r"[A-Za-z0-9._-]{1,249}")
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+
+
+class Topics(NamedTuple):
+    """The names of a tenant's output topics."""
+
+    execution: str
+    metadata: str
+
+    @classmethod
+    def of(cls, cluster_id: str, tenant: str) -> "Topics":
+        """Raises SettingError if Kafka does not allow the names."""
+        topics = cls(f"{cluster_id}_{tenant}_execution", f"{cluster_id}_{tenant}_metadata")
+        if not _TOPIC_NAME.fullmatch(topics.execution):
+            raise SettingError(
+                f"{topics.execution!r} cannot name a Kafka topic; use at most 249 letters, digits, '.', '_' and '-'"
+            )
+        return topics
+
+
+def metadata_key(record: MetadataOutputTopicRecord) -> str:
+    """Returns a definition's key, such as `WF_SPEC/order/00000/00001`."""
+    kind = str(record.WhichOneof("metadata_record"))
+    id = record.user_task_def if kind == "user_task_def" else getattr(record, kind).id
+    versions = [getattr(id, field) for field in ("major_version", "revision", "version") if hasattr(id, field)]
+    return "/".join([kind.upper(), id.name, *(f"{version:05}" for version in versions)])
+
+
+class Kafka:
+    """A `Destination` that confirms a change when all in-sync replicas have its record."""
+
+    def __init__(self, producer: Producer, topics: Topics, skips_gaps: bool) -> None:
+        self._producer, self._topics, self._skips_gaps = producer, topics, skips_gaps
+        self._unconfirmed: set[asyncio.Future[None]] = set()
+
+    def __str__(self) -> str:
+        return f"the topics {self._topics.execution} and {self._topics.metadata}"
+
+    def send(self, change: Change) -> "asyncio.Future[None] | None":
+        if change.kind == "gap" and not self._skips_gaps:
+            raise ExportError(
+                "the subscription has a gap, which the topics cannot show to their consumers; "
+                "to continue without the lost changes, add --skip-gaps"
+            )
+        if (definition := change.definition) is not None:
+            topic, key, value = self._topics.metadata, metadata_key(definition), definition.SerializeToString()
+        elif (record := change.record) is not None:
+            topic, key, value = self._topics.execution, key_of(change), record.SerializeToString()
+        else:
+            return None  # LittleHorse writes nothing for a deletion, not even a tombstone.
+        delivery = asyncio.get_running_loop().create_future()
+        about = f"the record of {key!r} ({len(value):,} bytes) in {topic}"
+        report = partial(self._on_report, delivery, about)
+        timestamp = (change.time - _EPOCH) // timedelta(milliseconds=1)
+        try:
+            self._producer.produce(topic, value, key.encode(), on_delivery=report, timestamp=timestamp)
+        except KafkaException as refusal:
+            raise ExportError(f"the producer has refused {about}: {refusal.args[0].str()}") from None
+        self._unconfirmed.add(delivery)
+        return delivery
+
+    def _on_report(
+        self, delivery: "asyncio.Future[None]", record: str, error: KafkaError | None, _: Message | None
+    ) -> None:
+        self._unconfirmed.discard(delivery)
+        if delivery.done():
+            return
+        if error is None:
+            delivery.set_result(None)
+        else:
+            delivery.set_exception(ExportError(f"Kafka has refused {record}: {error.str()}"))
+
+    async def poll(self) -> None:
+        """Completes the deliveries from the producer's reports, until it is cancelled."""
+        while True:
+            try:
+                self._producer.poll(0)
+            except KafkaException as fatal:
+                for delivery in self._unconfirmed.copy():
+                    self._on_report(delivery, "a record", fatal.args[0], None)
+            await asyncio.sleep(POLL_INTERVAL_S)
+
+
+@asynccontextmanager
+async def connect(
+    settings: Mapping[str, str], topics: Topics, partitions: int, *, skips_gaps: bool = False
+) -> AsyncGenerator[Kafka]:
+    """Creates the topics that are missing, and opens a producer. Raises SettingError or ExportError."""
+    admin = _Admin(settings)
+    await admin.ensure(topics.execution, partitions, {})
+    await admin.ensure(topics.metadata, 1, {"cleanup.policy": "compact"})
+    del admin  # Closes its connections.
+    producer = _open(Producer, settings)
+    kafka = Kafka(producer, topics, skips_gaps)
+    polling = asyncio.create_task(kafka.poll())
+    try:
+        yield kafka
+    finally:
+        polling.cancel()
+        producer.purge(blocking=False)  # The subscription still has these changes.
+        await asyncio.wait([polling])
+
+
+def _open(kind: Callable[[dict[str, Any]], T], settings: Mapping[str, object]) -> T:
+    try:
+        return kind({**settings, "logger": log})
+    except KafkaException as refusal:
+        raise SettingError(f"invalid producer settings: {refusal.args[0].str()}") from None
+
+
+class _Admin:
+    """Creates topics, and explains why no broker answers."""
+
+    def __init__(self, settings: Mapping[str, str]) -> None:
+        self._brokers = settings["bootstrap.servers"]
+        self._errors: list[KafkaError] = []
+        writes_nothing = {"enable.idempotence": "false", "enable.gapless.guarantee": "false"}
+        self._client = _open(AdminClient, {**settings, **writes_nothing, "error_cb": self._errors.append})
+
+    async def ensure(self, topic: str, partitions: int, config: dict[str, str]) -> None:
+        """Looks the topic up first, because writing to an existing one needs no permission to create it."""
+        described = self._client.describe_topics(TopicCollection([topic]), request_timeout=START_TIMEOUT_S)
+        if (error := await self._error_of(described[topic])) is None:
+            return
+        if error.code() != KafkaError.UNKNOWN_TOPIC_OR_PART:
+            raise ExportError(f"Kafka refuses to describe the topic {topic}: {error.str()}")
+        new = NewTopic(topic, partitions, config=config)
+        created = self._client.create_topics([new], request_timeout=START_TIMEOUT_S)
+        if (error := await self._error_of(created[topic])) is None:
+            log.info("created the topic %s", topic)
+        elif error.code() != KafkaError.TOPIC_ALREADY_EXISTS:
+            raise ExportError(f"Kafka refuses to create the topic {topic}: {error.str()}")
+
+    async def _error_of(self, answer: "Future[Any]") -> KafkaError | None:
+        """Waits for an answer, and returns the broker's refusal. Raises ExportError if there is no connection."""
+        while not answer.done():
+            self._client.poll(0)
+            for each in self._errors:
+                if each.code() == KafkaError._AUTHENTICATION:
+                    raise ExportError(f"Kafka has refused the credentials: {each.str()}")
+            await asyncio.sleep(POLL_INTERVAL_S)
+        if (failure := answer.exception()) is None:
+            return None
+        error: KafkaError = failure.args[0]
+        if error.code() == KafkaError._TIMED_OUT:
+            causes = [each for each in self._errors if each.code() != KafkaError._ALL_BROKERS_DOWN] or [error]
+            raise ExportError(f"no Kafka broker answers at {self._brokers}: {causes[-1].str()}")
+        return error
