@@ -6,7 +6,8 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Final, TypeAlias
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine.limits import JSON_DEPTH_MAX, VALUE_BYTES_MAX, VALUE_DEPTH_MAX
+from konik.statemachine import version
+from konik.statemachine.limits import JSON_DEPTH_MAX, USE_STORED, VALUE_BYTES_MAX, VALUE_DEPTH_MAX
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.documents import nesting
 from konik.statemachine.programs.errors import raised, type_error, value_error
@@ -113,15 +114,16 @@ def message_of(document: Document, meter: Meter) -> VariableValue:
     except UnicodeEncodeError:
         raise value_error("a string has half of a surrogate pair, which UTF-8 cannot hold") from None
     except EvaluationError:
-        raise _too_large() from None
+        raise _too_large(meter) from None
     if message.ByteSize() > VALUE_BYTES_MAX:
-        raise _too_large()
+        raise _too_large(meter)
     return message
 
 
-def _too_large() -> LimitExceeded:
+def _too_large(meter: Meter) -> LimitExceeded:
     limits = f"{VALUE_BYTES_MAX:,} bytes or the nesting limit of {JSON_DEPTH_MAX} levels"
-    return LimitExceeded(f"a value that leaves the workflow exceeded the size limit of {limits}")
+    advice = f". {USE_STORED}" if version.STORED_ADVICE.is_in(meter.language) else ""
+    return LimitExceeded(f"a value that leaves the workflow exceeded the size limit of {limits}{advice}")
 
 
 def _fill(message: VariableValue, document: Document, meter: Meter, depth: int) -> None:
