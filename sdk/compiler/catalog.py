@@ -127,9 +127,9 @@ def features_of(code: Any) -> Iterator[str]:
             yield _VALIDATED
         case ["keywords", str(), [*_], _]:
             yield _UNPACKED
-        case ["callable", str()] if is_list(code):
+        case ["table function", str()]:
             yield _TABLE
-        case ["own attribute", list(), str()] | ["initialize", list(), list()]:
+        case ["own attribute", list(), str()] | ["initialize exception", list(), list()]:
             yield _ATTRIBUTES
         case ["isinstance", _, [*names]]:
             yield from (f"{name}()" for name in EXTENSIONS if name in names)

@@ -81,7 +81,7 @@ class Identities:
                     self._store(target, self._parts(self._objects(iterable)))
             case ["list" | "tuple" | "set", *items] | ["exception", str(), [*items]] | ["lambda", list(), *items]:
                 kept = items
-            case ["initialize", _, [*items]]:
+            case ["initialize exception", _, [*items]]:
                 kept = items
             case ["dict", *entries] | ["keywords", str(), [*entries], _]:
                 kept = [part for entry in entries for part in ir.parts_of(entry)]

@@ -109,7 +109,7 @@ def _initialize(instance: Operand, node: ast.Call, is_failure: bool, to: Transla
     if not is_failure:
         to.use(Operation.TEXT, node, *map(type_of, found))
     to.mutate(error := to.code(instance, node), codes, node)
-    return Computed(["initialize", error, codes])
+    return Computed(["initialize exception", error, codes])
 
 
 def attribute_names(kind: type) -> Iterator[str]:

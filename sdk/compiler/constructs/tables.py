@@ -87,7 +87,7 @@ def _name(function: Any, path: str, to: Translator) -> str:
 
 def _built(value: Any, kind: type, node: ast.AST, to: Translator) -> tuple[Code, Annotation]:
     if _is_function(value):
-        return ["callable", _name(value, "", to)], kind
+        return ["table function", _name(value, "", to)], kind
     form = type(cast(object, value))
     if form not in _COLLECTIONS:
         return to.code(Known(value), node), form

@@ -140,7 +140,7 @@ def _exception(linking: Linking, class_id: Node, argument_nodes: Node) -> Code:
     return lambda frame: failures.new_error(frame.runtime, cls, arguments(frame))
 
 
-@form("initialize", since=version.ERROR_ATTRIBUTES)
+@form("initialize exception", since=version.ERROR_ATTRIBUTES)
 def _initialize(linking: Linking, source: Node, argument_nodes: Node) -> Code:
     error, arguments = linking.expression(source), _arguments(linking, argument_nodes)
     return lambda frame: failures.initialize(frame.runtime, error(frame), arguments(frame))

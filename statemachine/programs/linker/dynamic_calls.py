@@ -113,8 +113,8 @@ def _model_field(linking: Linking, node: Node) -> tuple[tuple[str, ...], Code | 
     return expect_names(field.get("keywords"), "the keywords of a field"), default
 
 
-@form("callable", since=version.FUNCTION_TABLES)
-def _callable(linking: Linking, name: Node) -> Code:
+@form("table function", since=version.FUNCTION_TABLES)
+def _table_function(linking: Linking, name: Node) -> Code:
     function = TableFunction(expect_name(name))
     linking.cost += len(function.name) // 4
     return lambda frame: function
