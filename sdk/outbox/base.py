@@ -1,5 +1,6 @@
 """What the outboxes for SQLAlchemy and Django share."""
 
+import os
 from collections.abc import Iterable
 from datetime import timedelta
 
@@ -9,6 +10,7 @@ from konik.sdk.errors import SettingError
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.outbox.relay import Relay
 from konik.sdk.outbox.rows import Store
+from konik.sdk.values.object_names import DEFAULT_TENANT
 
 POLL_S = 0.2
 
@@ -16,8 +18,9 @@ POLL_S = 0.2
 class BaseOutbox:
     """The delivering side of an outbox. `konik worker` recognises an outbox by this class."""
 
-    def __init__(self, store: Store, interceptors: Iterable[Interceptor]) -> None:
+    def __init__(self, store: Store, interceptors: Iterable[Interceptor], tenant: str | None) -> None:
         self._store, self._interceptors = store, checked_interceptors(interceptors)
+        self._tenant = tenant or os.environ.get("LHC_TENANT_ID", "").strip() or DEFAULT_TENANT
 
     async def relay(self, client: Client, *, poll_s: float | timedelta = POLL_S) -> None:
         """Delivers committed rows until it is cancelled. Any number of processes may do so at once.

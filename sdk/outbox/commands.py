@@ -6,9 +6,10 @@ The relay cannot report a mistake to that caller, so everything that can be chec
 import inspect
 import re
 import typing
+from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterable, Mapping
-from contextlib import ExitStack, contextmanager
-from typing import Any, Final, Protocol
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from typing import Any, Final, Generic, TypeVar
 from uuid import UUID, uuid4
 
 from google.protobuf.message import Message
@@ -27,7 +28,10 @@ from konik.sdk.language.interceptors import Interceptor, enter_start
 from konik.sdk.language.primitives import Event
 from konik.sdk.language.workflows import WorkflowFunction
 from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, Kind
+from konik.sdk.values import transfers
+from konik.sdk.values.codec.shape import IS_PROBING
 from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.object_names import Owner
 
 VALUE_BYTES_MAX: Final = 1_040_000
 RUN_ID_CHARACTERS_MAX: Final = 200
@@ -37,19 +41,37 @@ KEY_BYTES_MAX: Final = 4_096
 _RUN_ID: Final = re.compile(r"[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*")
 
 Columns = dict[str, Any]
+Request = TypeVar("Request", bound=Message)
 
 
-class Command(Protocol):
-    """A checked start or event."""
+class Command(ABC, Generic[Request]):
+    """A start or an event whose values have the declared types."""
 
-    def request(self) -> Any:
-        """Converts the values."""
+    def __init__(self, owner: Owner) -> None:
+        self._owner = owner
 
-    def writing(self, request: Any) -> typing.ContextManager[Columns]:
+    def request(self) -> Request:
+        """Converts the values, and uploads those that are `Stored`."""
+        with transfers.owned_by(lambda: self._owner):
+            return self._request()
+
+    async def request_async(self) -> Request:
+        """Like `request`, but an upload does not block the event loop."""
+
+        async def owner() -> Owner:
+            return self._owner
+
+        return await transfers.converted(self._request, owner)
+
+    @abstractmethod
+    def _request(self) -> Request: ...
+
+    @abstractmethod
+    def writing(self, request: Request) -> AbstractContextManager[Columns]:
         """Surrounds the insertion of the row, and yields its columns."""
 
 
-class Start:
+class Start(Command[RunWfRequest]):
     """The start of a run. `id` is the chosen id, or else a random one, so that a repetition starts no second run."""
 
     def __init__(
@@ -58,25 +80,31 @@ class Start:
         args: tuple[Any, ...],
         kwargs: dict[str, Any],
         interceptors: Iterable[Interceptor],
+        tenant: str,
     ) -> None:
         require_workflow(workflow)
         if isinstance(typing.cast(object, workflow), Repeated):
             raise WorkflowError("the outbox starts runs, not schedules; pass the schedule to client.start")
-        function = (workflow.workflow if isinstance(workflow, WithOptions) else workflow).function
+        if isinstance(workflow, WithOptions):
+            function, options = workflow.workflow.function, workflow._options  # pyright: ignore[reportPrivateUsage]
+        else:
+            function, options = workflow.function, RunWfRequest()
         hints = typing.get_type_hints(function, include_extras=True)
         for name, value in inspect.signature(function).bind(*args, **kwargs).arguments.items():
             _check(f"the argument {name} of {function.__name__}", value, hints.get(name, object))
-        self._workflow, self._args, self._kwargs, self._interceptors = workflow, args, kwargs, interceptors
-
-    def request(self) -> RunWfRequest:
-        request = self._workflow.request(*self._args, **self._kwargs)
-        if not request.HasField("id"):
-            request.id, request.if_exists = uuid4().hex, IF_EXISTS_USE
-        if len(request.id) > RUN_ID_CHARACTERS_MAX or not _RUN_ID.fullmatch(request.id):
+        self.id = options.id if options.HasField("id") else uuid4().hex
+        if len(self.id) > RUN_ID_CHARACTERS_MAX or not _RUN_ID.fullmatch(self.id):
             raise WorkflowError(
-                f"{abridged(repr(request.id))} is not a valid run id. An id has up to {RUN_ID_CHARACTERS_MAX} ASCII "
+                f"{abridged(repr(self.id))} is not a valid run id. An id has up to {RUN_ID_CHARACTERS_MAX} ASCII "
                 "letters, digits and characters of - _ / . : @ + =, with at least one letter or digit"
             )
+        self._workflow, self._args, self._kwargs, self._interceptors = workflow, args, kwargs, interceptors
+        super().__init__(Owner(tenant, "runs", (self.id,)))
+
+    def _request(self) -> RunWfRequest:
+        request = self._workflow.request(*self._args, **self._kwargs)
+        if not request.HasField("id"):
+            request.id, request.if_exists = self.id, IF_EXISTS_USE
         if request.HasField("event_def_id") and not request.event_guid:
             request.event_guid = uuid4().hex
         _check_sizes({f"the argument {name}": value for name, value in request.variables.items()})
@@ -93,10 +121,10 @@ class Start:
             yield _columns("start", request.wf_spec_name, request.id, request)
 
 
-class Send:
+class Send(Command[PutCorrelatedEventRequest]):
     """An event for a key. It has the given id, or else a random one, so that a repetition is ignored."""
 
-    def __init__(self, event: Event[Any], key: object, content: object, id: str | UUID | None) -> None:
+    def __init__(self, event: Event[Any], key: object, content: object, id: str | UUID | None, tenant: str) -> None:
         require_event(event)
         self._event, self._key, self._content = event, str(key), content
         self._id = uuid4().hex if id is None else id_text(id)
@@ -106,8 +134,9 @@ class Send:
             if len(to_value(text).str.encode()) > KEY_BYTES_MAX:
                 raise WorkflowError(f"the {what} of the event {event.name} has more than {KEY_BYTES_MAX:,} bytes")
         _check(f"the content of the event {event.name}", content, event.content)
+        super().__init__(Owner(tenant, "events", (event.name, self._key)))
 
-    def request(self) -> PutCorrelatedEventRequest:
+    def _request(self) -> PutCorrelatedEventRequest:
         name, content = ExternalEventDefId(name=self._event.name), to_value(self._content, self._event.content)
         _check_sizes({"the event's content": content})
         return PutCorrelatedEventRequest(key=self._key, external_event_def_id=name, content=content, guid=self._id)
@@ -119,10 +148,13 @@ class Send:
 
 def _check(what: str, value: object, declared: Any) -> None:
     """Writing accepts any value that has a wire format. Reading it back is what compares it with its type."""
+    probing = IS_PROBING.set(True)  # Nothing is uploaded or sealed.
     try:
         from_value(to_value(value, declared), declared)
     except ValueConversionError as error:
         raise ValueConversionError(f"{what}: {error}") from None
+    finally:
+        IS_PROBING.reset(probing)
 
 
 def _check_sizes(values: Mapping[str, VariableValue]) -> None:

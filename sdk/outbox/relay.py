@@ -22,6 +22,7 @@ from google.protobuf.message import DecodeError
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
 from konik.api.pb.run_requests_pb2 import IF_EXISTS_FAIL, IF_EXISTS_USE, RunWfRequest
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.machine_version import HEADERS, require_version
@@ -35,11 +36,13 @@ from konik.sdk.errors import (
     PermissionDenied,
     RequestError,
     ResourceExhausted,
+    SettingError,
     Throttled,
     Unauthenticated,
     abridged,
 )
 from konik.sdk.outbox.rows import Change, Row, Store
+from konik.sdk.values.envelopes import objects_in
 
 log = logging.getLogger("konik.sdk.outbox")
 
@@ -123,7 +126,7 @@ class Relay:
         row = replace(before, **claim or {})
         try:
             return Change(row, await self._send(row))
-        except DecodeError as error:
+        except (DecodeError, SettingError) as error:
             return Change(row, _set_aside(row, _text(error)))
         except Exception as error:
             return Change(row, _after_error(row, error, may_have_run=bool(before.request_id)))
@@ -133,12 +136,14 @@ class Relay:
         call = self._client._call_once  # pyright: ignore[reportPrivateUsage]
         if row.kind == "event":
             event = PutCorrelatedEventRequest.FromString(row.request)
+            self._require_own_objects(event.content)
             try:
                 await call("PutCorrelatedEvent", event, CorrelatedEvent, row.request_id)
             except OutcomeUnknown:
                 return _AGAIN
             return None
         start = RunWfRequest.FromString(row.request)
+        self._require_own_objects(start.event_content, *start.variables.values())
         try:
             await call("RunWf", start, WfRun, row.request_id)
         except OutcomeUnknown:
@@ -146,6 +151,15 @@ class Relay:
                 return _set_aside(row, UNKNOWN_START)
             return _AGAIN if start.HasField("event_def_id") else None
         return None
+
+    def _require_own_objects(self, *values: VariableValue) -> None:
+        """Another tenant's collector would remove the objects while the run needs them."""
+        tenant = self._client._tenant  # pyright: ignore[reportPrivateUsage]
+        if others := {name.owner.tenant for value in values for name in objects_in(value)} - {tenant}:
+            raise SettingError(
+                f"its Stored values were written for the tenant {min(others)}, and the relay serves {tenant}. "
+                f"Write Outbox(…, tenant={tenant!r})"
+            )
 
     async def _has_run(self, start: RunWfRequest) -> bool:
         try:

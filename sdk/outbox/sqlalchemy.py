@@ -38,18 +38,24 @@ class Outbox(BaseOutbox):
     """Starts runs and sends events if and only if a transaction commits: `outbox = Outbox(engine, Base.metadata)`.
 
     It adds the tables `konik_outbox` and `konik_once` to `metadata`, so that `create_all` and Alembic create them. Only
-    the relay uses `engine`. `interceptors` surround each `start`, and their headers reach the run.
+    the relay uses `engine`. `interceptors` surround each `start`, and their headers reach the run. `Stored` values are
+    written for `tenant`, by default that of LHC_TENANT_ID.
 
     The methods take a `Session` or a `Connection`, and never commit. With an async one, await them.
     """
 
     def __init__(
-        self, engine: "sa.Engine | AsyncEngine", metadata: sa.MetaData, *, interceptors: Iterable[Interceptor] = ()
+        self,
+        engine: "sa.Engine | AsyncEngine",
+        metadata: sa.MetaData,
+        *,
+        interceptors: Iterable[Interceptor] = (),
+        tenant: str | None = None,
     ) -> None:
         if not isinstance(getattr(engine, "sync_engine", engine), sa.Engine) or not _is_metadata(metadata):
             raise SettingError("an Outbox takes an engine and a MetaData: Outbox(engine, Base.metadata)")
         self._rows, self._once = _tables(metadata)
-        super().__init__(_Store(engine, self._rows), interceptors)
+        super().__init__(_Store(engine, self._rows), interceptors, tenant)
 
     @overload
     def start(self, session: Blocking, workflow: Startable[P], /, *args: P.args, **kwargs: P.kwargs) -> str: ...
@@ -62,9 +68,8 @@ class Outbox(BaseOutbox):
 
         Raises TypeError or ValueConversionError for arguments that do not fit the workflow.
         """
-        return _in_transaction(
-            session, self._rows, partial(self._add, Start(workflow, args, kwargs, self._interceptors))
-        )
+        start = Start(workflow, args, kwargs, self._interceptors, self._tenant)
+        return self._add(session, start, start.id)
 
     @overload
     def send(
@@ -76,7 +81,7 @@ class Outbox(BaseOutbox):
     ) -> Coroutine[Any, Any, None]: ...
     def send(self, session: Any, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> Any:
         """Sends an event like `client.send`, once the session's transaction has committed, and in order for its key."""
-        return _in_transaction(session, self._rows, partial(self._add, Send(event, key, content, id)))
+        return self._add(session, Send(event, key, content, id, self._tenant), None)
 
     @overload
     def once(self, session: Blocking, part: str = "") -> bool: ...
@@ -99,10 +104,18 @@ class Outbox(BaseOutbox):
         old = self._once.delete().where(self._once.c.created_at < prune_before(older_than))
         return _in_transaction(session, self._once, lambda connection: connection.execute(old).rowcount)
 
-    def _add(self, command: Command, connection: sa.Connection) -> Any:
-        with command.writing(request := command.request()) as columns:
-            connection.execute(self._rows.insert(), columns)
-        return getattr(request, "id", None)
+    def _add(self, session: Any, command: Command[Any], result: str | None) -> Any:
+        def insert(request: Any, connection: sa.Connection) -> str | None:
+            with command.writing(request) as columns:
+                connection.execute(self._rows.insert(), columns)
+            return result
+
+        async def add() -> Any:
+            return await _in_transaction(session, self._rows, partial(insert, await command.request_async()))
+
+        if isinstance(session := _unscoped(session), Session | sa.Connection):
+            return _in_transaction(session, self._rows, partial(insert, command.request()))
+        return add()
 
     def _record(self, key: str | None, connection: sa.Connection) -> bool:
         if key is None:
@@ -123,20 +136,22 @@ def _is_metadata(given: object) -> bool:
     return isinstance(given, sa.MetaData)
 
 
-def _in_transaction(session: Any, table: sa.Table, work: Callable[[sa.Connection], T]) -> T | Coroutine[Any, Any, T]:
+def _unscoped(session: Any) -> Any:
+    """Returns the blocking or async session or connection that was given, or is current in a scoped session."""
+    session = session() if hasattr(session, "session_factory") else session
+    if not (isinstance(session, Session | sa.Connection) or hasattr(session, "run_sync")):
+        raise TypeError(f"the first argument is the transaction's Session or Connection, not {type(session).__name__}")
+    return session
+
+
+def _in_transaction(session: Any, table: sa.Table, work: Callable[[sa.Connection], object]) -> Any:
     """Calls `work` with the session's connection. For an async session, it returns a coroutine that does so."""
 
-    def blocking(session: Session | sa.Connection) -> T:
+    def blocking(session: Session | sa.Connection) -> object:
         return work(session if isinstance(session, sa.Connection) else session.connection({"clause": table.insert()}))
 
-    if isinstance(session, scoped_session) or hasattr(session, "session_factory"):
-        session = session()
-    if isinstance(session, Session | sa.Connection):
-        return blocking(session)
-    if not hasattr(session, "run_sync"):
-        raise TypeError(f"the first argument is the transaction's Session or Connection, not {type(session).__name__}")
-    awaitable: Coroutine[Any, Any, T] = session.run_sync(blocking)
-    return awaitable
+    session = _unscoped(session)
+    return blocking(session) if isinstance(session, Session | sa.Connection) else session.run_sync(blocking)
 
 
 def _tables(metadata: sa.MetaData) -> tuple[sa.Table, sa.Table]:

@@ -7,7 +7,7 @@ from typing import Any, ParamSpec, TypeVar
 from uuid import UUID
 
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
-from django.apps import apps
+from django.apps import apps as registry  # The submodule `apps` would replace the plain name.
 from django.conf import settings
 from django.db import DEFAULT_DB_ALIAS, Error, connections, transaction
 from django.db.models import Exists, OuterRef
@@ -31,13 +31,17 @@ T = TypeVar("T")
 class Outbox(BaseOutbox):
     """Starts runs and sends events if and only if the current transaction commits: `outbox = Outbox()`.
 
-    `using` is the alias of the database. `interceptors` surround each `start`, and their headers reach the run. In
-    async code, call the methods inside the `sync_to_async` function that has the transaction.
+    `using` is the alias of the database. `interceptors` surround each `start`, and their headers reach the run.
+    `Stored` values are written for `tenant`, by default that of LHC_TENANT_ID.
+
+    In async code, call the methods inside the `sync_to_async` function that has the transaction.
     """
 
-    def __init__(self, *, using: str = DEFAULT_DB_ALIAS, interceptors: Iterable[Interceptor] = ()) -> None:
+    def __init__(
+        self, *, using: str = DEFAULT_DB_ALIAS, interceptors: Iterable[Interceptor] = (), tenant: str | None = None
+    ) -> None:
         self._using = using
-        super().__init__(_Store(using), interceptors)
+        super().__init__(_Store(using), interceptors, tenant)
 
     def start(
         self, workflow: WorkflowFunction[P, Any] | WithOptions[P, Any], /, *args: P.args, **kwargs: P.kwargs
@@ -46,12 +50,12 @@ class Outbox(BaseOutbox):
 
         Raises TypeError or ValueConversionError for arguments that do not fit the workflow.
         """
-        id: str = self._add(Start(workflow, args, kwargs, self._interceptors)).id
-        return id
+        self._add(start := Start(workflow, args, kwargs, self._interceptors, self._tenant))
+        return start.id
 
     def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None:
         """Sends an event like `client.send`, once the transaction has committed, and in order for its key."""
-        self._add(Send(event, key, content, id))
+        self._add(Send(event, key, content, id, self._tenant))
 
     def once(self, part: str = "") -> bool:
         """In a task: returns False if an earlier attempt has committed this transaction: `if outbox.once(): …`.
@@ -83,17 +87,17 @@ class Outbox(BaseOutbox):
             finally:
                 await sync_to_async(connections.close_all)()
 
-    def _add(self, command: Command) -> Any:
-        with command.writing(request := command.request()) as columns:
-            _objects("OutboxRow", self._using).create(**columns)
-        return request
+    def _add(self, command: Command[Any]) -> None:
+        rows = _objects("OutboxRow", self._using)
+        with command.writing(command.request()) as columns:
+            rows.create(**columns)
 
 
 def _objects(model: str, using: str) -> Any:
     """Looks a model up late, because Django imports this package before it can define models."""
-    if not apps.is_installed(__name__):
+    if not registry.is_installed(__name__):
         raise SettingError(f"the outbox has no tables; add {__name__!r} to INSTALLED_APPS, and run `manage.py migrate`")
-    return apps.get_model("konik", model).objects.using(using)
+    return registry.get_model("konik", model).objects.using(using)
 
 
 class _Store:
