@@ -1,13 +1,17 @@
 """The model and tool calls of one task attempt, and the results that earlier attempts have stored for them.
 
-Each finished call is a checkpoint with the key `KIND NUMBER NAME`, which the console shows. Its value is JSON with the
-hash of the request, by which a later attempt recognises the call. The hash is not in the key, because a short secret
-can be guessed from its hash, and only values can be sealed.
+Each finished call is a checkpoint with the key `KIND NUMBER MARKING NAME`, which the console shows. Its value is JSON
+with the hash of the request, by which a later attempt recognises the call. The hash is not in the key, because a short
+secret can be guessed from its hash, and only values can be sealed.
+
+The task's own types decide the marking, so that it cannot be forgotten. If an input or the result has a `Sealed` part,
+every checkpoint is sealed. If it has a `Stored` part, the large checkpoints are stored.
 
 A permit covers one attempt. With a limit, an attempt therefore calls the model once, and ends before the next call.
 """
 
 import asyncio
+import functools
 import json
 import re
 from collections import Counter
@@ -15,17 +19,24 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import CancelledError
 from contextvars import ContextVar
 from hashlib import blake2b
-from typing import Any, Final, Literal, NoReturn, Self, TypedDict, TypeVar
+from typing import Annotated, Any, Final, Literal, NoReturn, Self, TypedDict, TypeVar
 
 from konik.sdk.errors import WorkerError
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.task_context import TaskContext, stored_keys, task_context
+from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.enveloped import Enveloped
+from konik.sdk.values.codec.shape import Dialect, walk
+from konik.sdk.values.envelopes import envelopes_in
+from konik.sdk.values.markers import Marking, Sealed, Stored
 
 T = TypeVar("T")
 
 Kind = Literal["model", "tool", "graph"]
 
+INLINE_CHARACTERS_MAX: Final = 100_000
+"""A larger checkpoint is stored, if the task has stored values."""
 NAME_CHARACTERS_MAX: Final = 100
 SHOWN_CHARACTERS_MAX: Final = 2_000
 PIECE_CHARACTERS_MAX: Final = 8_000
@@ -33,7 +44,13 @@ PIECE_CHARACTERS_MAX: Final = 8_000
 UNMATCHED_MODEL_CALLS_MAX: Final = 10
 """With a limit, an agent whose requests differ in every attempt would call the model for ever."""
 
-_KEY: Final = re.compile(r"(?:model|tool|graph) (\d+) .*", re.DOTALL)
+_KEY: Final = re.compile(r"(?:model|tool|graph) (\d+) ([0-3]) .*", re.DOTALL)
+_ANNOTATIONS: Final[dict[Marking, Any]] = {
+    Marking.PLAIN: str,
+    Marking.STORED: Annotated[str, Stored()],
+    Marking.SEALED: Annotated[str, Sealed()],
+    Marking.STORED | Marking.SEALED: Annotated[str, Stored(), Sealed()],
+}
 
 _is_in_call: ContextVar[bool] = ContextVar("is_in_call", default=False)
 
@@ -73,10 +90,10 @@ def write(stream: Stream[str] | None, text: str) -> None:
 class Journal:
     """The calls of all agents that one attempt runs."""
 
-    def __init__(self, context: TaskContext, annotation: Any) -> None:
+    def __init__(self, context: TaskContext) -> None:
         self.unmatched: dict[str, Record] = {}
         """The stored records that no call of this attempt has taken, by id."""
-        self._annotation, self._is_limited = annotation, context.is_limited
+        self._marking, self._is_limited = _marking_of(context), context.is_limited
         self._loop = asyncio.get_running_loop()
         self._loading = self._loop.create_task(self._load())
         self._number = 0
@@ -89,32 +106,23 @@ class Journal:
         self._is_over = False
 
     @classmethod
-    async def open(cls, annotation: Any) -> "Journal":
-        """Returns the journal of the current attempt. `annotation` is the type of its checkpoints."""
+    async def open(cls) -> "Journal":
+        """Returns the journal of the current attempt."""
         if is_in_call():
             raise WorkerError("a tool's result is stored as a whole; run an agent inside it with the framework itself")
         context = task_context()
         if "journal" not in vars(context):  # It refers to the context, so a weak dictionary would keep both.
-            vars(context)["journal"] = cls(context, annotation)
+            vars(context)["journal"] = cls(context)
         journal: Journal = vars(context)["journal"]
-        if journal._annotation != annotation:
-            raise WorkerError("the agents of one task differ in their option `checkpoints`; pass the same to each")
         await journal._loading
         return journal
 
     async def _load(self) -> None:
         for key in await stored_keys(task_context()):
             if match := _KEY.fullmatch(key):
-                record: Record = json.loads(await self._checkpoint(key, ""))
+                record: Record = json.loads(await _checkpoint(key, "", Marking(int(match[2]))))
                 self.unmatched[record["id"]] = record
                 self._number = max(self._number, int(match[1]))
-
-    async def _checkpoint(self, key: str, value: str) -> str:
-        async def agent_call() -> str:
-            return value
-
-        agent_call.__annotations__["return"] = self._annotation
-        return await task_context().checkpoint(key, agent_call)
 
     def identify(self, *request: object) -> str:
         """Returns the hash of a request, and how often this attempt has made it before."""
@@ -140,8 +148,11 @@ class Journal:
     async def save(self, name: str, record: Record) -> None:
         """Stores a record. A failure ends the attempt, so that no framework takes it for the error of a tool."""
         self._number += 1
+        value = to_json(record)
+        marking = self._marking if len(value) > INLINE_CHARACTERS_MAX else self._marking & Marking.SEALED
+        key = f"{record['kind']} {self._number} {marking.value} {name[:NAME_CHARACTERS_MAX]}"
         try:
-            await self._checkpoint(f"{record['kind']} {self._number} {name[:NAME_CHARACTERS_MAX]}", to_json(record))
+            await _checkpoint(key, value, marking)
         except Exception as error:
             self._running = {each for each in self._running if each.id != record["id"]}
             await self._stop(error)
@@ -245,7 +256,25 @@ class Call:
 
 def describe_answer(text: str, tools: list[str]) -> str:
     """Returns what the console shows of a model's response."""
-    return "\n".join(filter(None, [text, tools and f"Calls {', '.join(tools)}"]))
+    return "\n".join(filter(None, [text, f"Calls {', '.join(tools)}" if tools else ""]))
+
+
+def _marking_of(context: TaskContext) -> Marking:
+    """Returns the markers that occur in a task's inputs or in the type of its result."""
+    returns, inputs = context._returns, context._scheduled.variables  # pyright: ignore[reportPrivateUsage]
+    found = [each.marking for each in walk(shape_of(returns, Dialect.VARIABLE)) if isinstance(each, Enveloped)]
+    found += [marking for each in inputs for marking, _ in envelopes_in(each.value)]
+    return functools.reduce(Marking.__or__, found, Marking.PLAIN)
+
+
+async def _checkpoint(key: str, value: str, marking: Marking) -> str:
+    """Returns the value that is stored with the key, after storing `value` if there is none."""
+
+    async def agent_call() -> str:
+        return value
+
+    agent_call.__annotations__["return"] = _ANNOTATIONS[marking]
+    return await task_context().checkpoint(key, agent_call)
 
 
 def _cut(text: str) -> str:

@@ -2,12 +2,12 @@
 
 import json
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import Any, cast
 
 from langchain_core.messages import BaseMessage
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
-from langgraph.pregel import Pregel
+from langgraph.pregel import Pregel  # pyright: ignore[reportMissingTypeStubs]
 from langgraph.types import Command, Interrupt
 from pydantic_core import to_jsonable_python
 
@@ -28,7 +28,6 @@ async def run(
     previous: Turn[Any, str] | None = None,
     *,
     stream: Stream[str] | None = None,
-    checkpoints: Any = str,
     resume: Callable[[ToolApproval], object] = lambda approval: approval.approved,
     config: RunnableConfig | None = None,
     **options: Any,
@@ -38,14 +37,14 @@ async def run(
     A string is added to the graph's `messages`, and a dict is its input. The output is the text of the last message,
     or the values of a graph that has no messages. `resume` converts an approval to what `interrupt` returns.
 
-    It continues the `previous` turn. The model's text is written to `stream`. `checkpoints` is the annotation of the
-    stored results, such as `Annotated[str, Sealed()]`. The other options, such as `context`, go to `graph.astream`.
+    It continues the `previous` turn. The model's text is written to `stream`.
+    The other options, such as `context`, go to `graph.astream`.
     """
     state = previous and previous.state
     saved = json.loads(state or "{}")
     waiting: list[str] = saved.get("waiting", [])
     answers = dict(zip(waiting, map(resume, approvals_of(message, previous, waiting)), strict=True))
-    journal = await Journal.open(checkpoints)
+    journal = await Journal.open()
     calls = NodeCalls(journal, stream, saved.get("calls"), answers)
     saver = Saver(journal, journal.identify(message, state), calls, saved.get("checkpoints", []))
     graph = graph.copy({"checkpointer": saver})
@@ -59,8 +58,8 @@ async def run(
         elif saver.has_replayed:
             given = None
         with calls.intercepted():  # In the mode `messages`, models stream their answers.
-            mode: Any = "custom" if stream is None else "messages"
-            async for _ in graph.astream(given, config, stream_mode=mode, subgraphs=True, durability="sync", **options):
+            fixed = {"stream_mode": "custom" if stream is None else "messages", "subgraphs": True, "durability": "sync"}
+            async for _ in cast(Any, graph).astream(given, config, **fixed, **options):
                 pass
 
     await journal.supervise(advance())
@@ -83,8 +82,8 @@ def _output(graph: Pregel[Any, Any, Any, Any], values: Any) -> object:
     match values:
         case {"messages": [*_, BaseMessage() as last]}:
             return str(last.text)
-        case dict() if not isinstance(graph.output_channels, str):
-            return {name: value for name, value in values.items() if name in graph.output_channels}
+        case _ if not isinstance(graph.output_channels, str):
+            return {name: values[name] for name in graph.output_channels if name in values}
         case _:
             return values
 

@@ -21,12 +21,16 @@ from langchain_core.outputs import ChatGenerationChunk
 from langchain_core.runnables import RunnableConfig, ensure_config
 from langchain_core.runnables.config import merge_configs
 from langchain_core.tools import BaseTool
-from langgraph._internal._constants import CONFIG_KEY_SCRATCHPAD, CONFIG_KEY_SEND, RESUME
+from langgraph._internal._constants import (  # pyright: ignore[reportMissingTypeStubs]
+    CONFIG_KEY_SCRATCHPAD,
+    CONFIG_KEY_SEND,
+    RESUME,
+)
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from langgraph.constants import TAG_NOSTREAM
 from langgraph.errors import GraphInterrupt
-from langgraph.types import _interrupt_id
+from langgraph.types import _interrupt_id  # pyright: ignore[reportPrivateUsage]
 from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.journal import Call, Journal, Record, describe_answer, is_in_call, to_json, write
@@ -57,7 +61,7 @@ class NodeCalls:
         self.journal, self._stream = journal, stream
         self.interrupted_tools: dict[str, str] = {}
         """The tool's name, by the id of its interrupt."""
-        self._answers = (load(paused["answers"]) if paused else {}) | answers
+        self._answers: dict[str, object] = load(paused["answers"]) | answers if paused else answers
         self._earlier: dict[str, Record] = {each["id"]: each for each in paused["records"]} if paused else {}
         self._records: dict[str, list[Record]] = {}
         self._texts: dict[str, str] = {}
@@ -94,7 +98,8 @@ class NodeCalls:
         if isinstance(target, BaseTool):
             request = (options.get("tool_call_id"), target.name, _arguments(target, input))
             return await self.journal.begin("tool", target.name, node, *request)
-        messages = [(each.type, each.content) for each in target._convert_input(input).to_messages()]
+        prompt = target._convert_input(input)  # pyright: ignore[reportPrivateUsage]
+        messages = [(each.type, each.content) for each in prompt.to_messages()]
         settings = {name: value for name, value in options.items() if name != "config"}
         name = str(getattr(target, "model_name", None) or getattr(target, "model", type(target).__name__))
         return await self.journal.begin("model", name, node, name, method, messages, _json(settings))
@@ -119,9 +124,13 @@ class NodeCalls:
         LangGraph hands out a node's answers in the order of its calls of `interrupt`. If a stored tool call is skipped,
         another tool would get its approval.
         """
-        shared = config["configurable"]
+        shared = config.get("configurable", {})
         if CONFIG_KEY_SCRATCHPAD not in shared:
             return config
+
+        def send(writes: list[tuple[str, Any]]) -> None:
+            shared[CONFIG_KEY_SEND]([each for each in writes if each[0] != RESUME])
+
         ns = f"{_namespace(config)}|tool:{call.id}"
         ids = itertools.takewhile(self._answers.__contains__, (_interrupt_id(ns, n) for n in itertools.count()))
         counters = {"interrupt_counter": itertools.count().__next__, "subgraph_counter": itertools.count().__next__}
@@ -130,7 +139,7 @@ class NodeCalls:
             CONFIG_KEY_SCRATCHPAD: replace(
                 shared[CONFIG_KEY_SCRATCHPAD], resume=[self._answers[id] for id in ids], **counters
             ),
-            CONFIG_KEY_SEND: lambda writes: shared[CONFIG_KEY_SEND]([each for each in writes if each[0] != RESUME]),
+            CONFIG_KEY_SEND: send,
         }
         return {**config, "configurable": shared | own}
 
@@ -173,7 +182,7 @@ def _json(value: object) -> str:
 
 def _arguments(tool: BaseTool, input: Any) -> str:
     """Leaves out what LangGraph injects, such as the graph's state."""
-    return _json({name: input[name] for name in tool.args if name in input} if isinstance(input, dict) else input)
+    return _json(input if isinstance(input, str) else {name: input[name] for name in tool.args if name in input})
 
 
 def _active() -> NodeCalls | None:

@@ -47,7 +47,7 @@ class Saver(BaseCheckpointSaver[int]):
         """Returns the changes from which the next turn starts."""
         # A namespace with a colon belongs to one execution of a subgraph.
         kept = {ns: each for ns, each in self._checkpoints.items() if is_paused or ":" not in ns}
-        writes = [each for ns, checkpoint in kept.items() for each in self._writes_after(checkpoint)]
+        writes = [each for checkpoint in kept.values() for each in self._writes_after(checkpoint)]
         return [*kept.values(), *({**each, "calls": None} for each in writes)]
 
     def _writes_after(self, checkpoint: Change) -> list[Change]:
@@ -109,7 +109,7 @@ class Saver(BaseCheckpointSaver[int]):
             return
         change = {
             "ns": _namespace(config),
-            "id": config["configurable"]["checkpoint_id"],
+            "id": config.get("configurable", {})["checkpoint_id"],
             "task": task_id,
             "path": task_path,
             "writes": dump(list(writes), self.serde),
@@ -134,9 +134,9 @@ class Saver(BaseCheckpointSaver[int]):
 
 
 def _namespace(config: RunnableConfig) -> str:
-    return str(config["configurable"].get("checkpoint_ns", ""))
+    return str(config.get("configurable", {}).get("checkpoint_ns", ""))
 
 
 def _address(config: RunnableConfig, id: str) -> RunnableConfig:
-    thread = config["configurable"]["thread_id"]
+    thread = config.get("configurable", {})["thread_id"]
     return {"configurable": {"thread_id": thread, "checkpoint_ns": _namespace(config), "checkpoint_id": id}}

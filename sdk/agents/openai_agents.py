@@ -40,18 +40,17 @@ async def run(
     previous: Turn[Any, str] | None = None,
     *,
     stream: Stream[str] | None = None,
-    checkpoints: Any = str,
     **options: Any,
 ) -> Turn[Any, str]:
     """Runs the agent until it answers or needs approval. A retry of the task repeats no call whose result is stored.
 
-    It continues the `previous` turn. The model's text is written to `stream`. `checkpoints` is the annotation of the
-    stored results, such as `Annotated[str, Sealed()]`. The other options, such as `context`, go to `Runner.run`.
+    It continues the `previous` turn. The model's text is written to `stream`.
+    The other options, such as `context`, go to `Runner.run`.
     """
     if options.get("session") is not None:
         raise WorkerError("every attempt would add its items to the session; pass the previous turn instead")
     state = previous and previous.state
-    journal = await Journal.open(checkpoints)
+    journal = await Journal.open()
     copies = _Copies(journal, journal.identify(message, state), stream)
     agent, options["run_config"] = copies.agent(agent), copies.config(options.get("run_config"))
     saved = json.loads(state or "{}")
@@ -111,8 +110,8 @@ class _Copies:
 
         copied = copy.copy(handoff)
         copied.on_invoke_handoff = on_invoke_handoff
-        if isinstance(target := handoff._agent_ref and handoff._agent_ref(), Agent):  # A paused state resolves it.
-            copied._agent_ref = weakref.ref(self.agent(target))
+        if (reference := vars(handoff).get("_agent_ref")) and reference():  # A paused state finds its agent by this.
+            vars(copied)["_agent_ref"] = weakref.ref(self.agent(reference()))
         return copied
 
     def model(self, model: Any) -> Any:
@@ -144,7 +143,7 @@ class _Copies:
         return copied
 
     async def _collect(self, events: AsyncIterator[TResponseStreamEvent], call: Call) -> ModelResponse:
-        response, items, last = None, [], "no event"
+        response, items, last = None, list[TResponseOutputItem](), "no event"
         async for event in events:
             last = event.type
             call.on_piece(self.stream, event.delta if event.type == "response.output_text.delta" else "")
@@ -200,7 +199,8 @@ class _Provider(ModelProvider):
 
 def _tool_output(tool: FunctionTool, result: object) -> object:
     """Returns JSON from which the runner makes the same input for the model as from the result."""
-    if tool.output_json_schema is None and ItemHelpers._convert_tool_output_as_structured(result) is None:
+    structured = ItemHelpers._convert_tool_output_as_structured(result)  # pyright: ignore[reportPrivateUsage]
+    if tool.output_json_schema is None and structured is None:
         return str(result)
     return to_jsonable_python(result, by_alias=True, exclude_none=tool.output_json_schema is None)
 

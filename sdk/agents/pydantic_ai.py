@@ -48,26 +48,26 @@ async def run(
     previous: Turn[Any, str] | None = None,
     *,
     stream: Stream[str] | None = None,
-    checkpoints: Any = str,
     **options: Any,
 ) -> Turn[Any, str]:
     """Runs the agent until it answers or needs approval. A retry of the task repeats no call whose result is stored.
 
-    It continues the `previous` turn. The model's text is written to `stream`. `checkpoints` is the annotation of the
-    stored results, such as `Annotated[str, Sealed()]`. The other options, such as `deps`, go to `agent.run`.
+    It continues the `previous` turn. The model's text is written to `stream`.
+    The other options, such as `deps`, go to `agent.run`.
     """
     state = previous and previous.state
-    conversation = _CONVERSATION.validate_json(state) if state else None
-    requests = conversation and conversation.deferred_tool_requests or DeferredToolRequests()
+    conversation = _CONVERSATION.validate_json(state) if state else Conversation()
+    requests = conversation.deferred_tool_requests or DeferredToolRequests()
     if approvals := approvals_of(message, previous, [call.tool_call_id for call in requests.approvals]):
+        options.setdefault("usage", conversation.usage)  # Usage limits count one message, not the whole conversation.
         decisions = zip(requests.approvals, approvals, strict=True)
         options["deferred_tool_results"] = requests.build_results(
             approvals={call.tool_call_id: _decision(approval) for call, approval in decisions}
         )
-    journal = await Journal.open(checkpoints)
+    journal = await Journal.open()
     durability = _Durability(journal, journal.identify(message, state), stream)
     options["capabilities"] = [*(options.get("capabilities") or ()), durability]
-    result = await journal.supervise(agent.run(message, conversation=conversation, **options))
+    result = await journal.supervise(agent.run(message, message_history=conversation.messages, **options))
     state = _CONVERSATION.dump_json(result.conversation).decode()
     if not isinstance(waiting := result.output, DeferredToolRequests):
         return Turn(result.output, [], state)
@@ -176,7 +176,7 @@ class _Toolset(WrapperToolset[Any]):
                 await call.store({kind: error.message}, error.message, arguments)
                 raise
             is_whole = isinstance(result, ToolReturn)
-            whole: ToolReturn[Any] = result if is_whole else ToolReturn(result)
+            whole = cast("ToolReturn[Any]", result if is_whole else ToolReturn(result))
             part = ToolReturnPart(name, whole.return_value, metadata=whole.metadata)
             request = ModelRequest([part, *([UserPromptPart(whole.content)] if whole.content else [])])
             data = {"result": _dump(request), "is_whole": is_whole, "tools": whole.tools}

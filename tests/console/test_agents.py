@@ -31,7 +31,7 @@ async def think(framework: str, message: str) -> str:
 
 @task
 def count_pages(pages: int, waits: bool) -> None:
-    task_context().checkpoint(f"model 1 {HOSTILE}", lambda: '{"shown": {"not": "a string"}}')
+    task_context().checkpoint(f"model 1 0 {HOSTILE}", lambda: '{"shown": {"not": "a string"}}')
     for page in range(pages):
         task_context().checkpoint(str, page)
     while waits:

@@ -9,8 +9,9 @@ from itertools import count
 import pytest
 
 from konik.sdk import WorkerError
+from konik.sdk.agents import ToolApproval
 from tests.integrations.agents.model_server import THINKING
-from tests.integrations.agents.support import Shop, finished, pydantic_model, tokens
+from tests.integrations.agents.support import Shop, finished, pydantic_model, tokens, with_pydantic_ai
 
 pytestmark = pytest.mark.thorough
 
@@ -99,3 +100,14 @@ def test_a_tool_cannot_call_the_adapter(server):
 
     with pytest.raises(WorkerError, match="stored as a whole"):
         asyncio.run(adapter(tools=[delegate])("delegate 1"))
+
+
+def test_a_usage_limit_counts_one_message_with_its_approvals(server):
+    from pydantic_ai import UsageLimitExceeded, UsageLimits
+
+    run, turn = partial(with_pydantic_ai(Shop()), usage_limits=UsageLimits(request_limit=1)), None
+    for message in ("hello", "hello", "refund 1"):
+        turn = asyncio.run(run(message, turn))
+    turn.pending[0].approval = ToolApproval(True)
+    with pytest.raises(UsageLimitExceeded):
+        asyncio.run(run(None, turn))

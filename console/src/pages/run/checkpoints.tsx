@@ -9,7 +9,7 @@ import type { Checkpoint, TaskRun, VariableValue } from "../../contract";
 const AT_ONCE = 50;
 
 /** The key that `sdk/agents/journal.py` gives to a call. */
-const AGENT_KEY = /^key (model|tool|graph) \d+ (.*)$/s;
+const AGENT_KEY = /^key (model|tool|graph) \d+ \d (.*)$/s;
 
 interface Row {
   /** `graph` is LangGraph's own state, which is not shown. */
