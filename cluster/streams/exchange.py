@@ -122,7 +122,7 @@ class _Round:
     async def messages(self, ending: "asyncio.Future[Any]", *, follows: bool) -> AsyncGenerator[StreamPieces]:
         wake, loop = self._wake, asyncio.get_running_loop()
         ending.add_done_callback(wake)
-        timer = loop.call_later(BACKLOG_SECONDS_MAX, lambda: wake(self._silent.clear()))
+        timer = loop.call_later(BACKLOG_SECONDS_MAX, lambda: self._expect_no_backlog(*self._silent))
         try:
             self._follow_all()
             while self._silent:
@@ -152,6 +152,10 @@ class _Round:
     def _wake(self, _: object = None) -> None:
         self._changed.set()
 
+    def _expect_no_backlog(self, *nodes: str) -> None:
+        self._silent.difference_update(nodes)
+        self._wake()
+
     async def _change(self) -> None:
         self._changed.clear()
         await self._changed.wait()
@@ -175,7 +179,7 @@ class _Round:
                     await stream.ended()
                 finally:
                     stream.close()
-            self._wake(self._silent.discard(node))
+            self._expect_no_backlog(node)
             await asyncio.sleep(RETRY_SECONDS)
 
     def _on_chunks(self, node: str, item: Any) -> None:
@@ -187,7 +191,7 @@ class _Round:
             if (scheduled_ms := milliseconds(chunk.scheduled_at)) >= self._wanted.since_ms:
                 self._waiting[node].append(_Waiting(scheduled_ms, id, number, chunk, size))
                 self._count(size)
-        self._wake(self._silent.discard(node))
+        self._expect_no_backlog(node)
         self._shed()
 
     def _next_message(self) -> StreamPieces:

@@ -33,7 +33,7 @@ def checked_interceptors(interceptors: Iterable[Interceptor]) -> tuple[Intercept
     given = cast(object, interceptors)
     if not isinstance(given, Iterable):
         raise SettingError("interceptors is a list, even for a single one: interceptors=[Logged()]")
-    found = tuple(cast("Iterable[Any]", given))
+    found = tuple[Any, ...](interceptors)
     for each in found:
         if not isinstance(each, Interceptor):
             raise SettingError(f"{each!r} is not an instance of Interceptor; write interceptors=[Logged()]")
