@@ -2,6 +2,7 @@
 
 from functools import cache
 
+from konik.api.pb.changes_pb2 import Subscription
 from konik.api.pb.incidents_pb2 import IncidentList
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.queries_pb2 import UserTaskRunIdList
@@ -125,6 +126,7 @@ def _definitions():
     yield "PutExternalEventDef", {"name": "paid", "correlated_event_config": {}}
     yield "PutWorkflowEventDef", {"name": "told"}
     yield "PutLimit", {"name": "lock", "settings": SETTINGS}
+    yield "PutSubscription", {"name": "feed"}
 
 
 @cache
@@ -138,6 +140,7 @@ def world():
     for method, fields in _definitions():
         call(method, **fields)
         call(method, **fields | {"name": "unused"})
+    feed = call("PutSubscription", Subscription, name="feed").id
     cluster.put_event_def("moved")
     cluster.put_event_def("ask")
     for name, node in [("wf", TASK), ("forms", FORM), ("waiting", WAIT), ("unused", WAIT)]:
@@ -251,6 +254,10 @@ def world():
         ("PutLimit", {"name": "new", "settings": SETTINGS}),
         ("OverrideLimit", {"name": "unused", "key": "acme", "settings": SETTINGS}),
         ("DeleteLimit", {"name": "unused"}),
+        ("PutSubscription", {"name": "new", "kinds": ["CHANGE_WF_RUN"]}),
+        ("DeleteSubscription", {"name": "unused"}),
+        ("AwaitChanges", {"name": "feed", "id": feed, "after": {"end_slot": 4096}}),
+        ("AcknowledgeChanges", {"name": "feed", "id": feed, "cursor": {"end_slot": 4096}}),
         ("PutPrincipal", {"id": "new", "per_tenant_acls": {"acme": ACLS}}),
         ("DeletePrincipal", {"id": {"id": "ada"}}),
         ("PutTenant", {"id": "new"}),

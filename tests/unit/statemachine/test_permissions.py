@@ -16,7 +16,7 @@ READERS = {
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "
     "CountNodeRun GetBulkJob SearchBulkJob ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow "
     "GetTaskDefMetricsWindow GetWfSpecMetricsWindow ListRuns ListSchedules PreviewMigration GetVariablesAtStep "
-    "ListLimits ListLimitKeys GetLimitKey ListClaims ReadStream GetStreamAddress",
+    "ListLimits ListLimitKeys GetLimitKey ListClaims ListSubscriptions AwaitChanges ReadStream GetStreamAddress",
     "ACL_TASK": "GetTaskDef ListTaskRuns SearchTaskRun GetCheckpoint PollTask CountTaskRun GetTaskTimes",
     "ACL_TASK_WORKER_GROUP": "GetTaskWorkerGroup ListTaskQueues",
     "ACL_EXTERNAL_EVENT": "GetExternalEventDef GetExternalEvent GetCorrelatedEvent ListExternalEvents "
@@ -40,7 +40,8 @@ RUNNERS = {
 WRITERS = {
     "ACL_USER_TASK": "PutUserTaskDef DeleteUserTaskDef AssignUserTaskRun",
     "ACL_WORKFLOW": "PutWfSpec DeleteWfSpec DeleteWfRun PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan "
-    "CreateBulkJob DeleteBulkJob MigrateWfSpec PutLimit OverrideLimit DeleteLimit",
+    "CreateBulkJob DeleteBulkJob MigrateWfSpec PutLimit OverrideLimit DeleteLimit "
+    "PutSubscription DeleteSubscription AcknowledgeChanges",
     "ACL_TASK": "PutTaskDef DeleteTaskDef",
     "ACL_EXTERNAL_EVENT": "PutExternalEventDef DeleteExternalEventDef",
     "ACL_WORKFLOW_EVENT": "PutWorkflowEventDef DeleteWorkflowEventDef",

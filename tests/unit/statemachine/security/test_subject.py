@@ -178,6 +178,10 @@ OF_LIMITS: dict[str, dict[str, Any]] = {
     },
     "GetLimitKey": {"id": {"name": "crm"}},
 }
+OF_SUBSCRIPTIONS: dict[str, dict[str, Any]] = {
+    method: {"name": "feed"}
+    for method in ("PutSubscription", "DeleteSubscription", "AwaitChanges", "AcknowledgeChanges")
+}
 OF_TENANTS: dict[str, dict[str, Any]] = {
     "PutTenant": {"id": "north"},
     "GetTenant": {"id": "north"},
@@ -198,6 +202,7 @@ OF_MANY_NAMES: dict[str, dict[str, Any]] = {
     "SearchWorkflowEventDef": {"prefix": "shipped"},
     "SearchNodeRun": {},
     "ListTaskQueues": {},
+    "ListSubscriptions": {},
     "SearchBulkJob": {},
     "SearchTenant": {},
     "GetTaskDefMetricsWindow": {},
@@ -218,6 +223,7 @@ NAMES = {
         ("shipped", OF_WORKFLOW_EVENT_DEFS),
         ("address", OF_STRUCT_DEFS),
         ("crm", OF_LIMITS),
+        ("feed", OF_SUBSCRIPTIONS),
         ("north", OF_TENANTS),
         ("ada", OF_PRINCIPALS),
         ("", OF_MANY_NAMES),
