@@ -108,6 +108,9 @@ quickstart: $(if $(wildcard $(SETUP)),$(SETUP),$(RUNTIME)) ## Run a workflow on 
 reference: setup ## Record what LittleHorse does, for tests/compat: SERVER=127.0.0.1:3023 ONLY="threads tasks"
 	$(V)/python -m tests.compat.reference $(if $(SERVER),--server $(SERVER)) $(ONLY)
 
+reference-topics: setup ## Record LittleHorse's output topics: SERVER=127.0.0.1:3023 BROKERS=127.0.0.1:9092 CLUSTER=cluster1
+	$(V)/python -m tests.integrations.export.reference --server $(SERVER) --brokers $(BROKERS) --cluster $(or $(CLUSTER),cluster1)
+
 permissions: setup ## Update the table of permissions in docs/security.md
 	$(V)/python -m tests.contract.permissions
 

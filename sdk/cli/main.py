@@ -24,6 +24,7 @@ from konik.sdk.cli.commands.backup import backup
 from konik.sdk.cli.commands.complete import assign, complete
 from konik.sdk.cli.commands.control import abort, delete, fail, pause, rescue, resume, terminate
 from konik.sdk.cli.commands.deploy import deploy, graph, rollback, undeploy
+from konik.sdk.cli.commands.export import app as export
 from konik.sdk.cli.commands.find import call, count, get, search
 from konik.sdk.cli.commands.incidents import app as incidents
 from konik.sdk.cli.commands.incidents import steps
@@ -164,6 +165,7 @@ app.command()(audit)
 app.command()(administrator)
 app.command()(rebalance)
 app.add_typer(backups, name="backups")
+app.add_typer(export, name="export")
 app.add_typer(incidents, name="incidents")
 app.add_typer(leader, name="leader")
 app.add_typer(limit, name="limit")

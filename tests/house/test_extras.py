@@ -29,7 +29,7 @@ INTEGRATIONS = {
     "pydantic-ai": ("konik.sdk.agents.pydantic_ai", ["pydantic_ai", "pydantic", "pydantic_core"]),
     "reload": ("watchfiles", ["watchfiles"]),
     "sqlalchemy": ("konik.sdk.outbox.sqlalchemy", ["sqlalchemy"]),
-    "webhook": ("konik.sdk.export.webhook", ["standardwebhooks"]),
+    "webhook": ("konik.sdk.export.webhook", ["aiohttp", "standardwebhooks"]),
 }
 """For each extra that adds one integration: the module that it makes importable, and the packages that it brings."""
 
