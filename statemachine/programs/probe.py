@@ -113,7 +113,10 @@ class ProbingSession(Session):
         definitions = self._runtime.definitions
         declared = definitions.variables.get(name)
         shown = None if declared is None else self._look(thread, name, lambda value: declared.encode(value, self.meter))
-        return shown or self._look(thread, name, lambda value: definitions.any_type.encode(value, self.meter))
+        return shown or self._look(thread, name, self._show_untyped)
+
+    def _show_untyped(self, value: Value) -> VariableValue:
+        return self._runtime.definitions.any_type.encode(variable_types.readable(self._runtime, value), self.meter)
 
     def show_rows(self, thread: int, name: str) -> list[list[VariableValue | None]]:
         """Shows each part of each tuple in a list. A part that cannot be encoded is None."""

@@ -228,7 +228,9 @@ class Session:
             try:
                 with decimal.localcontext(DECIMAL_CONTEXT):
                     value: Value = runtime.heap.read_name(host.owner(thread, name), name)
-                    return None if value is UNREAD or value is UNBOUND else declared.encode(value, runtime)
+                    if value is UNREAD or value is UNBOUND:
+                        return None
+                    return declared.encode(variable_types.readable(runtime, value), runtime)
             except Raised:
                 continue  # The declared type is only a hint.
             except LimitExceeded:

@@ -6,6 +6,7 @@ knows the types of most variables. For the others, the value that the variable h
 
 from typing import Any, Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.codec import WireType
 from konik.statemachine.programs.codec.containers import ArrayType
 from konik.statemachine.programs.codec.messages import Document
@@ -18,7 +19,7 @@ from konik.statemachine.programs.operations import deques
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.values.classes import EnumMember
-from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, Sequence, Tuple
+from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, Sequence, TableFunction, Tuple, Zone
 from konik.statemachine.programs.values.mappings import Counter, Dict, FrozenSet, HashTable, Set
 
 _ARRAYS: Final[dict[type, str]] = {List: "list", Tuple: "vartuple", Set: "set", FrozenSet: "frozenset"}
@@ -58,6 +59,13 @@ def type_of(runtime: Runtime, thread: int, name: str) -> WireType:
         return definitions.codec.link(described)
     except InvalidProgram:
         return definitions.any_type
+
+
+def readable(runtime: Runtime, value: Value) -> Value:
+    """Returns what readers of a variable see. A time zone or a function cannot be sent, so they see its name."""
+    if type(value) is Zone and version.ZONE_RULES.is_in(runtime.language):
+        return value.key
+    return value.name if type(value) is TableFunction else value
 
 
 def _has_gaps(described: Any) -> bool:

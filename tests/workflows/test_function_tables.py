@@ -11,6 +11,7 @@ from tests.workflows.values import assert_refused, assert_same, flow_of
 
 PRELUDE = """
 import asyncio
+from collections.abc import Callable
 from types import MappingProxyType
 
 @task
@@ -64,6 +65,7 @@ BODIES = {
     "comprehension": "return str([HANDLERS[each](n) for each in ('a', kind)])",
     "parallel": "return str([HANDLERS[each](n) for each in parallel(['a', kind], limit=1)])",
     "await": "async\nreturn str([await ASYNC[kind](n), *await asyncio.gather(ASYNC[kind](n))])",
+    "two tables": "h: Callable = RULES['a' + kind[:0]]\nif kind > 'a':\n  h = HANDLERS[kind]\nreturn str(h(n))",
     "identity": "return str([RULES[kind] is RULES['a' + kind[:0]], len({RULES[kind], RULES[kind]})])",
 }
 
@@ -87,6 +89,8 @@ def test_a_table_may_be_larger_than_the_nesting_of_a_program():
         ("HANDLERS[kind] = ship", "ship", "a run cannot hold"),
         ("HOOKS[kind].clear()", "HOOKS[kind].clear()", "runs share no state"),
         ("sorted([n], key=RULES[kind])", "RULES[kind]", "Write `lambda item: function(item)`"),
+        ("HANDLERS[kind].options(retries=1)(n)", "HANDLERS[kind].options", "where the table is defined"),
+        ("RULES[kind].__name__", "RULES[kind].__name__", "can only be called"),
         ("[n][0](1)", "[n][0]", "a dict of functions"),
     ],
 )
@@ -116,7 +120,7 @@ def test_a_run_keeps_its_function_when_it_migrates_to_a_larger_table():
         return f"{chosen('four')}!"
 
     cluster, run = started(old, "check")
-    assert run.variables()["kind"] == "check"
+    assert run.variables()["chosen"] == "check"
     deploy(cluster, new)
     assert findings(run.migrate()) == []
     cluster.send(paid, "key", 1)

@@ -87,6 +87,7 @@ def test_a_run_sleeps_until_the_same_local_time():
 
     cluster, run = started(flow)
     cluster.skip(timedelta(days=367))
+    assert run.variables()["zone"] == "America/New_York"
     assert set(run.result) == {"09:00 EST", "09:00 EDT"}
 
 

@@ -92,7 +92,7 @@ def _(node: ast.Call, to: Translator) -> Operand:
         called = expression(node.func, to)
     if isinstance(called, Known):
         return _call(called.value, node, to)
-    if tables.is_chosen(called):
+    if tables.functions_of(called.type):
         return tables.call(called, node, lambda each: _call(each, node, to), to)
     advice = "Choose it with `if`, or take it from a dict of functions: `HANDLERS[kind](…)`"
     raise to.refuse(node.func, f"the function that is called must be known at compile time. {advice}")
@@ -163,6 +163,7 @@ def _instantiate(kind: Any, node: ast.Call, to: Translator) -> Operand:
 
 def _method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand:
     """A method of a value."""
+    tables.refuse_member(owner, name, node.func, to)
     kind = class_of(type_of(owner))
     member = dict(own_members(kind)).get(name) if classes.is_users_class(kind) else None
     if isinstance(member, types.FunctionType):

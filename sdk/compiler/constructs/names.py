@@ -52,6 +52,7 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
     if isinstance(owner, Known):
         with to.inspecting(node):
             return to.known(getattr(owner.value, name))
+    tables.refuse_member(owner, name, node, to)
     to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
     code, annotation = ["attribute", owner.code, name], _attribute_type(class_of(owner.type), name)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
@@ -205,7 +206,10 @@ def assigned(name: str, annotation: Annotation, node: ast.AST, to: Translator) -
         raise to.refuse(node, one_meaning(name))
     scope.expired.pop(name, None)
     variable = scope.variable(name)
-    if not variable.is_annotated:
+    if tables.functions_of(annotation):  # A call needs all that were assigned, whatever the variable's annotation says.
+        variable.type = tables.joined(variable.type, annotation, to)
+        variable.assigned_types = [variable.type]
+    elif not variable.is_annotated:
         variable.assigned_types.append(annotation)
         variable.type = common(variable.assigned_types)
     to.access(variable, node, is_change=True)

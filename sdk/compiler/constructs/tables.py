@@ -51,9 +51,12 @@ def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
     named = {_name(each, path, to): each for path, each in functions}
     if len(named) > _FUNCTIONS_MAX:
         raise to.refuse(node, f"a table has {_FUNCTIONS_MAX} functions at most. Choose between more in a @task")
-    kind = to.module.tables.setdefault(frozenset(named), type("function", (Chosen,), {"functions": named}))
-    code, annotation = _built(table, kind, node, to)
+    code, annotation = _built(table, _type_for(named, to), node, to)
     return Computed(ir.Constant(code, table, False), annotation)
+
+
+def _type_for(functions: dict[str, object], to: Translator) -> type:
+    return to.module.tables.setdefault(frozenset(functions), type("function", (Chosen,), {"functions": functions}))
 
 
 def _is_function(value: object) -> bool:
@@ -117,16 +120,27 @@ def with_default(table: Operand, default: Operand, node: ast.AST, to: Translator
     return Computed(ir.Constant(first, table.value, False), types[0]), Computed(second, types[1])
 
 
-def is_chosen(operand: Operand) -> bool:
-    kind = class_of(type_of(operand))
-    return kind is not None and issubclass(kind, Chosen)
+def functions_of(annotation: Annotation) -> dict[str, object]:
+    """The functions that a value of this type can be, by name. None at all unless it is from a table."""
+    kind = class_of(annotation)
+    return kind.functions if kind is not None and issubclass(kind, Chosen) else {}
+
+
+def joined(one: Annotation, other: Annotation, to: Translator) -> Annotation:
+    """The type of a variable that holds a function of either type."""
+    return _type_for(functions_of(one) | functions_of(other), to)
+
+
+def refuse_member(owner: Operand, name: str, node: ast.AST, to: Translator) -> None:
+    if functions_of(type_of(owner)):
+        raise to.refuse(node, f"a function from a table can only be called. Write .{name} where the table is defined")
 
 
 def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand], to: Translator) -> Operand:
     """Translates the call once for each function that it can reach. Only one of them evaluates the arguments."""
     if isinstance(node, Callback):
         raise to.refuse(node, "a function from a table cannot be passed here. Write `lambda item: function(item)`")
-    functions: dict[str, object] = class_of(chosen.type).functions
+    functions = functions_of(chosen.type)
     function, position = to.temporary(), to.temporary(int)
     branches = [_branch(partial(call_one, each), node, to) for each in functions.values()]
     before, arguments = _branch(partial(_arguments_alone, node, to), node, to)
