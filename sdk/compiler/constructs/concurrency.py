@@ -17,7 +17,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs import compensation, names, sharing
 from konik.sdk.compiler.constructs.arguments import bind_syntax, keywords_of
 from konik.sdk.compiler.constructs.deadlines import awaited
-from konik.sdk.compiler.ir import Code, Thread, Variable
+from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import Translator, expression
@@ -105,22 +105,6 @@ def valued_branches(
 
 def _check_sharing(branches: Sequence[sharing.Branch], gathered: Sequence[ast.expr], to: Translator) -> None:
     sharing.refuse_late_arguments(gathered, branches, sharing.check(branches, to, may_assign=bool(gathered)))
-
-
-def first(node: ast.Call, to: Translator) -> Operand:
-    if node.keywords or not node.args or any(isinstance(each, ast.Starred | ast.Call) for each in node.args):
-        raise to.refuse(
-            node, "first() takes functions without arguments: first(lambda: paid.wait(id), lambda: sleep(…))"
-        )
-    calls = [ast.copy_location(ast.Call(each, [], []), each) for each in node.args]
-    with to.within(is_racing=True):
-        step, results = valued_branches([partial(expression, each, to) for each in calls], "first", node, to)
-    step.node.start_multiple_threads.group.first = True
-    winner = to.local()
-    chosen: Code = results[-1]  # only the winner's variable has a value
-    for index in reversed(range(len(results) - 1)):
-        chosen = ["choose", ["compare", "==", winner, index], results[index], chosen]
-    return Computed(ir.last_of(to.let(winner, ["output", "int"]), chosen), common(each.type for each in results))
 
 
 def gather(node: ast.Call, to: Translator) -> Operand:
