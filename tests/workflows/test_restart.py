@@ -580,7 +580,7 @@ def with_another_type(number: int) -> None:
 
 
 def with_another_option(number: int) -> None:
-    helper.options(id="a")()
+    helper.options(id="a", if_exists="use")()
 
 
 def with_another_version(number: int) -> None:
@@ -597,7 +597,7 @@ def with_another_version(number: int) -> None:
         (in_a_condition, "one expression without steps"),
         (without_an_argument, "missing a required argument: 'number'"),
         (with_another_type, "'number' of with_another_type is int, and this is str"),
-        (with_another_option, "a child workflow has one option"),
+        (with_another_option, "a child workflow has two options"),
         (with_another_version, "can only be 'current'"),
     ],
 )

@@ -1,0 +1,111 @@
+"""Compiles a workflow from its body, and runs it on the state machine and on real asyncio with a virtual clock."""
+
+import asyncio
+import textwrap
+from datetime import timedelta
+
+import pytest
+
+from konik.sdk import WorkflowError, WorkflowSyntaxError
+from konik.testing import Cluster, rehearse
+from tests.workflows.python import locally, module_of, outcome_of
+from tests.workflows.test_language_versions import cluster_of_version
+
+HEAD = """\
+import asyncio
+from dataclasses import dataclass
+from datetime import timedelta
+from functools import partial
+from typing import Annotated, Any
+from uuid import UUID
+from konik.sdk import *
+
+Secret = Annotated[str, Var(masked=True)]
+paid, queued, hidden = Event("paid", str), Event("queued", str, queue=2), Event("hidden", Secret)
+asked = Request("asked", str)
+
+@dataclass
+class Box:
+    items: list[Any]
+
+    async def fill(self, item: Any) -> None:
+        await asyncio.sleep(item)
+        self.items.append(item)
+
+@task
+def double(n: int) -> int:
+    return 2 * n
+
+@task
+async def fetch(text: str) -> str:
+    return text.upper()
+
+async def after(seconds, value=None):
+    await asyncio.sleep(seconds)
+    if isinstance(value, Exception):
+        raise value
+    return value
+
+@workflow
+def named(n: int = 0) -> str:
+    return run_id().partition("_")[2]
+"""
+
+
+class _VirtualLoop(asyncio.BaseEventLoop):
+    """An event loop without I/O, whose clock jumps to the next timer."""
+
+    def __init__(self):
+        super().__init__()
+        self._selector, self._now_s = self, 0.0
+
+    def time(self):
+        return self._now_s
+
+    def select(self, timeout):
+        self._now_s += timeout
+        return []
+
+    def _process_events(self, events):
+        pass
+
+
+def flow_of(body, parameters=""):
+    """The workflow is async if its body needs that."""
+    body = textwrap.dedent(body).strip()
+    keyword = "async def" if "await " in body or "async " in body else "def"
+    return module_of(f"{HEAD}\n@workflow\n{keyword} flow({parameters}) -> Any:\n{textwrap.indent(body, '    ')}\n").flow
+
+
+def same_as_python(body):
+    """Returns the outcome, which the cluster and a plain call must agree on."""
+    flow = flow_of(body)
+    cluster = Cluster(flow)
+    run = cluster.start(flow)
+    cluster.skip(timedelta(days=1))
+    with rehearse():
+        expected = _on_asyncio(flow) if asyncio.iscoroutinefunction(flow.function) else locally(flow)
+    assert outcome_of(run) == expected
+    return expected
+
+
+def _on_asyncio(flow):
+    loop = _VirtualLoop()
+    try:
+        return loop.run_until_complete(flow())
+    except Exception as error:
+        return f"{type(error).__name__}: {error}"
+    finally:
+        loop.close()
+
+
+def require_refusal(body, marked, message, parameters="card: Secret"):
+    with pytest.raises(WorkflowSyntaxError) as refusal:
+        flow_of(body, parameters).compile()
+    error = refusal.value
+    assert (error.text[error.offset - 1 : error.end_offset - 1], message in error.msg) == (marked, True), error.msg
+
+
+def require_version_3(body, feature):
+    with pytest.raises(WorkflowError, match=f"{feature}.* needs Konik 0.3.0"):
+        cluster_of_version(2).deploy(flow_of(body))
