@@ -28,8 +28,10 @@ PACKAGES = (".konik.v1.", ".littlehorse.")
 # Ours beyond the contract.
 ADDITIONS = {
     "bulk_migration_pb2",
+    "changes_pb2",
     "cluster_pb2",
     "courier_pb2",
+    "feed_pb2",
     "forks_pb2",
     "incidents_pb2",
     "internal_pb2",
