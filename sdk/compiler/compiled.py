@@ -21,7 +21,7 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
 from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, LOCALS, with_language
-from konik.sdk.compiler import catalog, decimals, graph, ir
+from konik.sdk.compiler import catalog, decimals, graph, ir, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
 from konik.sdk.compiler.constructs.concurrency import exit_step
@@ -143,7 +143,8 @@ def compile_source(
     found = to.definitions
     request.sources.extend(source_texts([source, *found.sources], found.declarations, request))
     # Last, so that the number and the paths disclose no constant.
-    request.module = with_language(_with_locals(_with_exceptions(request.module, to), to, inputs), LANGUAGE)
+    module = zones.with_zones(_with_locals(_with_exceptions(request.module, to), to, inputs), assembler.zones)
+    request.module = with_language(module, LANGUAGE)
     return Compiled(
         request,
         structs=structs_in([*found.annotations, *(each for task in found.tasks.values() for each in task.types)]),
@@ -188,6 +189,15 @@ def _with_identities(source: Source, deadline: timedelta | None, qualified: froz
 
 
 def _translate(source: Source, deadline: timedelta | None, module: Module) -> Translation:
+    try:
+        return _translate_into(module, source, deadline)
+    except WorkflowError:
+        if not module.wants_extension:
+            raise
+    return _translate_into(module.extended(), source, deadline)
+
+
+def _translate_into(module: Module, source: Source, deadline: timedelta | None) -> Translation:
     """Whether branches share objects is known only at the end, and decides what is evaluated before each step."""
     blank = copy.deepcopy(module)
     to, inputs = _translate_once(source, deadline, module, has_shared_objects=False)
@@ -290,6 +300,8 @@ class Assembler:
         self.needs: dict[str, int] = {}
         self.has_masks = False
         """Whether a program or the argument of a step is masked."""
+        self.zones: set[str] = set()
+        """The keys of the time zones whose rules the programs need."""
         self._to, self._inputs = to, inputs
         self._tree = to.context.calls[0].tree
         self._has_decimals = False
@@ -413,6 +425,7 @@ class Assembler:
             )
             raise self._to.refuse(self._tree, message)
         self._has_decimals |= decimals.has_decimals(text)
-        used = catalog.features_of(json.loads(text))
+        used = catalog.features_of(document := json.loads(text))
+        self.zones.update(zones.keys_in(document))
         self.needs |= {each: catalog.SINCE[each] for each in used if each in catalog.SINCE}
         return text

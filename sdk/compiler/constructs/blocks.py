@@ -24,7 +24,7 @@ from konik.sdk.compiler.constructs import (
     waits,
 )
 from konik.sdk.compiler.constructs.arguments import arguments_of, bind, bind_syntax
-from konik.sdk.compiler.constructs.calls import refusal_of
+from konik.sdk.compiler.constructs.refusals import refusal_of
 from konik.sdk.compiler.operands import Closure, Known
 from konik.sdk.compiler.source import body_of, parameters_of
 from konik.sdk.compiler.translator import Activation, Translator, expression, statement
