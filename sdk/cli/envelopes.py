@@ -14,9 +14,10 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.input_types import Enclosed
 from konik.sdk.client.owners import owner_of, tenant_of
 from konik.sdk.values import transfers
+from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.shape import Document
-from konik.sdk.values.envelopes import content_of, enclose, envelopes_in, marking_of_envelope
+from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.markers import MARKINGS, Marking
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 from konik.sdk.values.object_names import Owner
@@ -78,8 +79,8 @@ def copied(value: VariableValue) -> VariableValue:
     if marking_of_envelope(document := document_of(value)):
         return message_of(enclosed(document), is_in_struct=True)
     copy = VariableValue.FromString(value.SerializeToString())
-    holders = (*copy.struct.struct.fields.values(), *copy.map.entries)
-    for part in (*(each.value for each in holders), *copy.array.items):
+    fields = [each.value for each in copy.struct.struct.fields.values()]
+    for part in (*fields, *(each.value for each in copy.map.entries), *copy.array.items):
         part.CopyFrom(copied(part))
     return copy
 

@@ -7,7 +7,7 @@ import ast
 import typing
 from collections.abc import Iterator, Mapping, Sequence
 from types import NoneType
-from typing import Annotated, Any
+from typing import Any
 
 from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.operands import Computed, Operand, Scope, type_of
@@ -203,7 +203,7 @@ def _members(annotation: Annotation) -> list[Annotation]:
 def _content(annotation: Annotation) -> Annotation:
     """The type inside the markers."""
     annotation = resolved(annotation)
-    return annotation.__origin__ if typing.get_origin(annotation) is Annotated else _content(_members(annotation)[0])
+    return _content(_members(annotation)[0]) if is_union(annotation) else annotation.__origin__
 
 
 def _holds_envelope(annotation: Annotation) -> bool:

@@ -17,8 +17,9 @@ _BYTES_MAX: Final = {
     "PutCorrelatedEventRequest": 4 << 20,
     "PutRequestRequest": 4 << 20,
     "RepairWfRunRequest": 4 << 20,
+    "CompleteTaskRequest": 1_047_000,
 }
-_WITH_VALUES: Final = {*_BYTES_MAX, "ReportTaskRun", "CompleteTaskRequest", "CompleteUserTaskRunRequest"}
+_WITH_VALUES: Final = {*_BYTES_MAX, "ReportTaskRun", "CompleteUserTaskRunRequest"}
 
 USE_STORED: Final = "Declare a large value as Annotated[T, Stored()]"
 

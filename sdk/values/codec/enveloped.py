@@ -4,9 +4,9 @@ from collections.abc import Iterable
 from typing import Any, TypedDict
 
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
 from konik.sdk.values.codec.shape import IS_PROBING, Describer, Dialect, Document, Shape, TypeJson, opaque
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
-from konik.sdk.values.envelopes import content_of, enclose, marking_of_envelope
 from konik.sdk.values.markers import MARKINGS, Marking
 
 _CARRIERS: dict[Marking, Any] = {

@@ -16,7 +16,8 @@ from konik.sdk import (
     to_value,
     workflow,
 )
-from konik.sdk.values import envelopes, object_names
+from konik.sdk.values import object_names
+from konik.sdk.values.codec import enclosure
 from konik.testing import Cluster
 from tests.workflows.envelopes.clinic import (
     KEY,
@@ -146,7 +147,7 @@ def test_any_name_is_one_segment_and_can_be_read_back(name):
 
 def test_ids_and_contents_have_limits(monkeypatch):
     cluster = Cluster(echo)
-    monkeypatch.setattr(envelopes, "CONTENT_BYTES_MAX", 3)
+    monkeypatch.setattr(enclosure, "CONTENT_BYTES_MAX", 3)
 
     with pytest.raises(ValueConversionError, match="too long to name a Stored value"):
         cluster.start(echo.options(id="A" * 100), b"")

@@ -37,7 +37,8 @@ def assign(run: Run, request: RepairAction.Assign) -> None:
                 f"the workflow has no variable {shortened(name)}; it has {', '.join(sorted(declared)) or 'none'}"
             )
         if values[name].ByteSize() > limits.VALUE_BYTES_MAX:
-            raise invalid(f"the value for {name} exceeds the size limit of {limits.VALUE_BYTES_MAX:,} bytes")
+            limit = f"the size limit of {limits.VALUE_BYTES_MAX:,} bytes"
+            raise invalid(f"the value for {name} exceeds {limit}. {limits.USE_STORED}")
         if values[name] == MASK and _is_masked(run, name):
             raise invalid(f"the value for {name} is the mask that hides its value; leave {name} out to keep it")
         if name in request.typed and not ProbingSession(run.plan.programs.module, RunHost(run)).has_type(0, name):
