@@ -10,6 +10,7 @@ from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, ReportTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.worker_pb2 import WorkRequest
 from konik.statemachine import admission
+from konik.statemachine.limits import USE_STORED
 from konik.statemachine.rejection import Code, Rejection
 from tests.limits.contract import REQUESTS, descend, sized_fields
 
@@ -67,6 +68,7 @@ def test_each_field_is_admitted_at_its_limit_and_refused_beyond_it(is_long_list)
         refused = refusal(filled(name, limit.most + 1))
         expected = f"{name.removesuffix('[]')} has {limit.most + 1:,} {limit.unit}; the limit is "
         expected += limit.wording or f"{limit.most:,}"
+        expected += f". {USE_STORED}" if descriptor is VariableValue.DESCRIPTOR else ""
         assert (refused.code, refused.message.endswith(expected)) == (limit.code, True), refused.message
         if limit is not admission.VALUE_ITEMS_MAX:
             read(filled(name, limit.most))
@@ -87,6 +89,7 @@ def test_a_string_is_measured_in_bytes():
 )
 def test_a_request_has_limits_for_all_its_fields_together(value, count, message):
     refused = refusal(RunWfRequest(variables=dict.fromkeys("abcdefghi"[:count], VariableValue(**value))))
+    message += f". {USE_STORED}"
     assert (refused.code, refused.message.endswith(message)) == (Code.RESOURCE_EXHAUSTED, True), refused.message
 
 
