@@ -10,7 +10,10 @@ import pytest
 from konik.sdk import WorkflowFunction
 
 ROOT = Path(__file__).parents[2]
-PAGES = [ROOT / "docs" / "workflows.md", *sorted((ROOT / "docs" / "guides").glob("*.md"))]
+PROJECTS = {"django.md"}
+"""Guides whose blocks are the files of a project. A test in tests/integrations/ builds and runs each."""
+GUIDES = sorted(page for page in (ROOT / "docs" / "guides").glob("*.md") if page.name not in PROJECTS)
+PAGES = [ROOT / "docs" / "workflows.md", *GUIDES]
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)

@@ -1,0 +1,47 @@
+"""Each library's application on SQLite, and in the thorough tests on PostgreSQL too."""
+
+import asyncio
+from collections.abc import Callable, Iterator
+
+import pytest
+
+from konik.testing import Cluster
+from tests.integrations.outbox import flows
+from tests.integrations.outbox.applications import LIBRARIES, Application, application
+from tests.integrations.postgres import Postgres, running_postgres
+
+
+@pytest.fixture(scope="module")
+def postgres() -> Iterator[Postgres]:
+    with running_postgres(*LIBRARIES) as server:
+        yield server
+
+
+@pytest.fixture(params=LIBRARIES)
+def library(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
+@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.thorough)])
+def database(request: pytest.FixtureRequest, library: str, tmp_path_factory: pytest.TempPathFactory) -> str:
+    if request.param == "sqlite":
+        return str(tmp_path_factory.getbasetemp() / f"{library}.db")
+    return request.getfixturevalue("postgres").port
+
+
+@pytest.fixture
+def app(library: str, database: str) -> Iterator[Application]:
+    made = application(library, database)
+    made.reset()
+    yield made
+    made.close()
+
+
+@pytest.fixture
+def cluster() -> Cluster:
+    return Cluster(*flows.ALL)
+
+
+@pytest.fixture
+def flush(app: Application, cluster: Cluster) -> Callable[[], int]:
+    return lambda: asyncio.run(app.outbox.flush(cluster.client()))

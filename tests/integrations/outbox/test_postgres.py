@@ -1,0 +1,151 @@
+"""Real processes are killed at each point, with a real PostgreSQL and a real Konik node."""
+
+import signal
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from uuid import uuid4
+
+import pytest
+from google.protobuf.empty_pb2 import Empty
+
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
+from konik.api.pb.task_requests_pb2 import ScheduledTask
+from konik.sdk import NotFound, SyncClient, TaskContext
+from konik.sdk.language.task_context import activate
+from tests.integrations.outbox.flows import ALL, ORDER, added, bill, cart
+from tests.processes.server_processes import eventually
+
+pytestmark = [pytest.mark.thorough, pytest.mark.parametrize("database", ["postgres"], indirect=True)]
+
+ROOT = Path(__file__).parents[3]
+
+
+@pytest.fixture(scope="module")
+def client(konik_server):
+    with SyncClient(konik_server) as connected:
+        connected.deploy(*ALL)
+        yield connected
+
+
+@pytest.fixture
+def process(library, database):
+    @contextmanager
+    def started(*arguments):
+        command = [sys.executable, "-m", "tests.integrations.outbox.processes", library, database, *arguments]
+        with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as running:
+            try:
+                yield running
+            finally:
+                running.kill()
+
+    return started
+
+
+def find(client, id):
+    try:
+        return client.wait_for(client.client.get_wf_run(id))
+    except NotFound:
+        return None
+
+
+def flush(app, client):
+    app.end_waits()
+    client.wait_for(app.outbox.flush(client.client))
+    assert app.rows() == []
+
+
+def events_of(client, key, count):
+    """Returns the key's first events. It adds a last one, which follows them at once unless one was repeated."""
+    client.send(added, key, -1)
+    *events, last = client.start(cart, key, count + 1).result(60)
+    assert last == -1
+    return events
+
+
+@pytest.mark.parametrize("point", ["in-savepoint", "before-commit", "after-commit"])
+def test_the_application_is_killed(app, client, process, library, point):
+    with process("sign_up", point) as application:
+        assert application.wait(60) == -signal.SIGKILL
+    flush(app, client)
+    id, is_committed = f"{library}-{point}", point == "after-commit"
+    assert (app.ledger() == [point]) == (find(client, id) is not None) == is_committed
+    assert events_of(client, id, is_committed) == [1] * is_committed
+
+
+@pytest.mark.parametrize("point", ["before-claim", "after-claim", "within-batch", "before-delete", "after-delete"])
+def test_the_relay_is_killed_and_the_runs_that_it_started_are_deleted(app, client, process, konik_server, point):
+    key = uuid4().hex
+    with app.transaction() as transaction:
+        ids = [transaction.start(bill, ORDER, note="map order", rush=True) for _ in range(6)]
+        for item in range(3):
+            transaction.send(added, key, item)
+    with process("relay_until", konik_server, point) as relay:
+        assert relay.wait(60) == -signal.SIGKILL
+    early = [run for id in ids if (run := find(client, id))]
+    assert bool(early) == (point not in ("before-claim", "after-claim"))
+    for run in early[:3]:
+        client.wait_for(client.client.call("DeleteWfRun", DeleteWfRunRequest(id=run.id), Empty))
+    flush(app, client)
+    assert [id for id in ids if find(client, id) is None] == [run.id.id for run in early[:3]]
+    assert events_of(client, key, 3) == [0, 1, 2]
+
+
+def test_three_relays_compete_and_are_killed_while_three_applications_write(app, client, process, konik_server):
+    keys, count = [uuid4().hex for _ in range(3)], 100
+
+    def write(key, items):
+        for item in items:
+            with app.transaction() as transaction:
+                transaction.send(added, key, item)
+                transaction.start(bill.options(id=f"{key}-{item}", if_exists="replace"), ORDER)
+        app.close()
+
+    with ExitStack() as stack, ThreadPoolExecutor(3) as threads:
+        relays = [stack.enter_context(process("relay_until", konik_server, "never")) for _ in range(3)]
+        assert [relay.stdout.readline() for relay in relays] == ["relaying\n"] * 3
+        for relay, items in zip(relays[:2], (range(count // 2), range(count // 2, count)), strict=True):
+            list(threads.map(write, keys, [items] * 3))
+            relay.kill()
+        eventually(lambda: not app.rows(), "the outbox is empty", 120)
+    assert [events_of(client, key, count) for key in keys] == [list(range(count))] * 3
+    assert {find(client, f"{key}-{item}").generation for key in keys for item in range(count)} == {0}
+
+
+def test_a_relay_outlasts_a_restart_of_the_database(app, client, process, konik_server, postgres):
+    with process("relay_until", konik_server, "never"):
+        for _ in range(2):
+            id = app.start(bill, ORDER)
+            eventually(lambda id=id: find(client, id), "the run has started", 60)
+            app.close()
+            postgres.stop()
+            postgres.start()
+
+
+@pytest.mark.parametrize("commits", [True, False])
+def test_an_attempt_waits_for_the_open_transaction_of_an_earlier_one(app, commits):
+    is_open, may_end = threading.Event(), threading.Event()
+
+    def attempt(is_earlier):
+        context = TaskContext(ScheduledTask(task_run_id={"task_guid": "1"}))
+        with activate(context), suppress(ConnectionError), app.transaction() as transaction:
+            if transaction.once():
+                transaction.sql(f"INSERT INTO ledger VALUES ('{'earlier' if is_earlier else 'later'}')")
+            transaction.sql("SELECT 1")
+            if is_earlier:
+                is_open.set()
+                may_end.wait(60)
+                if not commits:
+                    raise ConnectionError
+
+    with ThreadPoolExecutor(2) as threads:
+        threads.submit(attempt, True)
+        assert is_open.wait(60)
+        later = threads.submit(attempt, False)
+        eventually(lambda: app.sql("SELECT 1 FROM pg_locks WHERE NOT granted"), "the later attempt waits")
+        may_end.set()
+        later.result()
+    assert app.ledger() == ["earlier" if commits else "later"]

@@ -1,0 +1,189 @@
+"""What the application's transaction decides, and what is checked at its call."""
+
+import asyncio
+from contextlib import contextmanager, suppress
+from datetime import timedelta
+from typing import Annotated
+
+import pytest
+
+from konik.sdk import (
+    Event,
+    Interceptor,
+    SettingError,
+    ValueConversionError,
+    WorkflowError,
+    task,
+    task_context,
+    workflow,
+)
+from konik.sdk.outbox import commands
+from konik.sdk.values.markers import Sealed, Stored
+from konik.sdk.values.settings import configure_values
+from konik.statemachine import admission, limits
+from konik.statemachine.runs import ids
+from konik.testing import Cluster
+from tests.integrations.outbox.applications import application
+from tests.integrations.outbox.flows import ORDER, Order, added, bill, cart, checked_out
+
+
+class RolledBack(Exception): ...
+
+
+def test_a_run_starts_if_and_only_if_its_transaction_commits(app, cluster, flush):
+    with suppress(RolledBack), app.transaction() as transaction:
+        transaction.start(bill, Order("Eve", 1))
+        transaction.send(added, "ada", 1)
+        raise RolledBack
+    with app.transaction() as transaction:
+        id = transaction.start(bill, order=ORDER)
+        assert flush() == 0
+    assert (flush(), flush(), app.rows()) == (1, 0, [])
+    assert [(run.id.id, run.result) for run in cluster.runs(bill)] == [(id, 500)]
+
+
+def test_a_savepoint_that_is_rolled_back_takes_only_its_own_rows(app, cluster, flush):
+    with app.transaction() as transaction:
+        id = transaction.start(cart, "ada", 2)
+        with suppress(RolledBack), transaction.savepoint():
+            transaction.send(added, "ada", 1)
+            raise RolledBack
+        with transaction.savepoint():
+            transaction.send(added, "ada", 2)
+        transaction.send(added, "ada", 3)
+    assert flush() == 3 and cluster.run(cart, id).result == [2, 3]
+
+
+def test_a_start_takes_its_options_and_an_event_takes_its_id(app, cluster, flush):
+    for item in (1, 2):
+        assert app.start(cart.options(id="cart_ada", if_exists="use").with_event(added, item), "\0é", 4) == "cart_ada"
+    flush()
+    for item, id in ((3, "a"), (9, "a"), (4, "b")):
+        app.send(added, "\0é", item, id=id)
+    assert flush() == 3 and cluster.run(cart, "cart_ada").result == [1, 2, 3, 4]
+
+
+def test_a_mistake_is_raised_at_the_call_and_leaves_the_transaction_usable(app):
+    with app.transaction() as transaction:
+        for error, message, call in [
+            (TypeError, "missing a required argument", lambda: transaction.start(bill)),
+            (ValueConversionError, "order of bill: Order.cents: int", lambda: transaction.start(bill, Order("A", "5"))),
+            (ValueConversionError, "note has .* Stored", lambda: transaction.start(bill, ORDER, "x" * 2**20)),
+            (WorkflowError, "not a @workflow", lambda: transaction.start("bill")),
+            (WorkflowError, "not schedules", lambda: transaction.start(bill.every("0 8 * * *"), ORDER)),
+            (WorkflowError, "not a valid run id", lambda: transaction.start(bill.options(id="a b"), ORDER)),
+            (ValueConversionError, "event checked-out: bool", lambda: transaction.send(checked_out, "ada", "yes")),
+            (WorkflowError, "not an Event", lambda: transaction.send("added", "ada", 1)),
+            (WorkflowError, "is empty", lambda: transaction.send(added, "ada", 1, id="")),
+            (WorkflowError, "key .* more than", lambda: transaction.send(added, "k" * 5_000, 1)),
+            (SettingError, "older_than", lambda: transaction.prune(30)),
+        ]:
+            with pytest.raises(error, match=message):
+                call()
+        transaction.send(added, "k" * 4_000, 1)
+    assert app.rows() == [("added", False)]
+
+
+def test_the_limits_at_the_call_are_the_clusters():
+    assert commands.VALUE_BYTES_MAX == limits.VALUE_BYTES_MAX
+    assert commands.RUN_ID_CHARACTERS_MAX == limits.WF_RUN_ID_CHARACTERS_MAX
+    assert commands.KEY_BYTES_MAX == admission.ID_BYTES_MAX[0]
+    assert commands._RUN_ID.pattern == ids._CHOSEN.pattern
+
+
+@task
+def caller() -> str:
+    return task_context().headers["user"]
+
+
+@workflow
+def who_called() -> str:
+    return caller()
+
+
+def test_the_headers_are_those_of_the_applications_call(app, library, database):
+    class User(Interceptor):
+        name = "Ada"
+
+        @contextmanager
+        def around_start(self, workflow, headers):
+            headers["user"] = f"{self.name} for {workflow}"
+            yield
+
+    user, cluster = User(), Cluster(who_called)
+    id = application(library, database, interceptors=[user]).start(who_called)
+    user.name = "the relay"
+    asyncio.run(app.outbox.flush(cluster.client()))
+    assert cluster.run(who_called, id).result == "Ada for who-called"
+
+
+Scan, Secret = Annotated[bytes, Stored()], Annotated[str, Sealed()]
+scanned = Event("scanned", Scan)
+
+
+@task
+def describe(first: Scan, second: Scan, password: Secret) -> str:
+    return f"{len(first)} {len(second)} {password}"
+
+
+@workflow
+def archive(scan: Scan, password: Secret) -> str:
+    return describe(scan, scanned.wait("ada"), password)
+
+
+@pytest.fixture
+def objects(tmp_path):
+    configure_values(objects=tmp_path, keys={"first": bytes(32)})
+    yield tmp_path
+    configure_values()
+
+
+def test_stored_and_sealed_values_stay_out_of_the_table(app, objects):
+    cluster = Cluster(archive)
+    id = app.start(archive, bytes(2_000_000), "swordfish")
+    app.send(scanned, "ada", b"abc")
+    stored = b"".join(bytes(request) for (request,) in app.sql("SELECT request FROM konik_outbox"))
+    assert len(stored) < 1_000 and b"swordfish" not in stored
+    assert [path.name for path in objects.glob("default/*/*")] in ([id, "scanned"], ["scanned", id])
+    asyncio.run(app.outbox.flush(cluster.client()))
+    assert cluster.run(archive, id).result == "2000000 3 swordfish"
+
+
+def test_stored_values_of_another_tenant_are_refused(app, library, database, objects, flush):
+    application(library, database, tenant="other").send(scanned, "ada", b"abc")
+    assert flush() == 0 and app.rows() == [("scanned", True)] and "tenant='default'" in app.error()
+
+
+@task
+def credit() -> list[bool]:
+    raise NotImplementedError
+
+
+@workflow
+def credit_twice() -> list[bool]:
+    return credit() + credit()
+
+
+def test_a_tasks_transactions_take_effect_once_for_each_call_and_part(app):
+    def unreliable() -> list[bool]:
+        attempt, firsts = task_context().attempt_number, []
+        for part in ("", "fee"):
+            with app.transaction() as transaction:
+                firsts.append(is_first := transaction.once(part))
+                if is_first:
+                    transaction.sql(f"INSERT INTO ledger VALUES ('{part or 'credit'} {attempt}')")
+                if attempt == 0 or (attempt == 1 and part):
+                    raise ConnectionError("before the commit")
+        if attempt == 2:
+            raise ConnectionError("after the commit")
+        return firsts
+
+    cluster = Cluster(credit_twice, retries=True)
+    cluster.replace(credit, unreliable)
+    run = cluster.start(credit_twice)
+    cluster.skip(timedelta(hours=1))
+    assert run.result == [False] * 4
+    assert app.ledger() == ["credit 1", "credit 1", "fee 2", "fee 2"]
+    with app.transaction() as transaction:
+        assert transaction.once() and transaction.once(), "outside a worker"
+        assert (transaction.prune(timedelta(minutes=10)), transaction.prune(timedelta())) == (0, 4)

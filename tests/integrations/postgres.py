@@ -1,0 +1,55 @@
+"""A real PostgreSQL server on loopback."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Generator, Iterable
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from tests.processes.server_processes import free_ports
+
+
+class Postgres:
+    """Its user is `test`. It refuses to run as root."""
+
+    def __init__(self, programs: Path, data: str) -> None:
+        self.port = str(free_ports(1)[0])
+        self._programs, self._data = programs, data
+        self._user = "nobody" if os.geteuid() == 0 else None
+
+    def create(self, databases: Iterable[str]) -> None:
+        if self._user:
+            shutil.chown(self._data, self._user)
+        self._run("initdb", "--username=test", "--auth=trust", "--encoding=UTF8", "--locale=C", "--no-sync")
+        self.start()
+        for database in databases:
+            self._run("createdb", "--host=127.0.0.1", f"--port={self.port}", "--username=test", database)
+
+    def start(self) -> None:
+        self._run("pg_ctl", "start", "--log=log", f"--options=-p {self.port} -h 127.0.0.1 -k '' -F")
+
+    def stop(self) -> None:
+        self._run("pg_ctl", "stop", "--mode=fast")
+
+    def _run(self, program: str, *arguments: str) -> None:
+        command, variables = [self._programs / program, *arguments], {"PGDATA": self._data, "PATH": os.defpath}
+        subprocess.run(command, user=self._user, cwd=self._data, env=variables, check=True, stdout=subprocess.DEVNULL)
+
+
+@contextmanager
+def running_postgres(*databases: str) -> Generator[Postgres]:
+    """Skips the test if PostgreSQL is neither on the PATH nor where Debian puts it."""
+    found = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
+    if found is None:
+        pytest.skip("PostgreSQL is not installed; install the package postgresql of Debian or conda-forge")
+    with tempfile.TemporaryDirectory(prefix="postgres-") as data:
+        server = Postgres(Path(found).resolve().parent, data)
+        server.create(databases)
+        try:
+            yield server
+        finally:
+            server.stop()
