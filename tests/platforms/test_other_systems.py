@@ -55,7 +55,9 @@ def test_a_new_project_is_tested_and_run(system, dev_on_macos, tmp_path):
     pytest_ = (sys.executable, "-m", "pytest", "-p", "konik.testing.plugin", "-p", "no:faulthandler")
     assert "3 passed" in run(system, *pytest_, cwd=tmp_path, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
     variables = environment(system, KONIK_SERVERS=dev_on_macos, PYTHONUNBUFFERED="1", PYTHONIOENCODING="utf-8")
-    with subprocess.Popen([sys.executable, "work.py"], cwd=tmp_path, env=variables, stdout=subprocess.PIPE) as worker:
+    with subprocess.Popen(
+        [*KONIK, "worker", "workflows"], cwd=tmp_path, env=variables, stdout=subprocess.PIPE
+    ) as worker:
         try:
             assert b"working" in worker.stdout.readline()
             result = run(system, *KONIK, "run", "welcome", "name=Łucja", "--wait", "--server", dev_on_macos)

@@ -16,16 +16,16 @@ TEMPLATES = files("konik.sdk.cli") / "project"
 SUFFIX = ".txt"
 """The suffix keeps tools from treating the templates as modules of this package."""
 
-NEXT = """{folder} has a workflow, its tests and a worker. In that folder:
+NEXT = """{folder} has a workflow and its tests. In that folder:
 
   pytest                             # tests it, without a server
   konik dev                          # a cluster on this machine; leave it running
-  python work.py                     # a worker, in another terminal
+  konik worker workflows             # a worker, in another terminal
   konik run welcome name=Ada --wait"""
 
 
 def new(folder: Annotated[Path, typer.Argument(help="The project's folder, which must be new or empty.")]) -> None:
-    """Create a project with a workflow, its tests, a worker and a pyproject.toml."""
+    """Create a project with a workflow, its tests and a pyproject.toml."""
     if folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
         raise UsageError(f"{folder} is not an empty folder; name another one")
     folder.mkdir(parents=True, exist_ok=True)
