@@ -596,7 +596,8 @@ def _expression(node: ast.expr, to: Translator) -> Operand:
 
 
 class _Expressions:
-    register = staticmethod(_expression.register)
+    def __init__(self) -> None:
+        self.register = _expression.register
 
     def __call__(self, node: ast.expr, to: Translator) -> Operand:
         """Emits the steps of an expression, and gives its value. The value must be used before the next step."""
