@@ -194,6 +194,18 @@ class CorrelationWait(_message.Message):
     node_run_id: _ids_pb2.NodeRunId
     def __init__(self, external_event_def: _Optional[str] = ..., key: _Optional[str] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ...) -> None: ...
 
+class CorrelationWaiter(_message.Message):
+    __slots__ = ("wf_run_id", "thread_run_number", "position", "missed_broadcast")
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    THREAD_RUN_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    MISSED_BROADCAST_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    thread_run_number: int
+    position: int
+    missed_broadcast: str
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., position: _Optional[int] = ..., missed_broadcast: _Optional[str] = ...) -> None: ...
+
 class EventQueue(_message.Message):
     __slots__ = ("first", "end", "offered_guid", "expiry_ms", "broadcast", "is_held")
     FIRST_FIELD_NUMBER: _ClassVar[int]

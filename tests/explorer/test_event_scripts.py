@@ -14,6 +14,10 @@ SCRIPTS = {
     "small-batches": (
         "Script([First([Sleep()], [Child([Wait()])])], [Start(), Pause(), Send('a'), Time()], SmallBatches)"
     ),
+    "late-waiter": (
+        "Script([OnRequest('raises'), Wait('queued'), Parallel([Wait()], [Wait()])], [Start(), Pause(), "
+        "Interrupt('raises'), Send('a'), Send('queued'), Resume(), Interrupt('raises')], SmallBatches)"
+    ),
     "held-at-failed-code": (
         "Script([Beside('calls'), Deadline([Wait('queued')])], [Interrupt('calls'), Start(), Time(), Pause()])"
     ),

@@ -15,8 +15,8 @@ from itertools import islice
 from typing import Final
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, CorrelatedEventConfig
-from konik.api.pb.ids_pb2 import CorrelatedEventId
-from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer, EventQueue
+from konik.api.pb.ids_pb2 import CorrelatedEventId, NodeRunId
+from konik.api.pb.internal_pb2 import CorrelationWaiter, EventOffer, EventOfferAnswer, EventQueue
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs.events import external_events
@@ -44,15 +44,26 @@ def begin(context: Context, event: CorrelatedEvent, queue: EventQueue) -> None:
     offer_batch(context, event.id, queue)
 
 
+def new_waiter(context: Context, id: CorrelatedEventId, node_run: NodeRunId) -> CorrelationWaiter:
+    """Returns what to store for a wait that begins now. An event that is being offered has left the key before it."""
+    waiter = CorrelationWaiter.FromString(node_run.SerializeToString())
+    if version.LATE_WAITERS.is_active(context.txn):
+        queue = context.load(EVENT_QUEUES, event_queue_key(context.tenant, id))
+        if queue is not None and queue.broadcast.next_waiter:
+            waiter.missed_broadcast = queue.broadcast.id
+    return waiter
+
+
 def offer_batch(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     """Offers the event to as many waiters as one transaction may, and saves the queue."""
     broadcast, event = queue.broadcast, _event(context, id, queue)
     remaining = context.txn.scan(broadcast.next_waiter, keys.after(_waiters(context, id)))
     waiting = list(islice(remaining, limits.FORWARDED_PER_TRANSACTION_MAX))
-    for copy in external_events.copies_for(context, event, waiting):
+    in_time = [each for each in waiting if CorrelationWaiter.FromString(each[1]).missed_broadcast != broadcast.id]
+    for copy in external_events.copies_for(context, event, in_time):
         offer = EventOffer(id=id, event=copy, broadcast_id=broadcast.id, arrival=event.arrival, sent_guid=event.guid)
         context.send(OFFER, offer)
-    broadcast.unanswered += len(waiting)
+    broadcast.unanswered += len(in_time)
     # The next batch skips the last thread, which may take this event and wait again before that batch.
     is_full = len(waiting) == limits.FORWARDED_PER_TRANSACTION_MAX
     broadcast.next_waiter = keys.after(waiting[-1][0][:-_POSITION_BYTES]) if is_full else b""

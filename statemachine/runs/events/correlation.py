@@ -42,9 +42,10 @@ def stop_waiting(context: Context, node_run: NodeRun) -> None:
 
 @messages.on("WaitForCorrelatedEvent", CorrelationWait)
 def _on_wait(context: Context, request: CorrelationWait) -> None:
-    context.txn.put(_waiter_key(context, request), request.node_run_id.SerializeToString(deterministic=True))
-    def_id = ExternalEventDefId(name=request.external_event_def)
-    event = _find(context, CorrelatedEventId(key=request.key, external_event_def_id=def_id))
+    id = CorrelatedEventId(key=request.key, external_event_def_id=ExternalEventDefId(name=request.external_event_def))
+    waiter = broadcasts.new_waiter(context, id, request.node_run_id)
+    context.txn.put(_waiter_key(context, request), waiter.SerializeToString(deterministic=True))
+    event = _find(context, id)
     if event is None:
         return
     if (queue := queues.find(context, event.id)) is not None:
