@@ -9,7 +9,7 @@ python -m tests.explorer --replay "Script([Wait()], [Start(), Pause(), Send('a')
 import argparse
 import sys
 
-from tests.explorer import bounds, campaigns, clusters, failure_holds, permits, scripts
+from tests.explorer import bounds, campaigns, clusters, failure_holds, permits, scripts, variants
 
 CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.TwoPartitions, clusters.SmallBatches)}
 CLUSTERS["Holding"] = failure_holds.Holding
@@ -28,6 +28,7 @@ def _arguments():
     parser.add_argument("--cluster", choices=CLUSTERS, default="OnePartition", help="with --size or --seeds")
     parser.add_argument("--repairs", action="store_true", help="with --size or --seeds: also migrate, set and rewind")
     parser.add_argument("--limits", action="store_true", help="with --size or --seeds: add locks and limited tasks")
+    parser.add_argument("--variants", action="store_true", help="with --size or --seeds: add those of variants.py")
     parser.add_argument("--rule", default="", help="print only the violations of rules whose names contain this")
     parser.add_argument("--processes", type=int, default=2)
     return parser.parse_args()
@@ -47,7 +48,8 @@ def main():
         script = scripts.parse(given.replay)
         print(script.described())
         return bool(script.replay()[1])
-    parts = [permits.Limited(each) if given.limits else each for each in _parts(given)]
+    parts = [variants.Varied(each) if given.variants else each for each in _parts(given)]
+    parts = [permits.Limited(each) if given.limits else each for each in parts]
     parts = [campaigns.Repaired(each) if given.repairs else each for each in parts]
     found = campaigns.run(parts, given.processes).of_rules(lambda rule: given.rule in rule)
     for rule, script in found.kinds():

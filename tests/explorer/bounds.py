@@ -4,6 +4,7 @@ from tests.explorer.campaigns import Exhaustive, Repaired, Sampled
 from tests.explorer.clusters import SmallBatches, TwoPartitions
 from tests.explorer.failure_holds import Holding
 from tests.explorer.permits import Limited
+from tests.explorer.variants import Varied
 
 GATE = (
     Exhaustive(size=1, depth=3),
@@ -14,6 +15,7 @@ GATE = (
     Sampled(range(50, 60), Holding),
     Repaired(Sampled(range(50, 53))),
     Limited(Sampled(range(60, 66))),
+    Varied(Sampled(range(70, 73))),
 )
 
 THOROUGH = (
@@ -36,6 +38,12 @@ THOROUGH = (
     Limited(Sampled(range(750, 770), SmallBatches)),
     Limited(Sampled(range(770, 800), Holding)),
     Repaired(Limited(Sampled(range(800, 850)))),
+    Varied(Sampled(range(40))),
+    Varied(Sampled(range(40, 60), TwoPartitions)),
+    Varied(Sampled(range(60, 80), SmallBatches)),
+    Varied(Sampled(range(80, 100), Holding)),
+    Repaired(Varied(Sampled(range(100, 120)))),
+    Limited(Varied(Sampled(range(120, 135)))),
 )
 
 SOAK = (
@@ -49,4 +57,5 @@ SOAK = (
     Sampled(range(5_000, 6_000), SmallBatches),
     Repaired(Exhaustive(size=2, depth=3)),
     Repaired(Sampled(range(10_000, 11_000))),
+    Varied(Sampled(range(12_000, 13_000))),
 )

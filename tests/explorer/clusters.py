@@ -4,7 +4,7 @@ from contextlib import contextmanager
 from itertools import count
 from unittest.mock import patch
 
-from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId
+from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, WfRunId
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
 from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
@@ -177,7 +177,7 @@ class SmallBatches(OnePartition):
 
 
 class TwoPartitions(OnePartition):
-    """The run is in one partition, and the key of its events and limits is in the other."""
+    """The run is in one partition, and the key of its events and limits is in the other, as is a run with that id."""
 
     def _start(self):
         self._cluster = cluster = Partitioned(2)
@@ -189,6 +189,7 @@ class TwoPartitions(OnePartition):
         ids = (CorrelatedEventId(key=key, external_event_def_id=ExternalEventDefId(name=e)) for e in library.EVENTS)
         homes = [slots.of_correlation("default", id) for id in ids]
         homes += [slots.of_limit("default", LimitId(name=name, key=key)) for name in self.program.limits]
+        homes.append(slots.of_wf_run("default", WfRunId(id=key)))
         return all(self._cluster.routing.owner(each) == 0 for each in homes)
 
     def _command(self, method, request, response):

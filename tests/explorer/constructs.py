@@ -22,6 +22,10 @@ class Construct:
     """Whether its second block is clean-up, which nothing may cancel."""
     catches = None
     """The class that its `except` clause names."""
+    is_async = False
+    """Whether the functions around it must be async."""
+    setup = ()
+    """The lines that its workflow needs before its first statement."""
 
     def write(self, site, to):
         """Writes the statement with a `programs.Writer`."""
@@ -178,7 +182,10 @@ class Compound(Construct):
 class Child(Compound):
     def write(self, site, to):
         to.workflow(f"child_{site.number}", site.blocks[0])
-        to.mark(site, "returned", f"child_{site.number}(scope, key)")
+        to.mark(site, "returned", f"{'await ' * site.is_async}{self.called(site)}(scope, key)")
+
+    def called(self, site):
+        return f"child_{site.number}"
 
 
 class Restart(Compound):
@@ -259,7 +266,7 @@ class Group(Compound):
         """Defines a function for each branch, and returns their names."""
         names = [f"branch_{site.number}_{index}" for index in range(len(site.blocks))]
         for index, name in enumerate(names):
-            with to.indented(f"def {name}() -> int:"):
+            with to.indented(f"{'async ' * site.is_async}def {name}() -> int:"):
                 to.block(site.blocks[index])
                 to.mark(site, "ends", index)
                 to.line(f"return {index}")
@@ -276,7 +283,7 @@ class Parallel(Group):
         names = self.write_branches(site, to)
         with to.indented("with parallel():", site):
             for name in names:
-                to.line(f"{name}()")
+                to.line(f"{'await ' * site.is_async}{name}()")
         to.mark(site, "joined")
 
 

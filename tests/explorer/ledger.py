@@ -6,9 +6,10 @@ The laws see nothing else of a history. Two histories with equal ledgers and equ
 from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED
-from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.ids_pb2 import VariableId, WfRunId
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
+from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import INTERRUPT, WfRun
 from konik.sdk import from_value
 from konik.sdk.language.task_context import TaskContext
@@ -18,7 +19,7 @@ from tests.explorer.library import BACKOFF_S
 from tests.explorer.programs import Program, Site
 
 WAITS = frozenset(("external_event", "sleep", "user_task", "wait_for_condition", "acquire"))
-LEAVES = WAITS | {"task"}
+LEAVES = WAITS | {"task", "send_event"}
 STEPS = LEAVES | {"compensation", "start_multiple_threads", "wait_for_child_wf"}
 CANCELLATIONS = ("Aborted", "DeadlineReached")
 
@@ -46,6 +47,15 @@ class Sent(NamedTuple):
     """The interrupts that were sent before it, and whose handlers had not finished."""
     scope: str | None = None
     """The run that it is addressed to, or None if it has a key."""
+
+
+class Sending(NamedTuple):
+    """An event that a step has sent."""
+
+    call: str
+    step: tuple
+    answer: str
+    """The field of `SendEventRun.answer` that is set, if any."""
 
 
 class Attempt(NamedTuple):
@@ -88,7 +98,7 @@ class Step(NamedTuple):
     started_ms: int
     outcome: Outcome | None
     work: bytes
-    """The id of its task or form."""
+    """The id of its task or form, or the kind of answer to its event."""
     was_held: bool = False
     held_until_ms: int | None = None
     """Set while its failure is held."""
@@ -182,6 +192,8 @@ class Ledger(NamedTuple):
     handlers: tuple[Handler, ...] = ()
     receipts: frozenset[Mark] = frozenset()
     """The marks of all waits that have received an event, also in earlier runs."""
+    sends: frozenset[Sending] = frozenset()
+    """Also those of earlier runs, and those that a rewind has abandoned."""
 
     @property
     def scope(self):
@@ -221,7 +233,7 @@ class Ledger(NamedTuple):
         if self.is_paused:
             return []
         steps = [each for each in self.open_steps if each.is_in_handler or not self.is_held]
-        return [each for each in steps if self.is_connected or each.kind != "external_event"]
+        return [each for each in steps if self.is_connected or each.kind not in ("external_event", "send_event")]
 
     def waiting_for(self, event):
         """An event for the run does not reach its children."""
@@ -279,7 +291,8 @@ def observed(ledger, cluster):
     current.read_handlers(root)
     current.read(root, None)
     for orphan in ledger.orphans:
-        earlier.read(WfRunId.FromString(orphan), None)
+        if orphan not in (each.id for each in current.runs):  # A child with a chosen id may have replaced it.
+            earlier.read(WfRunId.FromString(orphan), None)
     ended = {each.id for each in ledger.steps if each.outcome is not None}
     raised = {each.thread for each in current.steps if each.id not in ended and _is_aborted(each)}
     if current.first_position != ledger.first_position:  # A restart begins with new variables.
@@ -292,11 +305,17 @@ def observed(ledger, cluster):
         marks=frozenset(current.marks),
         handlers=tuple(current.handlers),
         receipts=ledger.receipts | {each for each in current.marks + earlier.marks if each.word == "received"},
+        sends=_with_sends(ledger, current, earlier),
         aborted=ledger.aborted - raised,
     )
     if not ledger.is_live or _has_deadline_ended_pause(ledger):
         return ledger._replace(is_paused=False)
     return ledger
+
+
+def _with_sends(ledger, *readers):
+    latest = [*ledger.sends, *(each for reader in readers for each in reader.sends)]
+    return frozenset({each.step: each for each in latest}.values())
 
 
 def _without_abandoned(ledger, abandonment):
@@ -314,6 +333,7 @@ def _without_abandoned(ledger, abandonment):
         parts=tuple(each for each in ledger.parts if each.partition(":")[0] in reported),
         answered=ledger.answered - {e.call for e in found.steps if e.kind == "user_task" and e.work not in known},
         receipts=ledger.receipts | {each for each in found.marks if each.word == "received"},
+        sends=_with_sends(ledger, found),
         repairs=ledger.repairs._replace(
             is_rewinding=abandonment.is_pending, abandoned_steps=tuple(found.steps), abandoned_marks=tuple(found.marks)
         ),
@@ -337,8 +357,10 @@ def _attempt(scheduled):
 
 
 def _outcome(status, failure):
+    """An ExceptionGroup gets the text of its first exception, which ends its message."""
     if status in (ERROR, EXCEPTION):
-        return Outcome(failure.classes[0] if failure.classes else failure.failure_name, failure.text)
+        name = failure.classes[0] if failure.classes else failure.failure_name
+        return Outcome(name, failure.message.rpartition(": ")[2] if name == "ExceptionGroup" else failure.text)
     return OK if status == COMPLETED else None
 
 
@@ -346,9 +368,13 @@ class _Reader:
     """Reads a run and its children through the public API."""
 
     def __init__(self, ledger, cluster):
-        self.runs, self.steps, self.marks, self.handlers = [], [], [], []
+        self.runs, self.steps, self.marks, self.handlers, self.sends = [], [], [], [], []
         self.first_position = 0
         self._program, self._scope, self._cluster = ledger.program, ledger.scope, cluster
+
+    def _scope_of(self, run):
+        """An orphan has the scope of an earlier run."""
+        return self._cluster.get("GetVariable", VariableId(wf_run_id=run.id, name="scope"), Variable).value.str
 
     def read_handlers(self, id):
         if not self._program.handlers:
@@ -359,8 +385,10 @@ class _Reader:
                 site = self._program.handlers[trigger.external_event_def_id.name.replace("-", "_")]
                 self.handlers.append(Handler(site, trigger.guid, each.number, _outcome(each.status, each.failure)))
 
-    def read(self, id, started_by):
+    def read(self, id, started_by, start=None):
         run = self._cluster.get("GetWfRun", id, WfRun)
+        if start is not None and run.parent_trigger.triggering_node_run != start:
+            return  # A child with the same chosen id has replaced it.
         self.runs.append(Run(id.SerializeToString(), started_by, run.status, _outcome(run.status, run.failure)))
         if started_by is None:
             self.first_position = run.first_position
@@ -372,12 +400,17 @@ class _Reader:
                 time_ms = node.arrival_time.ToMilliseconds()
                 self.marks.append(Mark(self._program.sites[int(site)], scope, word, value, time_ms))
             if node.run_child_wf.HasField("child_wf_run_id") and not failures:
-                self.read(node.run_child_wf.child_wf_run_id, self._program.site_of(node))
+                self.read(node.run_child_wf.child_wf_run_id, self._program.site_of(node), node.id)
             elif kind in STEPS or failures:
                 site, thread = self._program.site_of(node), node.id.thread_run_number
                 if kind == "task" and "compensate" in node.node_name:
                     kind, site = "compensation", None  # All compensations of one task share a graph node.
                 work = node.user_task.user_task_run_id if kind == "user_task" else node.task.task_run_id
+                work = (node.send_event.WhichOneof("answer") or "").encode() or work.SerializeToString()
+                if node.send_event.WhichOneof("recipient"):
+                    scope = self._scope_of(run)
+                    step = scope, run.incarnation, node.id.SerializeToString()
+                    self.sends.append(Sending(f"{scope}/{site.number}", step, work.decode()))
                 is_given_up = node.status == HALTED and node.HasField("end_time")
                 self.steps.append(
                     Step(
@@ -388,7 +421,7 @@ class _Reader:
                         scopes.get(thread, self._scope),
                         node.arrival_time.ToMilliseconds(),
                         GIVEN_UP if is_given_up else _outcome(node.status, failures[-1] if failures else None),
-                        work.SerializeToString(),
+                        work,
                         node.HasField("hold"),
                         node.hold.until.ToMilliseconds() if node.HasField("hold") and not node.hold.outcome else None,
                     )

@@ -20,9 +20,10 @@ EVENTS = {
     "queued": Event("queued", str, queue=2),
     "reply": Event("reply", str),
     "own": Event("own", str),
+    "mail": Event("mail", str, queue=2),
 }
-"""Only handlers wait for `reply`. `own` is sent to the run, and the others to the key."""
-a, b, queued, reply, own = EVENTS.values()
+"""Only handlers wait for `reply`. `own` is sent to the run, and the others to the key. Only workflows send `mail`."""
+a, b, queued, reply, own, mail = EVENTS.values()
 
 lock, slot = Limit("lock", concurrent=1), Limit("slot", concurrent=1)
 
@@ -74,6 +75,8 @@ def next_waiter(key: str, names: list[str]) -> list[str]:
                     found.append(b.wait(key, timeout=timedelta()))
                 elif name == "queued":
                     found.append(queued.wait(key, timeout=timedelta()))
+                elif name == "mail":
+                    found.append(mail.wait(key, timeout=timedelta()))
                 else:
                     found.append(reply.wait(key, timeout=timedelta()))
     return found

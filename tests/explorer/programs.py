@@ -12,11 +12,12 @@ from konik.sdk.language.workflows import with_children
 from tests.explorer.constructs import Deadline, OnInterrupt, Release, Repairable, Restart, Until
 
 IMPORTS = """\
+import asyncio
 from datetime import timedelta
 from konik.sdk import Event, Request, ask, first, interrupt, parallel, reminder, sleep, timeout, undo, wait_until
 from konik.sdk import restart, workflow
 from tests.explorer.library import Approval, a, b, compensate, mark, own, queued, remind, reply, retried, work
-from tests.explorer.library import limited, lock, slot
+from tests.explorer.library import limited, lock, mail, slot
 """
 
 _numbers = count()
@@ -38,6 +39,15 @@ class Site:
     def call(self):
         """The source of the name of this site's call."""
         return f'scope + "/{self.number}"'
+
+    @property
+    def within(self):
+        """This site and those in its blocks."""
+        return [self, *(inner for block in self.blocks for each in block for inner in each.within)]
+
+    @property
+    def is_async(self):
+        return any(each.construct.is_async for each in self.within)
 
     def is_a(self, kind):
         return isinstance(self.construct, kind)
@@ -102,9 +112,13 @@ class Writer:
         self.line("")
         self.line(f"@workflow({', '.join(options)})" if options else "@workflow")
         again = ", has_restarted: bool = False" if any(each.is_a(Restart) for each in sites) else ""
-        with self.indented(f"def {name}(scope: str, key: str{again}) -> None:"):
+        keyword = "async def" if any(each.is_async for each in sites) else "def"
+        with self.indented(f"{keyword} {name}(scope: str, key: str{again}) -> None:"):
             if has_flag:
                 self.line("is_released = False")
+            for setup in dict.fromkeys(inner.construct.setup for each in sites for inner in each.within):
+                for line in setup:
+                    self.line(line)
             if name != "flow":
                 self.revision()
             self.block(sites)

@@ -36,6 +36,7 @@ from konik.testing.worker import _Checkpoints
 from tests.explorer import library
 from tests.explorer.constructs import LimitedTask, Locked, OnRequest, Wait
 from tests.explorer.ledger import OK, Ledger, Sent
+from tests.explorer.variants import Emit
 
 SENDS_MAX = 3
 ABORTS_MAX = 2
@@ -111,7 +112,8 @@ class Start(Stimulus):
         return not ledger.generation
 
     def apply(self, ledger, cluster):
-        kept = ("has_worker", "partitions", "is_connected", "is_closed", "sent", "attempts", "parts", "receipts")
+        kept = ("has_worker", "partitions", "is_connected", "is_closed", "sent", "attempts", "parts")
+        kept += ("receipts", "sends")
         ledger = Ledger(
             ledger.program,
             ledger.now_ms,
@@ -432,7 +434,7 @@ class StartWorker(Stimulus):
 class Disconnect(Stimulus):
     @staticmethod
     def is_possible(ledger):
-        has_messages = ledger.program.find(Wait | Locked | LimitedTask)
+        has_messages = ledger.program.find(Wait | Locked | LimitedTask | Emit)
         return ledger.partitions > 1 and ledger.is_connected and ledger.outcome is None and has_messages
 
     def apply(self, ledger, cluster):

@@ -12,6 +12,7 @@ from tests.explorer.laws import (
     progress,
     repairs,
     stopping,
+    variants,
 )
 
 __all__ = [
@@ -26,4 +27,5 @@ __all__ = [
     "progress",
     "repairs",
     "stopping",
+    "variants",
 ]

@@ -6,9 +6,9 @@ asyncio leaves the result to its scheduling, the oracle declines the history.
 
 import asyncio
 import builtins
-from collections import defaultdict
+from collections import Counter, defaultdict
 
-from tests.explorer import constructs
+from tests.explorer import constructs, library, variants
 from tests.explorer.constructs import Group
 from tests.explorer.laws.rules import history_rule
 from tests.explorer.ledger import CANCELLATIONS
@@ -43,13 +43,18 @@ def run_agrees_with_asyncio(space, history):
 def _comparable(word, value):
     if word == "caught" and value.startswith(CANCELLATIONS):
         return "CancelledError"
+    if value.startswith("ExceptionGroup ") and not value.startswith(("ExceptionGroup run", "ExceptionGroup unhandled")):
+        return "ExceptionGroup TimeoutError"  # The text of every other exception is a call.
     return "TimeoutError" if word == "caught" and value.startswith("NotInTime") else value
 
 
 def _described(error):
-    return (
-        f"{type(error).__name__} {error}" if isinstance(error, ConnectionError | ValueError) else type(error).__name__
-    )
+    has_text = isinstance(error, ConnectionError | ValueError | ExceptionGroup)
+    return f"{type(error).__name__} {error}" if has_text else type(error).__name__
+
+
+def _first_exception(error):
+    return _first_exception(error.exceptions[0]) if isinstance(error, ExceptionGroup) else error
 
 
 class _VirtualLoop(asyncio.BaseEventLoop):
@@ -79,6 +84,7 @@ class _Model:
     def __init__(self, program):
         self.program, self.loop, self.root = program, _VirtualLoop(), None
         self.marks, self.calls, self.queues, self.waiters = set(), {}, defaultdict(asyncio.Queue), set()
+        self.counts, self.sent = Counter(), Counter()
         self.declined = None
         """The reason why this history cannot be compared."""
 
@@ -130,6 +136,9 @@ class _Model:
     async def main(self):
         try:
             await self.block(self.program.body)
+        except ExceptionGroup as error:
+            cause = _first_exception(error)
+            return f"ExceptionGroup {'TimeoutError' if isinstance(cause, TimeoutError) else cause}"
         except BaseException as error:
             return _described(error)
         return ""
@@ -172,10 +181,29 @@ class _Model:
         self.mark(site, "returned", await asyncio.sleep(*site.construct.timers_s(site)))
 
     async def raise_(self, site):
-        if site.inside(Group):
+        if site.inside(Group) and not self.starts_like_asyncio(site):
             self.decline("a branch may fail before or after the others have started")
         self.mark(site, "raises")
         raise ValueError(f"{SCOPE}/{site.number}")
+
+    def starts_like_asyncio(self, site):
+        """Whether it is in one TaskGroup, whose tasks start nothing that a cancellation could find unstarted."""
+        outer = site.inside(Group)[-1]
+        starters = Group | constructs.Child | constructs.Task
+        return outer.is_a(variants.Tasks) and not any(each.is_a(starters) for each in outer.within[1:])
+
+    async def count(self, site):
+        groups = site.inside(Group)
+        if groups and any(each.is_a(Group | constructs.Child) for each in groups[-1].within[1:]):
+            self.decline("nested branches that are ready at once may move in any order")
+        self.counts[run := next(iter(site.inside(constructs.Child)), None)] += 1
+        self.mark(site, "counted", " ".join([str(self.counts[run])] * 3))
+
+    async def emit(self, site):
+        self.sent[site.construct.method] += 1
+        if site.inside(Group) or self.sent[site.construct.method] > library.mail.queue:
+            self.decline("a send takes a turn, and the recipient may refuse it")
+        self.mark(site, "sent", None)
 
     async def child(self, site):
         self.mark(site, "returned", await self.block(site.blocks[0]))
@@ -238,6 +266,16 @@ class _Model:
             raise errors.exceptions[0] from None
         self.mark(site, "joined")
 
+    async def tasks(self, site):
+        try:
+            async with asyncio.TaskGroup() as group:
+                tasks = [group.create_task(self.branch(site, index)) for index in range(len(site.blocks))]
+        except ExceptionGroup:
+            if asyncio.current_task().cancelling() > 1:
+                self.decline("a TaskGroup that has failed drops a cancellation from outside")
+            raise
+        self.mark(site, "joined", [each.result() for each in tasks])
+
     async def first(self, site):
         branches = [self.loop.create_task(self.branch(site, index)) for index in range(len(site.blocks))]
         try:
@@ -276,4 +314,9 @@ _CONSTRUCTS = {
     constructs.Finally: _Model.finally_,
     constructs.Parallel: _Model.parallel,
     constructs.First: _Model.first,
+    variants.Count: _Model.count,
+    variants.Emit: _Model.emit,
+    variants.NamedChild: _Model.child,
+    variants.FirstOfItems: _Model.first,
+    variants.Tasks: _Model.tasks,
 }

@@ -79,6 +79,17 @@ def waiting_step_gets_the_event(t):
             yield f"{waiting[0].site} waits, and nothing has received {sent.content}"
 
 
+def available_events(cluster, names):
+    """Returns the contents of the events that a new waiter would get from the key."""
+    with cluster.fork():
+        request = library.next_waiter.request(cluster.key, names)
+        request.id = f"{cluster.run_id}_next"  # It shares the run's home.
+        request.if_exists = IF_EXISTS_FAIL
+        cluster.call("RunWf", request, WfRun)
+        run = cluster.get("GetWfRun", WfRunId(id=request.id), WfRun)
+    return from_value(run.thread_runs[0].output, list[str])
+
+
 @rule
 def event_outlives_the_run(t):
     """After the run, a new waiter gets exactly those events that the run has not received."""
@@ -87,13 +98,7 @@ def event_outlives_the_run(t):
         return
     if not t.after.is_connected or t.before.outcome is not None and t.before.is_connected and t.is_same_run:
         return
-    with t.cluster.fork():
-        request = library.next_waiter.request(t.cluster.key, names)
-        request.id = f"{t.cluster.run_id}_next"  # It shares the run's home.
-        request.if_exists = IF_EXISTS_FAIL
-        t.cluster.call("RunWf", request, WfRun)
-        run = t.cluster.get("GetWfRun", WfRunId(id=request.id), WfRun)
-    available = from_value(run.thread_runs[0].output, list[str])
+    available = available_events(t.cluster, names)
     unreceived = [each for each in _unreceived(t.after) if each.scope is None]
     for sent in unreceived:
         if sent.content not in available:

@@ -1,0 +1,115 @@
+"""Task groups, computed races, chosen ids, shared updates and sent events, and the campaign that adds them."""
+
+from random import Random
+from typing import NamedTuple
+
+from tests.explorer.constructs import (
+    Child,
+    Compound,
+    Construct,
+    Deadline,
+    First,
+    OnInterrupt,
+    Parallel,
+    Raise,
+    Repairable,
+    construct,
+)
+
+
+@construct
+class Count(Construct):
+    """Changes a number, a list and a dict that all branches of its workflow share."""
+
+    setup = (
+        "done, order, places = 0, [], {}",
+        "def count(site: int) -> str:",
+        "    nonlocal done",
+        "    done += 1",
+        "    order.append(site)",
+        "    places[site] = done",
+        '    return f"{done} {len(order)} {len(places)}"',
+    )
+
+    def write(self, site, to):
+        to.mark(site, "counted", f"count({site.number})")
+
+
+@construct
+class Emit(Construct):
+    """Sends `mail`, which nothing receives, to the key or to the run whose id is the key."""
+
+    method: str = "send"
+
+    def write(self, site, to):
+        to.mark(site, "sent", f"mail.{self.method}(key, {site.call})")
+
+
+class NamedChild(Child):
+    def called(self, site):
+        return f'child_{site.number}.options(id="site-{site.number}")'
+
+
+class FirstOfItems(First):
+    """All branches are one function, which gets their index."""
+
+    def write(self, site, to):
+        names = self.write_branches(site, to)
+        chosen = " else ".join([*(f"{name}() if index == {n}" for n, name in enumerate(names[:-1])), f"{names[-1]}()"])
+        to.mark(site, "won", f"first(*(lambda index=index: {chosen} for index in range({len(names)})))")
+
+
+class Tasks(Parallel):
+    """An `asyncio.TaskGroup`. It cannot stand in a `first`, whose functions are not async."""
+
+    is_async = True
+
+    def write(self, site, to):
+        names, tasks = self.write_branches(site, to), f"tasks_{site.number}"
+        with to.indented("async with asyncio.TaskGroup() as group:", site):
+            to.line(f"{tasks} = [{', '.join(f'group.create_task({name}())' for name in names)}]")
+        to.mark(site, "joined", f"[each.result() for each in {tasks}]")
+
+
+class Varied(NamedTuple):
+    """Another campaign, in whose workflows most groups and children are variants, and some statements count or send."""
+
+    plain: NamedTuple
+
+    @property
+    def name(self):
+        return f"variants-{self.plain.name}"
+
+    @property
+    def cluster(self):
+        return self.plain.cluster
+
+    def __str__(self):
+        return f"{self.plain}, with variants"
+
+    def jobs(self):
+        return self.plain.jobs()
+
+    def workflow(self, job):
+        return _varied(self.plain.workflow(job), Random(f"variants {job}"), is_racing=False)
+
+    def search(self, space, job):
+        self.plain.search(space, job)
+
+
+_VARIANTS = {Child: NamedChild, First: FirstOfItems, Parallel: Tasks}
+
+
+def _varied(block, random, is_racing):
+    found = []
+    for each in block:
+        if isinstance(each, Compound):
+            kind = _VARIANTS.get(type(each), type(each)) if random.random() < 0.8 else type(each)
+            blocks = [_varied(inner, random, is_racing or isinstance(each, First)) for inner in each.blocks]
+            each = (Parallel if kind is Tasks and is_racing else kind)(*blocks)
+        found.append(each)
+        if not isinstance(each, Deadline | OnInterrupt | Repairable | Raise) and random.random() < 0.6:
+            found.insert(
+                len(found) - random.randint(0, 1), random.choice((Count(), Count(), Emit(), Emit("interrupt")))
+            )
+    return tuple(found)
