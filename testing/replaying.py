@@ -14,11 +14,9 @@ from typing import Any, NamedTuple
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.enums_pb2 import RUNNING, TASK_EXCEPTION, TASK_FAILED, TASK_SUCCESS, TASK_TIMEOUT, LHStatus
-from konik.api.pb.event_requests_pb2 import (
-    PutExternalEventRequest,
-)
-from konik.api.pb.external_event_pb2 import ExternalEvent
-from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
+from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutExternalEventRequest
+from konik.api.pb.external_event_pb2 import ExternalEvent, ExternalEventDef
+from konik.api.pb.ids_pb2 import ExternalEventDefId, NodeRunId, WfRunId
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.queries_pb2 import (
@@ -41,6 +39,7 @@ from konik.sdk.client.recordings import Recording
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.workflows import with_children
 from konik.sdk.names import step_label
+from konik.statemachine import limits
 from konik.testing.cluster import OPEN, Cluster
 from konik.testing.engine import Refused
 
@@ -79,7 +78,7 @@ def replay(workflow: WorkflowFunction[..., Any], recording: str | Path | Recordi
 
     `konik record RUN FILE` writes the recording. An input that the workflow reassigns must be passed in `inputs`,
     because the cluster has only its latest value. Raises ValueError if such an input is missing, if the run has
-    restarted, or if `keep_steps` has dropped some of its steps.
+    restarted, if `keep_steps` has dropped some of its steps, or if it and its children have sent events to each other.
     """
     if not isinstance(recording, Recording):
         recording = Recording.from_file(Path(recording))
@@ -95,6 +94,7 @@ class _Replay(Cluster):
         """The tasks whose attempts end only as recorded, also by a timeout."""
         super().__init__(workflow, retries=True)
         self._worker.on_delivery = self._hold
+        self._prepare_sends(workflow, recording)
         self.differences: list[str] = []
         self._places = {
             (each.name, node): place for each in with_children(workflow) for node, place in each.compiled.places.items()
@@ -135,6 +135,19 @@ class _Replay(Cluster):
                 task.timeout_seconds = _NO_TIMEOUT_S
                 task.ClearField("timeout_from")
         return request
+
+    def _prepare_sends(self, workflow: WorkflowFunction[..., Any], recording: Recording) -> None:
+        """Gives each event that the workflow sends the longest queue, because no recipient takes it here."""
+        threads = (thread for each in with_children(workflow) for thread in each.compiled.request.thread_specs.values())
+        sent = {node.send_event.external_event_def_id.name for each in threads for node in each.nodes.values()} - {""}
+        _require_no_own_events(recording, sent)
+        for name in sorted(sent):
+            found = self.engine.get("GetExternalEventDef", ExternalEventDefId(name=name), ExternalEventDef)
+            request = PutExternalEventDefRequest(name=name, hides_content=found.hides_content)
+            if found.HasField("type_information"):
+                request.content_type.CopyFrom(found.type_information)
+            request.correlated_event_config.queue_limit = limits.EVENTS_QUEUED_MAX
+            self.engine.call("PutExternalEventDef", request)
 
     def _wait_until(self, ms: int) -> None:
         self.skip(timedelta(milliseconds=max(0, self._start_ms + ms - self.engine.now_ms)))
@@ -269,6 +282,24 @@ class _Replay(Cluster):
         step = self.engine.get("GetNodeRun", id, NodeRun)
         place = self._places.get((step.wf_spec_id.name, step.node_name))
         return f"{place}: " if place else ""
+
+
+def _family(of: Recording) -> list[Recording]:
+    return [of, *(each for child in of.children for each in _family(child))]
+
+
+def _require_no_own_events(recording: Recording, sent: Container[str]) -> None:
+    """Such an event would arrive twice: from its sender, and from the recording."""
+    runs = _family(recording)
+    steps = [step for each in runs for step in each.steps]
+    ids = {wf_run_id_text(each.run.id) for each in runs}
+    waits = [each.external_event for each in steps if each.external_event.HasField("external_event_id")]
+    keys = {each.correlation_key for each in waits if each.external_event_def_id.name in sent} - {""}
+    if any(each.send_event.wf_run_id in ids or each.send_event.correlation_key in keys for each in steps):
+        raise ValueError(
+            f"the run {wf_run_id_text(recording.run.id)} cannot be replayed, because it and its children have sent "
+            "events to each other. Check live runs with `konik deploy --migrate --dry-run`"
+        )
 
 
 def _stimuli(of: Recording, paced: Container[str] = (), path: RunPath = ()) -> Iterator[Stimulus]:

@@ -1,5 +1,6 @@
 """A workflow sends events. The explorer has that between partitions, with pauses, aborts and replacements."""
 
+import asyncio
 from datetime import timedelta
 
 import pytest
@@ -7,8 +8,9 @@ import pytest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.sdk import Event, PermissionDenied, interrupt, run_id, sleep, spawn, wait_until, workflow
 from konik.sdk.cli.outline import outline
+from konik.sdk.client.recordings import record
 from konik.sdk.drawing import drawing
-from konik.testing import Cluster, rehearse
+from konik.testing import Cluster, rehearse, replay
 from tests.workflows.branches.library import flow_of, require_refusal, require_version_3, same_as_python
 from tests.workflows.python import outcome_of
 from tests.workflows.secrets.reader import answers
@@ -61,6 +63,23 @@ def test_children_interrupt_their_parent_also_in_a_plain_call():
     with rehearse() as local:
         assert Cluster(collect).start(collect).result == collect() == 3
     assert [(name, content) for name, _, content in local.sent] == [("finished", 1), ("finished", 2)]
+
+
+@workflow
+def pay_twice(key: int) -> None:
+    for card in ("visa", "amex"):
+        paid.send(key, card)
+
+
+def test_a_replay_needs_no_recipient_and_refuses_runs_that_have_sent_events_to_each_other():
+    cluster = Cluster(pay_twice, ship, collect)
+    cluster.start(ship, 1)
+    runs = cluster.start(pay_twice, 1), cluster.start(collect)
+    assert {each.status for each in runs} == {"COMPLETED"}
+    sender, family = (asyncio.run(record(cluster.client(), each.id)) for each in runs)
+    assert replay(pay_twice, sender) == []
+    with pytest.raises(ValueError, match="have sent events to each other"):
+        replay(collect, family)
 
 
 def test_an_event_waits_for_its_run_to_start():
