@@ -84,7 +84,8 @@ def running(directory: Path) -> Iterator[Broker]:
     ports = {"plain": plain, "secure": secure, "controller": controller}
     properties.write_text(PROPERTIES.format(directory=directory, user=USER, password=PASSWORD, **ports))
     storage = ("kafka.tools.StorageTool", "format", "-t", "AAAAAAAAQACAAAAAAAAAAg", "-c", properties)
-    subprocess.run((*java, *storage), check=True, timeout=START_SECONDS_MAX)
+    formatted = subprocess.run((*java, *storage), capture_output=True, text=True, timeout=START_SECONDS_MAX)
+    assert formatted.returncode == 0, formatted.stdout + formatted.stderr
     with log.open("wb") as output:
         process = subprocess.Popen((*java, "kafka.Kafka", properties), stdout=output, stderr=output)
 

@@ -56,6 +56,7 @@ RIGHT = {
     "id": "run/guid",
     "partition": "0",
     "values": "total=1",
+    "url": "http://127.0.0.1/hooks",
 }
 """What makes sense as an argument of that name. The others are files."""
 
@@ -145,6 +146,7 @@ def said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setattr(Client, "channel", start)
     monkeypatch.setattr("typer.testing._get_command", lambda _: KONIK)  # Building it takes far longer than a test.
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("KONIK_WEBHOOK_SECRET", "whsec_" + "A" * 32)
     Path(A_FILE).write_text(CONFIGURATION.format(directory=tmp_path))
     Path(A_PROGRAM).write_text("from konik.sdk import workflow\n\n\n@workflow\ndef rests() -> None: ...\n")
 

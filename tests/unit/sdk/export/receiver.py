@@ -1,0 +1,53 @@
+"""An endpoint on loopback that verifies webhooks with the specification's library."""
+
+import base64
+import ssl
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from typing import Any, NamedTuple
+
+from aiohttp import web
+from standardwebhooks import Webhook
+
+SECRET, OLD_SECRET = (f"whsec_{base64.b64encode(bytes([number]) * 32).decode()}" for number in (1, 2))
+
+
+class Received(NamedTuple):
+    id: str
+    event: dict[str, Any]
+    body: bytes
+    headers: dict[str, str]
+    path: str
+
+
+class Receiver:
+    """`answer` chooses the response to a verified request. None stands for 204."""
+
+    def __init__(self, answer: Callable[[Received], Awaitable[web.Response | None]] | None) -> None:
+        self.url = ""
+        self.attempts: list[Received] = []
+        self.accepted: list[Received] = []
+        self._answer = answer
+
+    async def on_request(self, request: web.BaseRequest) -> web.Response:
+        body, headers = await request.read(), {name.lower(): value for name, value in request.headers.items()}
+        assert (request.method, request.content_type) == ("POST", "application/json")
+        received = Received(headers["webhook-id"], Webhook(SECRET).verify(body, headers), body, headers, request.path)
+        self.attempts.append(received)
+        if self._answer is not None and (response := await self._answer(received)) is not None:
+            return response
+        self.accepted.append(received)
+        return web.Response(status=204)
+
+
+@asynccontextmanager
+async def receiving(answer: Any = None, port: int = 0, tls: ssl.SSLContext | None = None) -> AsyncIterator[Receiver]:
+    receiver = Receiver(answer)
+    runner = web.ServerRunner(web.Server(receiver.on_request, handler_cancellation=True, access_log=None))
+    await runner.setup()
+    try:
+        await web.TCPSite(runner, "127.0.0.1", port, ssl_context=tls).start()
+        receiver.url = f"{'https' if tls else 'http'}://127.0.0.1:{runner.addresses[0][1]}/hooks"
+        yield receiver
+    finally:
+        await runner.cleanup()
