@@ -76,6 +76,7 @@ ELSEWHERE: dict[str, tuple[str, ...]] = {
     "queries-and-admin 15.3": METRICS,
     "queries-and-admin 15.4": METRICS,
     "queries-and-admin 15.5": METRICS,
+    "queries-and-admin 17": ("tests/integrations/export/test_kafka.py",),
     "queries-and-admin 18": ("tests/unit/statemachine/queries/test_reading.py",),
     "queries-and-admin 19": ("tests/unit/api/http/test_server.py",),
     "queries-and-admin 20": ("tests/unit/api/telemetry/test_metrics.py",),

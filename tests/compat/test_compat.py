@@ -12,6 +12,7 @@ from tests.compat.deviations import DEVIATIONS
 from tests.compat.page import PAGE, ROOT, written
 from tests.compat.runner import Transcript, differences, recorded, run_scenario
 from tests.compat.sections import SECTIONS
+from tests.integrations.export.differences import DIFFERENCES
 from tests.processes.client_clusters import PARTITIONS, client_cluster
 
 AT_ONCE = 8
@@ -65,8 +66,12 @@ def test_what_scenarios_and_other_tests_show_is_in_the_specification() -> None:
     assert all((ROOT / file).exists() for files in ELSEWHERE.values() for file in files)
 
 
-def test_only_output_topics_have_no_test() -> None:
-    assert uncovered() == ["Output topics"]
+def test_every_section_has_a_test() -> None:
+    assert uncovered() == []
+
+
+def test_the_page_has_each_difference_in_the_output_topics() -> None:
+    assert [each.reason for each in DIFFERENCES if f"* {each.reason}\n" not in PAGE.read_text()] == []
 
 
 def test_the_page_about_compatibility_is_up_to_date() -> None:
