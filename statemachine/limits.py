@@ -265,6 +265,9 @@ count once, or a busy tenant's backlog could drain more slowly than its threads 
 FUEL_PER_SLICE = 15_000
 """While tenants share a partition, a computation pauses after each such amount."""
 
+FUEL_PER_INPUT_CHECK = 30_000
+"""For decoding the inputs of a start before it is accepted. The run checks those that need more."""
+
 STOPS_IN_A_ROW_MAX = 8
 """The rests between two steps after which a thread lets others move. It must be less than STEPS_KEPT_MIN."""
 
