@@ -68,7 +68,7 @@ def test_each_field_is_admitted_at_its_limit_and_refused_beyond_it(is_long_list)
         refused = refusal(filled(name, limit.most + 1))
         expected = f"{name.removesuffix('[]')} has {limit.most + 1:,} {limit.unit}; the limit is "
         expected += limit.wording or f"{limit.most:,}"
-        expected += f". {USE_STORED}" if descriptor is VariableValue.DESCRIPTOR else ""
+        expected += f". {USE_STORED}" if name.startswith("VariableValue.") else ""
         assert (refused.code, refused.message.endswith(expected)) == (limit.code, True), refused.message
         if limit is not admission.VALUE_ITEMS_MAX:
             read(filled(name, limit.most))

@@ -1,5 +1,7 @@
 """Types, tasks and workflows with Stored and Sealed values."""
 
+import base64
+import hashlib
 from dataclasses import dataclass
 from typing import Annotated
 
@@ -54,3 +56,10 @@ def files(directory):
 
 def state_of(cluster):
     return b"".join(key + value for key, value in cluster.engine.view.pairs.items())
+
+
+def assert_hidden(cluster, objects):
+    kept = state_of(cluster) + b"".join(str(each).encode() + each.read_bytes() for each in files(objects))
+    assert b"$sealed" in kept or b"+sealed" in kept
+    for form in (SECRET.encode(), base64.b64encode(SECRET.encode()[:9]), hashlib.sha256(SECRET.encode()).hexdigest()):
+        assert (form if isinstance(form, bytes) else form.encode()) not in kept
