@@ -29,11 +29,10 @@ from starlette.routing import Route
 from konik.api.auth.callers import Identify, as_anonymous
 from konik.api.auth.token_gate import authentication_error
 from konik.api.grpc.methods import SERVICES
-from konik.api.grpc.reflection import wire_path
+from konik.api.grpc.reflection import ADDITIONS, OWN_PACKAGE, wire_path
 from konik.api.http.json_messages import InvalidJson, from_json, to_json
 from konik.api.http.origins import is_address, is_cross_origin
 from konik.api.http.server import CERTIFICATE
-from konik.api.pb import cluster_pb2
 from konik.api.responses import DETAILS, STATUS_CODES, RpcContext
 from konik.cluster.replica.frontend import DRAINING
 from konik.statemachine.entry import Result
@@ -92,7 +91,10 @@ Follow = Callable[[bytes, RpcContext], AsyncGenerator[Result]]
 
 Trailers = tuple[tuple[str, str | bytes], ...]
 
-SERVED: Final = SERVICES | {"konik.v1.Cluster": cluster_pb2.DESCRIPTOR.services_by_name["Cluster"]}
+SERVED: Final = SERVICES | {
+    each.full_name: each for file in ADDITIONS if file.package == OWN_PACKAGE for each in file.services_by_name.values()
+}
+"""Every service that reflection lists, except gRPC's own."""
 _METHODS: Final = {f"/{name}/{each.name}": each for name, service in SERVED.items() for each in service.methods}
 
 

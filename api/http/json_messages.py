@@ -1,8 +1,10 @@
 """Converts between JSON and serialised protobuf messages. Errors never quote a value, which could be masked."""
 
+import json
 import re
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any
+from typing import Any, cast
 
 from google.protobuf import json_format
 from google.protobuf.message import Message
@@ -14,22 +16,54 @@ from konik.api.pb import values_pb2
 ENCODING = "utf-8-sig"
 """UTF-8 with an optional byte order mark, which Windows tools write."""
 
+NAME_CHARACTERS_MAX = 100
+
 
 class InvalidJson(Exception):
     """The text is not JSON, or does not describe the expected message."""
 
 
 def from_json(text: bytes, kind: type[Message], *, ignore_unknown: bool = False) -> bytes:
-    """Serialises the message that `text` describes. Raises InvalidJson."""
+    """Serialises the message that `text` describes. Raises InvalidJson.
+
+    `ignore_unknown` applies to fields. protobuf would also drop an unknown enum name, and with it a filter.
+    """
     try:
-        return json_format.Parse(text.decode(ENCODING) or "{}", kind(), ignore_unknown).SerializeToString()
+        decoded = text.decode(ENCODING) or "{}"
+        with suppress(json_format.ParseError):
+            return json_format.Parse(decoded, kind()).SerializeToString()
+        cause = ""
+        with suppress(ValueError):
+            cause = next(_unknown_enum_names(json.loads(decoded), kind.DESCRIPTOR, ""), "")
+        if not cause:
+            return json_format.Parse(decoded, kind(), ignore_unknown).SerializeToString()
     except (json_format.ParseError, UnicodeDecodeError, RecursionError) as error:
         cause = _cause(error, text, kind, ignore_unknown)
-        raise InvalidJson(f"the request cannot be read as {kind.DESCRIPTOR.name}: {cause}") from None
+    raise InvalidJson(f"the request cannot be read as {kind.DESCRIPTOR.name}: {cause}")
 
 
 def to_json(message: bytes, kind: type[Message]) -> bytes:
     return json_format.MessageToJson(kind.FromString(message), indent=None, ensure_ascii=False).encode()
+
+
+def _unknown_enum_names(document: object, descriptor: Any, prefix: str) -> Iterator[str]:
+    """Yields a message for each. No value of a variable is an enum, so the name may be quoted."""
+    for key, content in cast(dict[str, Any], document).items() if isinstance(document, dict) else ():
+        field = descriptor.fields_by_camelcase_name.get(key) or descriptor.fields_by_name.get(key)
+        if field is None:
+            continue
+        path = prefix + field.json_name
+        parts = cast(list[Any], content) if isinstance(content, list) else [content]
+        if field.message_type and field.message_type.GetOptions().map_entry:
+            field = field.message_type.fields_by_name["value"]
+            parts = list(cast(dict[str, Any], content).values()) if isinstance(content, dict) else []
+        for part in parts:
+            if field.message_type:
+                yield from _unknown_enum_names(part, field.message_type, f"{path}.")
+            elif field.enum_type and isinstance(part, str) and not re.fullmatch(r"-?[0-9]{1,10}", part):
+                if part not in (names := list(field.enum_type.values_by_name)):
+                    given = part[:NAME_CHARACTERS_MAX]
+                    yield f"the field {path} has no value {given!a}; write one of {', '.join(names)}"
 
 
 def _cause(error: Exception, text: bytes, kind: type[Message], ignore_unknown: bool) -> str:

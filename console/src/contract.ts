@@ -639,6 +639,9 @@ export interface GetLimitKeyRequest {
   permit?: string;
 }
 
+export interface GetSplitRequest {
+}
+
 export interface GetStreamAddressRequest {
   wfRunId?: WfRunId;
   name?: string;
@@ -2033,6 +2036,10 @@ export interface Split {
   reason?: string;
 }
 
+export interface SplitPartitionRequest {
+  partition?: number;
+}
+
 export interface StartMultipleThreadsNode {
   threadSpecName?: string;
   variables?: Record<string, VariableAssignment>;
@@ -3185,4 +3192,6 @@ export interface Methods {
   "konik.v1.Cluster/Rebalance": [RebalanceRequest, RebalancePlan];
   "konik.v1.Cluster/Backup": [BackupRequest, BackupPart];
   "konik.v1.Cluster/Audit": [AuditRequest, AuditPart];
+  "konik.v1.Splits/SplitPartition": [SplitPartitionRequest, Split];
+  "konik.v1.Splits/GetSplit": [GetSplitRequest, Split];
 }
