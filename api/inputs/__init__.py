@@ -1,1 +1,1 @@
-"""Reads what people type and save. The server, the SDK and the command line share it, so it imports none of them."""
+"""Reads what people type and save, and escapes it for display. It imports neither the server nor the SDK."""

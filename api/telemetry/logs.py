@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 import structlog
 
+from konik.api.inputs.escapes import printable
 from konik.cluster.config import Config
 
 PRIORITIES = {"critical": 2, "error": 3, "warning": 4, "info": 6, "debug": 7}
@@ -21,6 +22,11 @@ def _for_the_journal(logger: object, method: str, event: structlog.typing.EventD
     """Each line begins with its priority, so that `journalctl -p warning` finds it; the journal has the time."""
     priority = PRIORITIES.get(event.pop("level", method), 6)
     return "\n".join(f"<{priority}>{line}" for line in str(_PLAIN(logger, method, event)).splitlines())
+
+
+def _escaped(logger: object, method: str, event: structlog.typing.EventDict) -> structlog.typing.EventDict:
+    """Names come from callers, and structlog's renderer for text writes a string without spaces as it is."""
+    return {name: printable(value) if isinstance(value, str) else value for name, value in event.items()}
 
 
 _RENDERERS: dict[str, Callable[[], structlog.typing.Processor]] = {
@@ -59,6 +65,7 @@ def configure(config: Config, **fields: object) -> None:
         shared.append(structlog.processors.TimeStamper(fmt="iso", utc=True))
     last: list[structlog.typing.Processor] = [
         structlog.processors.ExceptionRenderer(_trace),
+        *([] if form == "json" else [_escaped]),
         _RENDERERS[form](),
     ]
     level = logging.getLevelName(config.log_level.upper())

@@ -75,3 +75,10 @@ def test_the_journal_gets_a_priority_with_each_line_and_no_time(
         first, *trace = stream.read().splitlines()
     assert first.startswith("<4>") and "the disk is full" in first and "2026" not in first
     assert trace and all(line.startswith("<3>") for line in trace)
+
+
+def test_control_characters_are_escaped(written: StringIO) -> None:
+    text = "a\x1b[2J\x9b\u202e"
+    structlog.get_logger().warning(text, run=text, exc_info=OSError(text))
+    logging.getLogger("library").warning("%s", text)
+    assert written.getvalue().count("[2J") == 4 and not {"\x1b", "\x9b", "\u202e"} & set(written.getvalue())
