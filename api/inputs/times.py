@@ -1,7 +1,7 @@
 """Parses points in time."""
 
 import re
-from datetime import UTC, datetime, timedelta, tzinfo
+from datetime import UTC, date, datetime, time, timedelta, tzinfo
 
 from konik.api.inputs.quantities import parse_seconds
 
@@ -20,15 +20,18 @@ _CALENDAR = re.compile(
 )
 
 
-def parse_time(text: str, *, zone: tzinfo | None = None, durations_are_past: bool = False) -> datetime:
+def parse_time(
+    text: str, *, zone: tzinfo | None = None, durations_are_past: bool = False, is_end: bool = False
+) -> datetime:
     """Returns a time in UTC. Raises ValueError with a message that says what to write.
 
     Accepts ISO 8601, Unix time, `now`, `30m ago` and `in 30m`. A time without an offset is in `zone`, by default the
-    machine's. With `durations_are_past`, which suits search filters, `30m` means `30m ago`.
+    machine's. With `durations_are_past`, which suits search filters, `30m` means `30m ago`. A date without a time is
+    the start of its day, or with `is_end` its last microsecond, so that a period includes its last day.
     """
     given = text.strip()
     try:
-        found = _absolute(given, zone) or _relative(given, durations_are_past)
+        found = _absolute(given, zone, is_end) or _relative(given, durations_are_past)
         if found is not None:
             return found.astimezone(UTC)
     except (OverflowError, OSError):
@@ -40,17 +43,40 @@ def parse_time(text: str, *, zone: tzinfo | None = None, durations_are_past: boo
     raise ValueError(f"{text!r} is not a time; {_ADVICE}")
 
 
-def _absolute(given: str, zone: tzinfo | None) -> datetime | None:
+def parse_date(text: str) -> date:
+    """Accepts the dates of `parse_time`, without a time. Raises ValueError."""
+    match = _CALENDAR.fullmatch(text.strip())
+    if match is None or match["clock"] or match["zone"]:
+        raise ValueError(f"{text!r} is not a date; write 2026-12-31")
+    return date.fromisoformat(_iso_date(match))
+
+
+def is_whole_day(text: str) -> bool:
+    """Whether `parse_time` reads the text as a date without a time."""
+    match = _CALENDAR.fullmatch(text.strip())
+    return match is not None and not match["clock"]
+
+
+def _iso_date(match: re.Match[str]) -> str:
+    return match["iso"] or f"{match['year']}-{match['month']:0>2}-{match['day']:0>2}"
+
+
+def _absolute(given: str, zone: tzinfo | None, is_end: bool) -> datetime | None:
     if (unix := re.fullmatch(r"(\d+)(\.\d+)?", given)) and len(unix[1]) in _MILLISECONDS_BY_DIGITS:
         return _UNIX_EPOCH + timedelta(milliseconds=round(float(given) * _MILLISECONDS_BY_DIGITS[len(unix[1])]))
     match = _CALENDAR.fullmatch(given)
     if match is None:
         return None
-    date = match["iso"] or f"{match['year']}-{match['month']:0>2}-{match['day']:0>2}"
     clock = re.sub(r"^(\d:)", r"0\1", match["clock"] or "00:00")
     offset = "Z" if (match["zone"] or "").isalpha() else match["zone"] or ""
-    found = datetime.fromisoformat(f"{date}T{clock}{offset}")
-    return found if found.tzinfo else _in_zone(found, zone)
+    found = datetime.fromisoformat(f"{_iso_date(match)}T{clock}{offset}")
+    if match["clock"]:
+        return found if found.tzinfo else _in_zone(found, zone)
+    if is_end and found.date() == date.max:
+        return datetime.max.replace(tzinfo=UTC)
+    # Where a clock change skips or repeats midnight, the default `fold` gives the first instant of the day.
+    midnight = datetime.combine(found.date() + timedelta(days=is_end), time(), found.tzinfo or zone)
+    return midnight.astimezone(UTC) - timedelta(microseconds=is_end)
 
 
 def _in_zone(local: datetime, zone: tzinfo | None) -> datetime:

@@ -72,6 +72,12 @@ def retention_of(event: PutExternalEventDefRequest | ExternalEventDef) -> tuple[
     return event.correlated_event_config.queue_limit, event.correlated_event_config.ttl_seconds
 
 
+def event_type(spec: Spec, event: str) -> TypeJson:
+    """Returns the type as which the version's programs read an event, in the grammar of its module."""
+    exchanged = dict(_exchanged(spec, json.loads(spec.module))) if spec.module else {}
+    return exchanged.get(("event", event), UNKNOWN)
+
+
 def called_signatures(spec: Spec) -> dict[str, Signature]:
     """Returns each task's types as the version's programs write and read them. Parameters have no names there."""
     types, found = ProgramTypes(json.loads(spec.module or "{}")), dict[str, Signature]()
