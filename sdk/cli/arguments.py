@@ -1,6 +1,7 @@
 """What all commands share in their arguments: the checks before parsing, durations, and `--yes`."""
 
 import os
+import re
 import typing
 from collections.abc import Sequence
 from pathlib import Path
@@ -13,14 +14,19 @@ from konik.sdk.cli.errors import UsageError
 
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for confirmation.")]
 
+_NEGATIVE = re.compile(r"-\.?\d")
+"""A negative number or duration. No option starts like that."""
+
 
 def prepared(root: Any, arguments: Sequence[str]) -> list[str]:
     """Returns the arguments with a leading `~` expanded in paths. Shells miss `--config=~/x`, and Windows all of them.
 
+    The parser would take `-5` for an option, so the arguments from such a number on are moved behind `--`.
+
     Raises UsageError for mistakes that the parser would accept: an empty argument, which an unset shell variable
     produces, and a repeated option, of which the parser would drop one value.
     """
-    command, result = root, list[str]()
+    command, result, moved = root, list[str](), list[str]()
     seen: set[str] = set()
     awaited = None  # the option whose value comes next
     for index, argument in enumerate(arguments):
@@ -29,8 +35,8 @@ def prepared(root: Any, arguments: Sequence[str]) -> list[str]:
             result.append(_value(command, awaited, argument))
             awaited = None
         elif argument == "--":
-            return [*result, *arguments[index:]]
-        elif argument.startswith("-"):
+            return [*result, "--", *moved, *arguments[index + 1 :]]
+        elif argument.startswith("-") and (hasattr(command, "get_command") or not _NEGATIVE.match(argument)):
             flag, equals, value = argument.partition("=")
             option = next((each for each in command.params if flag in each.opts), None)
             if option is not None and not option.is_flag:
@@ -49,8 +55,9 @@ def prepared(root: Any, arguments: Sequence[str]) -> list[str]:
             result.append(argument)
         else:
             positional = (each for each in command.params if each.param_type_name == "argument")
-            result.append(os.path.expanduser(argument) if any(_is_path(command, p) for p in positional) else argument)
-    return result
+            value = os.path.expanduser(argument) if any(_is_path(command, p) for p in positional) else argument
+            (moved if moved or _NEGATIVE.match(argument) else result).append(value)
+    return [*result, "--", *moved] if moved and awaited is None else result
 
 
 def _require_text(argument: str) -> None:
