@@ -1,7 +1,7 @@
 """Prints results as tables for people, or as JSON or YAML for programs. Text from runs cannot control the terminal."""
 
 import json
-import re
+import logging
 import sys
 from collections.abc import Callable, Iterable
 from enum import StrEnum
@@ -15,8 +15,8 @@ from rich.live import Live
 from rich.segment import Segment
 from rich.text import Text
 
-_CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
-"""All control characters but tab and newline, and those that reorder the text around them."""
+from konik.api.inputs.escapes import CONTROL
+from konik.api.inputs.escapes import printable as printable
 
 REFRESH_S = 1.0
 """The refresh interval of --watch."""
@@ -36,9 +36,21 @@ LINE_EVERY_S = 2.0
 """How often progress is printed when standard error is not a terminal."""
 
 
-def printable(text: str) -> str:
-    """Writes each control character as Python escapes it, such as `\\x1b`."""
-    return _CONTROL.sub(lambda found: ascii(found[0])[1:-1], text.replace("\r\n", "\n"))
+def is_terminal() -> bool:
+    """Whether a person reads standard output."""
+    return sys.stdout.isatty()
+
+
+class _LogFormatter(logging.Formatter):
+    def format(self, record: logging.LogRecord) -> str:
+        return printable(super().format(record))
+
+
+def log_to_stderr(level: str, form: str = "%(asctime)s %(levelname)s %(name)s: %(message)s") -> None:
+    """Configures logging, unless the user's modules have. It also escapes what tasks and libraries log."""
+    handler = logging.StreamHandler()
+    handler.setFormatter(_LogFormatter(form))
+    logging.basicConfig(level=level, handlers=[handler])
 
 
 class Format(StrEnum):
@@ -111,7 +123,7 @@ def _yaml(found: dict[str, Any]) -> str:
     import yaml  # Imported late, because it is slow to import and rarely needed.
 
     written: str = yaml.safe_dump(found, sort_keys=False, allow_unicode=True)
-    return written
+    return yaml.safe_dump(found, sort_keys=False) if CONTROL.search(written) else written
 
 
 def watch(clock: Callable[[float], object], look: Callable[[], RenderableType]) -> None:

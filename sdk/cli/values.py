@@ -10,6 +10,7 @@ from typing import Any
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
+from konik.api.inputs.escapes import printable_json
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.ids import wf_run_id_text
@@ -35,7 +36,7 @@ def in_full(value: VariableValue) -> str:
 
 def as_json(value: object) -> str:
     """Formats what `from_value` returns as JSON."""
-    return json.dumps(_with_string_keys(value), default=_as_string, ensure_ascii=False)
+    return printable_json(json.dumps(_with_string_keys(value), default=_as_string, ensure_ascii=False))
 
 
 def _as_string(value: object) -> str:

@@ -149,6 +149,6 @@ def conclude(report: MigrationReport, output: Format, *, dry_run: bool, notes: S
         ]
         print_one(output, {"dry_run": dry_run, "moved": report.moved, "stayed": report.stayed, "groups": groups}, str)
     for note in notes:
-        typer.echo(note, err=True)
+        typer.echo(printable(note), err=True)
     if report.stayed:
         raise typer.Exit(RUNS_STAY)
