@@ -209,9 +209,11 @@ DEQUES: Final = Change(3)
 UNPACKED_KEYWORDS: Final = Change(3)
 """The expressions `keywords` and `model` call a class with `**`."""
 FUNCTION_TABLES: Final = Change(3)
-"""The expressions `callable` and `which` let a run choose a function from a table."""
+"""The expressions `table function` and `which` let a run choose a function from a table."""
 ERROR_ATTRIBUTES: Final = Change(3)
 """An exception has the attributes that its `__init__` has set, or that have arrived with its failure."""
+UNLISTED_MEMBERS: Final = Change(3)
+"""`UUID.time` and `Decimal.rotate` are unsupported. Python has them, so they raise no AttributeError."""
 COMPUTED_GROUPS: Final = Change(3)
 """A thread group can be a TaskGroup, and can have a computed number of threads for each of its branches."""
 CHOSEN_CHILD_IDS: Final = Change(3)
