@@ -159,14 +159,14 @@ _FIELDS_BY_LIMIT: Final = {
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
-        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks RunWfRequest.headers
+        RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks
         PutSubscriptionRequest.kinds
     """,
     LIST_ITEMS_MAX: """
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
         AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes
-        WorkRequest.chunks StreamChunk.pieces
+        WorkRequest.chunks StreamChunk.pieces RunWfRequest.headers
     """,
     DEFINITION_ITEMS_MAX: """
         PutTaskDefRequest.input_vars PutUserTaskDefRequest.fields PutWfSpecRequest.thread_specs

@@ -5,9 +5,8 @@ from typing import NamedTuple
 
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.api.pb.task_run_pb2 import TaskRun
-from konik.statemachine import limits
+from konik.statemachine import limits, signatures
 from konik.statemachine.rejection import Code, RefusalCause, Rejection
-from konik.statemachine.security import signatures
 
 
 class Delivery(NamedTuple):

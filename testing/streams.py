@@ -9,7 +9,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.worker_pb2 import StreamChunk
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.task_context import Sink
-from konik.statemachine.queries.shared.stream_cursors import Cursor
+from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 from konik.statemachine.storage.encoding import milliseconds
 
 _BUFFER = 1
@@ -36,7 +36,7 @@ class Streams:
 
     def read(self, run: WfRun, request: ReadStreamRequest) -> StreamPieces:
         """Returns the items after the request's cursor. Raises Rejection."""
-        cursor, found = Cursor(request.after), StreamPieces()
+        cursor, found = StreamPosition(request.after), StreamPieces()
         start = cursor.buffers.get(_BUFFER, 0)
         for number, chunk in enumerate(self._chunks.get(_identity(run), [])[start:], start + 1):
             if request.name in ("", chunk.name):

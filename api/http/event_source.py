@@ -27,7 +27,7 @@ from konik.cluster.gateway import streams
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
 from konik.statemachine import admission
-from konik.statemachine.queries.shared.stream_cursors import Cursor
+from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 from konik.statemachine.queries.streams import PATH, claimed_by
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys
@@ -64,7 +64,7 @@ class EventSources:
             return Response(headers=HEADERS)
         after = request.headers.get("last-event-id") or request.query_params.get("after", "")
         try:
-            Cursor(after)
+            StreamPosition(after)
         except Rejection as rejection:
             return PlainTextResponse(rejection.message, 400, HEADERS)
         try:

@@ -11,7 +11,7 @@ from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import DRAINING, Call
 from konik.cluster.streams.exchange import RETRY_SECONDS, Wanted
 from konik.statemachine.entry import Result
-from konik.statemachine.queries.shared.stream_cursors import Cursor
+from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
@@ -30,7 +30,7 @@ async def read(
     id = request.wf_run_id.SerializeToString(deterministic=True)
     wf_run = WfRun.FromString(body_of(await router.query(Call("GetWfRun", tenant, principal), id, None)))
     topic = tenant, keys.wf_run_text(wf_run.id)
-    wanted = Wanted(topic, request.name, milliseconds(wf_run.start_time), Cursor(request.after))
+    wanted = Wanted(topic, request.name, milliseconds(wf_run.start_time), StreamPosition(request.after))
 
     async def until_finished() -> None:
         """Without a leader it keeps asking, because the pieces need none."""

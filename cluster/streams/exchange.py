@@ -18,7 +18,7 @@ from konik.cluster.links.failover import ReplicaHandle
 from konik.cluster.partitions.streams import Stream
 from konik.cluster.streams import buffer
 from konik.cluster.streams.buffer import CHUNK_OVERHEAD_BYTES, Topic
-from konik.statemachine.queries.shared.stream_cursors import Cursor
+from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
@@ -53,7 +53,7 @@ class Wanted(NamedTuple):
     name: str
     since_ms: int
     """The run's start. Earlier chunks are from another run with the same id."""
-    cursor: Cursor
+    cursor: StreamPosition
 
 
 class Exchange:

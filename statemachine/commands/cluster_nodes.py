@@ -22,7 +22,7 @@ from konik.api.pb.internal_pb2 import (
     Timer,
     WithdrawTickets,
 )
-from konik.statemachine import dedup, index_backfill, messages, meta, version
+from konik.statemachine import dedup, index_backfill, messages, meta, signatures, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Process, ProcessLost
 from konik.statemachine.limits import ENDED_PROCESS_KEPT_MS
@@ -31,7 +31,6 @@ from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.incidents import backfill as incident_backfill
 from konik.statemachine.runs.tasks import attempts, queue
-from konik.statemachine.security import signatures
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
 

@@ -26,14 +26,13 @@ from konik.api.pb.security_pb2 import ACL_TASK, RUN
 from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskAttempt
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits, version
+from konik.statemachine import limits, signatures, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.tasks import attempts, closures, completion, history, revisions, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
-from konik.statemachine.security import signatures
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
 from konik.statemachine.timing import timers

@@ -7,11 +7,11 @@ from google.protobuf.message import DecodeError
 
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.streams_pb2 import GetStreamAddressRequest, ReadStreamRequest, StreamAddress, StreamGrant
+from konik.statemachine import signatures
 from konik.statemachine.context import Reader
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.registry import query, stream
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.security import signatures
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 
 PATH: Final = "/streams/"

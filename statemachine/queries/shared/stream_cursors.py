@@ -23,7 +23,7 @@ COMPLETE_OUTPUTS_MAX: Final = 4
 """A complete output is sent again only if its worker's node has failed at that moment."""
 
 
-class Cursor:
+class StreamPosition:
     """The position of one reader."""
 
     def __init__(self, text: str) -> None:

@@ -30,12 +30,12 @@ from struct import Struct
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.internal_pb2 import AttemptRef, Ticket, TicketRef, WaitingTicket
+from konik.statemachine import signatures
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Delivery, Process, QueueChanged
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs.tasks import holds, revisions, task_runs
 from konik.statemachine.runs.tasks.task_runs import Task
-from konik.statemachine.security import signatures
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import ASSIGNED, TASK_QUEUE, TICKETS

@@ -11,7 +11,7 @@ from konik.api.pb.worker_pb2 import StreamChunk
 from konik.cluster.partitions import streams
 from konik.cluster.streams import buffer, exchange
 from konik.cluster.streams.exchange import Exchange, Wanted
-from konik.statemachine.queries.shared.stream_cursors import Cursor
+from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 
 NODES = ("a", "b", "c")
 
@@ -59,7 +59,7 @@ class Network:
         await settle()
 
     def follow(self, ending, node="a", after="", since_ms=0):
-        return self.gateways[node].read(Wanted(("t", "r"), "s", since_ms, Cursor(after)), ending)
+        return self.gateways[node].read(Wanted(("t", "r"), "s", since_ms, StreamPosition(after)), ending)
 
     async def items(self, **arguments):
         (ended := asyncio.Future()).set_result(None)
