@@ -19,8 +19,7 @@ from agents.tool import invoke_function_tool
 from agents.tool_context import ToolContext
 from agents.usage import Usage, deserialize_usage, serialize_usage
 from agents.util._approvals import evaluate_function_tool_approval
-from openai.types.responses import ResponseFunctionToolCall
-from pydantic import TypeAdapter
+from openai.types.responses import Response, ResponseFunctionToolCall
 from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.journal import Call, Journal, describe_answer, is_in_call, to_json
@@ -30,7 +29,6 @@ from konik.sdk.language.streams import Stream
 
 __all__ = ["run"]
 
-_OUTPUT = TypeAdapter(list[TResponseOutputItem])
 _OTHER_LOCAL_TOOLS = (agents.ApplyPatchTool, agents.ComputerTool, agents.CustomTool, agents.LocalShellTool)
 
 
@@ -215,5 +213,6 @@ def _dump(response: ModelResponse) -> object:
 
 
 def _load(data: dict[str, Any]) -> ModelResponse:
-    output, usage = _OUTPUT.validate_python(data["output"]), deserialize_usage(data["usage"])
-    return ModelResponse(output, usage, data["response_id"], end_turn=data["end_turn"])
+    """Like OpenAI's client, it does not validate, because compatible servers leave fields out."""
+    output = Response.construct(output=data["output"]).output
+    return ModelResponse(output, deserialize_usage(data["usage"]), data["response_id"], end_turn=data["end_turn"])

@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 
 from konik.api.pb.queries_pb2 import ListUserTaskRunRequest, UserTaskRunList
-from konik.sdk import RunFailed, WorkerError
+from konik.sdk import RunFailed, WorkerError, task_context
 from konik.sdk.agents import ToolApproval
 from konik.testing import worker
 from tests.integrations.agents.model_server import THINKING
@@ -152,6 +152,22 @@ def test_a_request_that_differs_in_every_attempt_does_not_call_the_model_for_eve
     with pytest.raises(RunFailed, match="match no request of this attempt"):
         _ = run.result
     assert len(server.requests) == 14
+
+
+def test_an_abort_cancels_a_running_tool(framework, server):
+    class Hanging(Shop):
+        async def lookup(self, order: str) -> str:
+            """Finds an order."""
+            try:
+                await cluster.client().run(support, task_context().wf_run_id).abort()
+                await asyncio.wait_for(asyncio.Event().wait(), 30)
+            except asyncio.CancelledError:
+                self.calls.append("cancelled")
+                raise
+
+    cluster = cluster_with(framework(shop := Hanging()))
+    run = cluster.start(support, ["lookup 1"])
+    assert (run.status, shop.calls, len(server.requests)) == ("EXCEPTION", ["cancelled"], 1)
 
 
 def test_approvals_must_fit_the_pending_calls(framework, shop):

@@ -111,3 +111,17 @@ def test_a_usage_limit_counts_one_message_with_its_approvals(server):
     turn.pending[0].approval = ToolApproval(True)
     with pytest.raises(UsageLimitExceeded):
         asyncio.run(run(None, turn))
+
+
+def test_a_capability_that_the_model_has_loaded_stays_loaded(server):
+    from pydantic_ai.capabilities import Capability
+    from pydantic_ai.messages import ModelResponse, TextPart, ToolCallPart
+    from pydantic_ai.models.function import FunctionModel
+
+    shop = Shop()
+    parts = [ToolCallPart("load_capability", {"id": "orders"}), *(ToolCallPart("lookup", {"order": n}) for n in "12")]
+    responses = iter([*parts, TextPart("done")])
+    model = FunctionModel(lambda messages, info: ModelResponse([next(responses)]))
+    orders = Capability(id="orders", description="Orders.", tools=[shop.lookup], defer_loading=True)
+    run = finished(adapter(model, capabilities=[orders]), "hello", stream=None)
+    assert (run.result, shop.calls) == ("done", ["lookup 1", "lookup 2"])
