@@ -16,12 +16,11 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
 from konik.sdk.arguments import require_workflow
-from konik.sdk.client.runs import Run
+from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.client.schedules import Overlap, Repeated, Timing
-from konik.sdk.client.starts import IfExists, for_start, set_id, start_run
+from konik.sdk.client.starts import IfExists, WithOptions, for_start, set_id, start_run
 from konik.sdk.errors import WorkflowError
 from konik.sdk.language import rehearsal, source_files
-from konik.sdk.language.children import WithId
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
 from konik.sdk.language.tasks import Task
 from konik.sdk.names import dashed, is_a_name, prefixed
@@ -38,6 +37,20 @@ R = TypeVar("R", covariant=True)
 
 STEPS_KEPT_MIN = 10
 STEPS_KEPT_MAX = 2**31 - 1
+
+
+class WithId(WithOptions[P, R]):
+    """The result of `buy.options(id=…)`. In a workflow, calling it runs a child with that id."""
+
+    def __init__(
+        self, workflow: TypedWorkflow, call: Callable[P, R], request: Callable[P, RunWfRequest], options: RunWfRequest
+    ) -> None:
+        super().__init__(workflow, request, options)
+        self._call = call
+        self.id = options.id if options.HasField("id") else None
+
+    def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
+        return self._call(*args, **kwargs)
 
 
 class WorkflowOptions(TypedDict, total=False):

@@ -4,8 +4,9 @@ from collections.abc import Mapping
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python import child_ids, current_version, kept, masks, wakeups
+from konik.statemachine.engines.python import current_version, kept, masks, wakeups
 from konik.statemachine.engines.python.control import abort, discarding
+from konik.statemachine.engines.python.steps import child_ids
 from konik.statemachine.engines.python.steps.step import StepType
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs import wf_runs
