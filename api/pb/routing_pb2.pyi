@@ -27,32 +27,36 @@ class Placement(_message.Message):
     def __init__(self, nodes: _Optional[_Iterable[str]] = ..., joining: _Optional[str] = ..., leaving: _Optional[str] = ..., founding: bool = ...) -> None: ...
 
 class ClusterNode(_message.Message):
-    __slots__ = ("name", "peer", "client", "zone")
+    __slots__ = ("name", "peer", "client", "zone", "dead")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PEER_FIELD_NUMBER: _ClassVar[int]
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     ZONE_FIELD_NUMBER: _ClassVar[int]
+    DEAD_FIELD_NUMBER: _ClassVar[int]
     name: str
     peer: str
     client: str
     zone: str
-    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., client: _Optional[str] = ..., zone: _Optional[str] = ...) -> None: ...
+    dead: bool
+    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., client: _Optional[str] = ..., zone: _Optional[str] = ..., dead: bool = ...) -> None: ...
 
 class RoutingTable(_message.Message):
-    __slots__ = ("version", "ranges", "placements", "nodes", "draining", "rebalancing")
+    __slots__ = ("version", "ranges", "placements", "nodes", "draining", "rebalancing", "replicas")
     VERSION_FIELD_NUMBER: _ClassVar[int]
     RANGES_FIELD_NUMBER: _ClassVar[int]
     PLACEMENTS_FIELD_NUMBER: _ClassVar[int]
     NODES_FIELD_NUMBER: _ClassVar[int]
     DRAINING_FIELD_NUMBER: _ClassVar[int]
     REBALANCING_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
     version: int
     ranges: _containers.RepeatedCompositeFieldContainer[SlotRange]
     placements: _containers.RepeatedCompositeFieldContainer[Placement]
     nodes: _containers.RepeatedCompositeFieldContainer[ClusterNode]
     draining: _containers.RepeatedScalarFieldContainer[str]
     rebalancing: bool
-    def __init__(self, version: _Optional[int] = ..., ranges: _Optional[_Iterable[_Union[SlotRange, _Mapping]]] = ..., placements: _Optional[_Iterable[_Union[Placement, _Mapping]]] = ..., nodes: _Optional[_Iterable[_Union[ClusterNode, _Mapping]]] = ..., draining: _Optional[_Iterable[str]] = ..., rebalancing: bool = ...) -> None: ...
+    replicas: int
+    def __init__(self, version: _Optional[int] = ..., ranges: _Optional[_Iterable[_Union[SlotRange, _Mapping]]] = ..., placements: _Optional[_Iterable[_Union[Placement, _Mapping]]] = ..., nodes: _Optional[_Iterable[_Union[ClusterNode, _Mapping]]] = ..., draining: _Optional[_Iterable[str]] = ..., rebalancing: bool = ..., replicas: _Optional[int] = ...) -> None: ...
 
 class InitialisePartition(_message.Message):
     __slots__ = ("partition", "table")
@@ -93,3 +97,25 @@ class SetRebalancing(_message.Message):
     REBALANCING_FIELD_NUMBER: _ClassVar[int]
     rebalancing: bool
     def __init__(self, rebalancing: bool = ...) -> None: ...
+
+class SetReplicas(_message.Message):
+    __slots__ = ("replicas", "initial")
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    INITIAL_FIELD_NUMBER: _ClassVar[int]
+    replicas: int
+    initial: bool
+    def __init__(self, replicas: _Optional[int] = ..., initial: bool = ...) -> None: ...
+
+class RetireMember(_message.Message):
+    __slots__ = ("node", "directory")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    DIRECTORY_FIELD_NUMBER: _ClassVar[int]
+    node: str
+    directory: str
+    def __init__(self, node: _Optional[str] = ..., directory: _Optional[str] = ...) -> None: ...
+
+class RetiredMembers(_message.Message):
+    __slots__ = ("members",)
+    MEMBERS_FIELD_NUMBER: _ClassVar[int]
+    members: _containers.RepeatedCompositeFieldContainer[RetireMember]
+    def __init__(self, members: _Optional[_Iterable[_Union[RetireMember, _Mapping]]] = ...) -> None: ...

@@ -17,11 +17,17 @@ from konik.statemachine.topology import slots
 
 TABLE_KEY: Final = keys.META + b"routing"
 NUMBER_KEY: Final = keys.META + b"partition"
+REPLICAS_KEY: Final = keys.META + b"replicas"
+"""The wanted number of replicas while the cluster has no table. The first split copies it into the table."""
 
 DEFINITIONS: Final = 0
 """The partition that owns the definitions and the routing table."""
 
 PARTITIONS_MAX: Final = 64
+
+REPLICAS_DEFAULT: Final = 3
+REPLICA_COUNTS: Final = (3, 5, 7)
+"""The accepted numbers of replicas. An even number would survive no more failures than the odd number below it."""
 
 
 class Routing:
@@ -56,6 +62,35 @@ def even(placements: Sequence[Sequence[str]]) -> RoutingTable:
 def holders(placement: Placement) -> set[str]:
     """Returns the nodes that must run a replica, including both ends of a move."""
     return {*placement.nodes, placement.joining, placement.leaving} - {""}
+
+
+def replicas_of(table: RoutingTable) -> int:
+    """Returns how many replicas each partition but 0 should have, if the cluster has that many nodes."""
+    return table.replicas or REPLICAS_DEFAULT
+
+
+def wanted_replicas(state: Readable) -> int:
+    """Like `replicas_of`, but also for a cluster with one partition, where the number applies from the first split."""
+    return chosen_replicas(state) or REPLICAS_DEFAULT
+
+
+def chosen_replicas(state: Readable) -> int:
+    """Returns the number of replicas that a founder or an administrator has set, or 0."""
+    if (routing := current(state)) is not SINGLE:
+        return routing.table.replicas
+    return int.from_bytes(state.get(REPLICAS_KEY) or b"", "big")
+
+
+def replica_count(given: int) -> int:
+    """Returns `given` if it is an accepted number of replicas. Otherwise raises ValueError, which lists those."""
+    if given not in REPLICA_COUNTS:
+        raise ValueError(f"a partition can have 3, 5 or 7 replicas, which survive 1, 2 or 3 failures, but not {given}")
+    return given
+
+
+def dead_nodes(table: RoutingTable) -> set[str]:
+    """Returns the nodes that have been silent for so long that their replicas are replaced."""
+    return {node.name for node in table.nodes if node.dead}
 
 
 def with_members(table: RoutingTable, members: Sequence[ClusterNode]) -> RoutingTable:
