@@ -192,3 +192,10 @@ class Order:
 """
     compiled = flow_of(PRELUDE + prelude, "order: Order", "return str(order.n)").compiled
     assert (compiled.needs, json.loads(compiled.request.module)["functions"].keys()) == ({}, {"%language"})
+
+
+def test_the_content_of_a_business_error_needs_no_later_language_version():
+    prelude = "class Short(Failure):\n    content: int\n    message = 'unused'"
+    body = "try:\n  pause()\nexcept Short as e:\n  return f'{e.content} {e.message}'"
+    compiled = flow_of(prelude, "", body).compiled
+    assert (compiled.needs, "attributes" in compiled.request.module) == ({}, False)

@@ -4,7 +4,6 @@ import ast
 import dataclasses
 import inspect
 import types
-from collections.abc import Iterator
 from typing import Any
 
 from konik.sdk.compiler import ir
@@ -14,6 +13,7 @@ from konik.sdk.compiler.operands import Computed, Operand, type_of
 from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translator import Translator, expression
 from konik.sdk.compiler.uses import Operation
+from konik.sdk.errors import TaskException
 from konik.sdk.language.primitives import Failure
 
 _HOOKS = ("__new__", "__setattr__", "__getattribute__")
@@ -112,12 +112,13 @@ def _initialize(instance: Operand, node: ast.Call, is_failure: bool, to: Transla
     return Computed(["initialize exception", error, codes])
 
 
-def attribute_names(kind: type) -> Iterator[str]:
-    """The names that a class declares, or that its `__init__` may assign. Those of Konik's own classes stay here."""
+def attribute_names(kind: type) -> set[str]:
+    """The names that a class declares, or that its `__init__` may assign, without those of Konik's own classes."""
+    found = set[str]()
     for base in kind.__mro__:
         if base is not BaseException and not base.__module__.startswith("konik."):
-            members = vars(base)
-            yield from (name for name, member in members.items() if not inspect.isfunction(member))
-            yield from inspect.get_annotations(base)
-            if inspect.isfunction(initializer := members.get("__init__")):
-                yield from inspect.unwrap(initializer).__code__.co_names
+            found.update(name for name, member in vars(base).items() if not inspect.isfunction(member))
+            found.update(inspect.get_annotations(base))
+            if inspect.isfunction(initializer := vars(base).get("__init__")):
+                found.update(inspect.unwrap(initializer).__code__.co_names)
+    return found - {"name", "message", "content"} if issubclass(kind, TaskException) else found

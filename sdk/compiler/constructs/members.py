@@ -67,18 +67,19 @@ def _add_members(
 def _add_to_exception(
     kind: type, name: str | None, add: Callable[[type, str, Translator], None], to: Translator
 ) -> None:
-    """Adds a constant or a property of the class. The instance has its other attributes."""
-    uses = [each for each in to.members if each.name == name and each.keywords is None and _may_be(each, kind)]
+    """Adds a constant or a property of the class, and lists any other attribute that only an exception has."""
     if name is None or name.startswith("__") or name not in initializers.attribute_names(kind):
         return
-    if any(is_exception_class(class_of(each.owner)) or not _is_data_member(each, to) for each in uses):
+    uses = [each for each in to.members if each.name == name and each.keywords is None and _may_be(each, kind)]
+    is_of_class = name in dict(own_members(kind))
+    if any(is_of_class and is_exception_class(class_of(x.owner)) or not _is_data_member(x, to) for x in uses):
         to.module.classes[to.module.class_ids[kind]].setdefault("attributes", []).append(name)
-        if name in dict(own_members(kind)):
+        if is_of_class:
             add(kind, name, to)
 
 
 def _is_data_member(use: MemberUse, to: Translator) -> bool:
-    """Whether a value that is no exception has the attribute. The table of such code does not list exceptions."""
+    """Whether a value that is no exception has the attribute. Such code must keep its class table."""
     kinds = (each for each in to.module.class_ids.items() if not is_exception_class(each[0]))
     is_of_class = any(use.name in _names(kind, to.module.classes[id], use) for kind, id in kinds)
     return is_of_class or use.name in catalog.ATTRIBUTES
