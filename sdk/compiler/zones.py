@@ -7,7 +7,7 @@ which of two programs has the later rules.
 import json
 import re
 import struct
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from datetime import date
 from functools import cache
 from importlib import import_module, resources
@@ -32,17 +32,24 @@ Period = tuple[int, str]
 
 def keys_in(code: Any) -> Iterator[str]:
     """Yields the zones that the JSON of a program can make. One that computes a key can make all."""
-    parts: list[Any] = list(code.values()) if is_dict(code) else code if is_list(code) else []
-    match parts:
+    pending = [code]
+    while pending:
+        if is_dict(node := pending.pop()):
+            pending += node.values()
+        elif is_list(node):
+            pending += node
+            yield from _own_keys(node) if node[:1] in (["call"], ["constant"]) else ()
+
+
+def _own_keys(node: list[Any]) -> Iterable[str]:
+    match node:
         case ["call", str(name), [*arguments], keywords] if name == FUNCTION and is_dict(keywords):
             given = [*arguments, *keywords.values()]
-            yield from given if all(isinstance(each, str) for each in given) else time_zones.names()
+            return given if all(isinstance(each, str) for each in given) else time_zones.names()
         case ["constant", str(digits), _] if re.fullmatch("([0-9a-f]{2})+", digits):
-            yield from (each.decode() for each in _KEY_OF_DATETIME.findall(bytes.fromhex(digits)))
+            return [each.decode() for each in _KEY_OF_DATETIME.findall(bytes.fromhex(digits))]
         case _:
-            pass
-    for part in parts:
-        yield from keys_in(part)
+            return ()
 
 
 def with_zones(module: str, keys: Collection[str]) -> str:
