@@ -37,6 +37,18 @@ DOCUMENT = {
     "variables": {"a": "any", "given": ["list", "int"]},
     "inputs": ["given"],
 }
+_ROW = ["keywords", "f", [["id", "o"], [["star", ["var", "a"]], None]], {"required": ["id"], "optional": ["b"]}]
+_FIELDS = {"id": {"keywords": ["id"]}, "lines": {"keywords": ["b"], "default": ["list"]}}
+_ERROR = ["let", ["var", "r"], ["exception", "ValueError", []]]
+CALLS = [
+    ["do", ["which", ["table function", "f"], ["g", "f"]]],
+    ["assign", ["own attribute", _ERROR, "code"], ["var", "a"]],
+    ["do", ["initialize exception", ["var", "r"], [["var", "b"]]]],
+    ["try", [["do", ["model", "Order", _ROW, _FIELDS, "forbid"]]], [[[], None, []]], [], []],
+    ["raise", ["var", "r"]],
+]
+"""The forms that `lower` does not write."""
+
 ENGINE_FORMS = [
     ["at", 0],
     ["assign", ["var", "a"], ["list", ["output", "any"], ["caught"], ["index"], ["var", "given"], ["float", "nan"]]],
@@ -96,7 +108,11 @@ def test_mutated_programs_and_modules(seed, count):
     written = [[lower(source)] for source in (*PROGRAMS.strip().split("\n\n"), *EVERYDAY.strip().splitlines())]
     for setup, source in cases.generate(seed, count):
         *before, last = random.choice(
-            [[lower(setup), lower(source)], [lower(setup), ENGINE_FORMS], random.choice(written)]
+            [
+                [lower(setup), lower(source)],
+                [lower(setup), random.choice([ENGINE_FORMS, CALLS])],
+                random.choice(written),
+            ]
         )
         try:
             if random.random() < 0.1:
