@@ -123,13 +123,13 @@ def _import(location: str) -> ModuleType:
         if isinstance(error, ModuleNotFoundError) and f"{location}.".startswith(f"{error.name}."):
             raise UsageError(f"there is no module {error.name!r} here") from error
         reason = f"{type(error).__name__}: {getattr(error, 'msg', error)}"
-        raise UsageError(f"{_place(error, file)}: {reason}{_advice(error)}") from error
+        raise UsageError(f"{_place(error, file)}: {reason}{_advice(error, file)}") from error
 
 
-def _advice(error: BaseException) -> str:
+def _advice(error: BaseException, file: Path) -> str:
     if type(error).__name__ in ("AppRegistryNotReady", "ImproperlyConfigured") and not django_project.is_set_up():
         return f" (no Django settings were found; set {django_project.SETTINGS})"
-    if isinstance(error, ImportError) and "attempted relative import" in str(error):
+    if type(error) is ImportError and error.name is None and file.is_file() and sources.relative_depth(file):
         return " (a relative import needs a package whose folders and file have valid, unused module names)"
     return ""
 

@@ -31,13 +31,17 @@ def module_of(file: Path, base: Path) -> tuple[Path, str] | None:
     root = file.parent
     while (root / "__init__.py").is_file() and root.name.isidentifier():
         root = root.parent
-    levels = (node.level for node in ast.walk(_parsed(file)) if isinstance(node, ast.ImportFrom))
-    if (depth := max(levels, default=0)) > len(file.relative_to(root).parents) - 1 and depth < len(file.parents):
+    if len(file.relative_to(root).parents) <= (depth := relative_depth(file)) < len(file.parents):
         root = base if base in file.parents[depth:] else file.parents[depth]
     parts = file.relative_to(root).with_suffix("").parts
     if len(parts) == 1 or not all(part.isidentifier() for part in parts):
         return None
     return root, ".".join(parts).removesuffix(".__init__")
+
+
+def relative_depth(file: Path) -> int:
+    """Returns the most leading dots of the file's imports."""
+    return max((node.level for node in ast.walk(_parsed(file)) if isinstance(node, ast.ImportFrom)), default=0)
 
 
 def _matches(name: str, patterns: tuple[str, ...]) -> bool:

@@ -17,7 +17,6 @@ from google.protobuf.message import Message
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.api.pb.run_requests_pb2 import IF_EXISTS_USE, RunWfRequest
-from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import tracing
 from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client.schedules import Repeated
@@ -138,8 +137,9 @@ class Send(Command[PutCorrelatedEventRequest]):
 
     def _request(self) -> PutCorrelatedEventRequest:
         name, content = ExternalEventDefId(name=self._event.name), to_value(self._content, self._event.content)
-        _check_sizes({"the event's content": content})
-        return PutCorrelatedEventRequest(key=self._key, external_event_def_id=name, content=content, guid=self._id)
+        request = PutCorrelatedEventRequest(key=self._key, external_event_def_id=name, content=content, guid=self._id)
+        _check_sizes({"the event's content": request})
+        return request
 
     @contextmanager
     def writing(self, request: PutCorrelatedEventRequest) -> Generator[Columns]:
@@ -157,7 +157,7 @@ def _check(what: str, value: object, declared: Any) -> None:
         IS_PROBING.reset(probing)
 
 
-def _check_sizes(values: Mapping[str, VariableValue]) -> None:
+def _check_sizes(values: Mapping[str, Message]) -> None:
     for what, value in values.items():
         if (size := value.ByteSize()) > VALUE_BYTES_MAX:
             raise ValueConversionError(

@@ -46,7 +46,7 @@ from konik.sdk.values.envelopes import objects_in
 
 log = logging.getLogger("konik.sdk.outbox")
 
-BATCH_ROWS_MAX: Final = 100
+PAGE_ROWS: Final = 100
 CLAIM_S = 15.0
 """How long other relays leave a claimed row alone, and so how long the death of a relay delays it."""
 BACKOFF_S_MAX: Final = 60
@@ -109,7 +109,7 @@ class Relay:
 
     async def batch(self) -> bool:
         """Tries once to deliver some due rows. Returns whether there were any."""
-        if not (rows := await self._store.due(now_ms(), BATCH_ROWS_MAX)):
+        if not (rows := await self.due()):
             return False
         # Both calls fail during an outage, so that no row gets a request id which would expire unused.
         await require_version(self._client, "the outbox", needed=HEADERS)
@@ -121,6 +121,16 @@ class Relay:
             await self._store.write(outcomes)
             self.delivered += sum(outcome.values is None for outcome in outcomes)
         return True
+
+    async def due(self) -> list[Row]:
+        """Returns due rows that are the first of their ordering keys. It looks past the backlogs of long keys."""
+        rows, after, keys, now = dict[int, Row](), 0, list[str](), now_ms()
+        while len(rows) < PAGE_ROWS and (page := await self._store.candidates(now, after, keys, PAGE_ROWS)):
+            after, keys = page[-1][0], list({key for _, key in page})
+            rows |= {row.id: row for row in await self._store.heads(now, keys)}
+            if len(page) < PAGE_ROWS:
+                break
+        return [rows[id] for id in sorted(rows)[:PAGE_ROWS]]  # Relays lock rows in one order, so they cannot deadlock.
 
     async def _attempt(self, before: Row, claim: dict[str, Any] | None) -> Change:
         row = replace(before, **claim or {})
@@ -187,7 +197,7 @@ def _after_error(row: Row, error: Exception, *, may_have_run: bool) -> dict[str,
     elif isinstance(error, _REFUSALS):
         keeps_id = False  # The cluster would repeat this refusal to the id.
         is_conflict = row.kind == "start" and isinstance(error, AlreadyExists | FailedPrecondition)
-        is_queue_full = isinstance(error, ResourceExhausted) and error.message.startswith("the queue of ")
+        is_queue_full = isinstance(error, ResourceExhausted)  # Sizes were checked at the application's call.
         is_final = is_conflict or (row.attempts >= ATTEMPTS_MAX and not is_queue_full)
     else:
         keeps_id, is_final = True, False

@@ -44,10 +44,18 @@ class Change(NamedTuple):
 
 
 class Store(Protocol):
-    """The database operations of a relay. Each is one short transaction, so none is open while it calls the cluster."""
+    """The database operations of a relay. Each is short, so no transaction is open while it calls the cluster.
 
-    async def due(self, now_ms: int, limit: int) -> list[Row]:
-        """Returns the due rows, oldest first, that are the first of their ordering key. Refused rows do not count."""
+    The queries leave out refused rows. They have no join, because a queue's statistics are always stale, and PostgreSQL
+    then chooses a plan that takes quadratic time in a backlog.
+    """
+
+    async def candidates(self, now_ms: int, after: int, ignored: Sequence[str], limit: int) -> list[tuple[int, str]]:
+        """Returns the id and the ordering key of due rows after an id, oldest first, apart from the ignored keys."""
+        ...
+
+    async def heads(self, now_ms: int, keys: Sequence[str]) -> list[Row]:
+        """Returns the first row of each of these ordering keys, if it is due."""
         ...
 
     async def write(self, changes: Sequence[Change]) -> list[bool]:

@@ -191,12 +191,23 @@ class _Store:
     def __init__(self, engine: "sa.Engine | AsyncEngine", table: sa.Table) -> None:
         self._engine, self._table = engine, table
 
-    async def due(self, now_ms: int, limit: int) -> list[Row]:
-        row, earlier = self._table.c, self._table.alias("earlier").c
-        waits = sa.exists().where(earlier.ordering_key == row.ordering_key, earlier.id < row.id, ~earlier.refused)
-        query = sa.select(*(row[each.name] for each in fields(Row)))
-        query = query.where(~row.refused, row.due_ms <= now_ms, ~waits).order_by(row.id).limit(limit)
-        return await self._transaction(lambda connection: [Row(*each) for each in connection.execute(query)])
+    async def candidates(self, now_ms: int, after: int, ignored: Sequence[str], limit: int) -> list[tuple[int, str]]:
+        row = self._table.c
+        query = sa.select(row.id, row.ordering_key).order_by(row.id).limit(limit)
+        query = query.where(~row.refused, row.due_ms <= now_ms, row.id > after, row.ordering_key.not_in(ignored))
+        return await self._transaction(lambda connection: [(id, key) for id, key in connection.execute(query)])
+
+    async def heads(self, now_ms: int, keys: Sequence[str]) -> list[Row]:
+        row = self._table.c
+        first = (
+            sa.select(sa.func.min(row.id)).where(~row.refused, row.ordering_key.in_(keys)).group_by(row.ordering_key)
+        )
+        due = sa.select(*(row[each.name] for each in fields(Row))).where(~row.refused, row.due_ms <= now_ms)
+
+        def read(connection: sa.Connection) -> list[Row]:
+            return [Row(*each) for each in connection.execute(due.where(row.id.in_(connection.scalars(first).all())))]
+
+        return await self._transaction(read)
 
     async def write(self, changes: Sequence[Change]) -> list[bool]:
         return await self._transaction(lambda connection: [self._write(connection, each) for each in changes])

@@ -12,6 +12,7 @@ import logging
 import os
 import threading
 import time
+import traceback
 from collections.abc import Generator, Iterable
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -181,8 +182,8 @@ def _is_worth_logging(record: logging.LogRecord) -> bool:
     It wakes all loops through one socket, which all but one find empty. That one then passes each event on to its
     call's loop, which may have been closed since the call was cancelled.
     """
-    error = record.exc_info[1] if record.exc_info else None
-    is_harmless = isinstance(error, BlockingIOError) or (
-        isinstance(error, RuntimeError) and str(error) == "Event loop is closed"
-    )
-    return not (is_harmless and "PollerCompletionQueue._handle_events" in record.getMessage())
+    _, error, trace = record.exc_info or (None, None, None)
+    functions = [frame.f_code.co_name for frame, _ in traceback.walk_tb(trace)]
+    if not any(name.endswith("PollerCompletionQueue._handle_events") for name in functions):
+        return True
+    return not (isinstance(error, BlockingIOError) or functions[-1].endswith("_check_closed"))

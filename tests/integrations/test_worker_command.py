@@ -50,6 +50,20 @@ if __name__ == "__main__":
         print(outbox.start(connection, relayed))
 """
 
+FORKING = """
+import multiprocessing
+from konik.sdk import task, workflow
+
+@task(retries=0)
+def total() -> int:
+    with multiprocessing.get_context("fork").Pool(2) as pool:
+        return sum(pool.map(abs, [-1, -2]))
+
+@workflow
+def forking() -> int:
+    return total() + total()
+"""
+
 
 @pytest.fixture
 def project(tmp_path, konik_server):
@@ -85,3 +99,11 @@ def test_a_worker_without_tasks_relays_an_outbox_whose_table_is_created_later(pr
     with project.running("konik worker shop --no-register") as worker:
         worker.expect("relaying the outbox")
         assert project.run(f"konik result {id}") == "started\n"
+
+
+def test_a_task_that_forks_does_not_disturb_its_worker(project):
+    project.write("forking.py", FORKING)
+    with project.running("konik worker forking") as worker:
+        worker.expect("working on total")
+        assert project.run("konik run forking --wait") == "6\n"
+        assert "WARNING konik" not in worker.output

@@ -10,7 +10,7 @@ from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django.apps import apps as registry  # The submodule `apps` would replace the plain name.
 from django.conf import settings
 from django.db import DEFAULT_DB_ALIAS, Error, connections, transaction
-from django.db.models import Exists, OuterRef
+from django.db.models import Min
 
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.starts import WithOptions
@@ -106,12 +106,20 @@ class _Store:
     def __init__(self, using: str) -> None:
         self._using = using
 
-    async def due(self, now_ms: int, limit: int) -> list[Row]:
+    async def candidates(self, now_ms: int, after: int, ignored: Sequence[str], limit: int) -> list[tuple[int, str]]:
+        def read(rows: Any) -> list[tuple[int, str]]:
+            due = rows.filter(refused=False, due_ms__lte=now_ms, id__gt=after).exclude(ordering_key__in=ignored)
+            return list(due.order_by("id").values_list("id", "ordering_key")[:limit])
+
+        return await sync_to_async(self._reconnecting)(read)
+
+    async def heads(self, now_ms: int, keys: Sequence[str]) -> list[Row]:
         def read(rows: Any) -> list[Row]:
             live = rows.filter(refused=False)
-            waits = Exists(live.filter(ordering_key=OuterRef("ordering_key"), id__lt=OuterRef("id")))
-            found = live.filter(~waits, due_ms__lte=now_ms).order_by("id").values(*(each.name for each in fields(Row)))
-            return [Row(**each | {"request": bytes(each["request"])}) for each in found[:limit]]
+            first = live.filter(ordering_key__in=keys).values("ordering_key").annotate(first=Min("id"))
+            due = live.filter(id__in=[each["first"] for each in first], due_ms__lte=now_ms)
+            found = due.values(*(each.name for each in fields(Row)))
+            return [Row(**each | {"request": bytes(each["request"])}) for each in found]
 
         return await sync_to_async(self._reconnecting)(read)
 

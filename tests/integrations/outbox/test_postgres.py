@@ -16,6 +16,7 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk import NotFound, SyncClient, TaskContext
 from konik.sdk.language.task_context import activate
+from konik.sdk.outbox.relay import PAGE_ROWS, Relay
 from tests.integrations.outbox.flows import ALL, ORDER, added, bill, cart
 from tests.processes.server_processes import eventually
 
@@ -113,6 +114,20 @@ def test_three_relays_compete_and_are_killed_while_three_applications_write(app,
         eventually(lambda: not app.rows(), "the outbox is empty", 120)
     assert [events_of(client, key, count) for key in keys] == [list(range(count))] * 3
     assert {find(client, f"{key}-{item}").generation for key in keys for item in range(count)} == {0}
+
+
+@pytest.mark.parametrize("keys", [1, 10, 50_000])
+def test_a_backlog_with_stale_statistics_is_read_without_a_join(app, client, keys):
+    """A quadratic plan would take many minutes."""
+    app.sql("ANALYZE konik_outbox")
+    app.sql(
+        "INSERT INTO konik_outbox (created_at, kind, name, ordering_key, request, attempts, request_id, due_ms, error, "
+        f"refused) SELECT now(), 'event', 'added', mod(n, {keys}), '', 0, '', 0, '', false "
+        "FROM generate_series(1, 50000) n"
+    )
+    ((first,),) = app.sql("SELECT min(id) FROM konik_outbox")
+    due = client.wait_for(Relay(app.outbox._store, client.client).due())
+    assert [row.id for row in due] == list(range(first, first + min(keys, PAGE_ROWS)))
 
 
 def test_a_relay_outlasts_a_restart_of_the_database(app, client, process, konik_server, postgres):

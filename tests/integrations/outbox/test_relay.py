@@ -23,6 +23,8 @@ from tests.integrations.outbox.flows import (
     take_scarce,
 )
 
+pytestmark = pytest.mark.parametrize("library", ["sqlalchemy", pytest.param("django", marks=pytest.mark.thorough)])
+
 SOON, LATE = timedelta(minutes=9), timedelta(minutes=11)
 
 
@@ -65,6 +67,15 @@ def test_a_full_queue_holds_up_only_its_own_key_and_loses_nothing(app, cluster, 
     run = cluster.start(take_scarce, "ada")
     app.end_waits()
     assert flush() == 2 and run.result == [1, 2, 3]
+
+
+def test_the_backlogs_of_blocked_keys_hide_no_other_row(app, cluster, flush, monkeypatch):
+    monkeypatch.setattr(relay, "PAGE_ROWS", 2)
+    with app.transaction() as transaction:
+        for key in "aaabcbcbca":
+            transaction.send(scarce, key, 1)
+        transaction.start(bill, ORDER)
+    assert flush() == 4 and app.rows() == [("scarce", False)] * 7
 
 
 def test_a_start_waits_for_its_workflow_to_be_deployed(app):
@@ -148,7 +159,7 @@ def test_an_event_arrives_once_and_first_after_its_relay_was_killed(app, cluster
 def test_a_relay_that_was_overtaken_changes_nothing(app, cluster, flush):
     app.start(fleeting)
     store = app.outbox._store
-    stale = asyncio.run(store.due(relay.now_ms(), 10))
+    stale = asyncio.run(relay.Relay(store, cluster.client()).due())
     interrupt(app, cluster, Killed())
     assert asyncio.run(store.write([relay.Change(stale[0], {"request_id": "another"})])) == [False]
     app.end_waits()
