@@ -120,6 +120,10 @@ _ADDED_IN_3: Final = {
     "AcknowledgeChangesRequest": "name id cursor",
     "DeleteSubscriptionRequest": "name",
     "FeedCursor": "first_slot end_slot position",
+    "ClusterNode": "dead",
+    "RetireMember": "node directory",
+    "RoutingTable": "replicas",
+    "SetReplicas": "replicas initial",
     "PutSubscriptionRequest": "name kinds max_bytes unless_known",
 }
 

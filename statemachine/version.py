@@ -160,6 +160,8 @@ STORED_ADVICE: Final = Change(3)
 """The error for a value that is too large names `Stored`. A program asks for it with its language version."""
 CHECKED_INPUTS: Final = Change(3)
 """A start or a schedule of a `@workflow` is refused if the run could not read one of its inputs."""
+REPLICA_PLACEMENT: Final = Change(3)
+"""The cluster stores its number of replicas, which nodes are dead, and which members were removed."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 
