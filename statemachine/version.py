@@ -202,6 +202,8 @@ EXPLAINED_REPORTS: Final = Change(3)
 """The error for a report that is too large says what the limit applies to."""
 DUMPED_TUPLES: Final = Change(3)
 """`model_dump` gives a plain tuple for a named tuple."""
+INTERSECTED_ITEMS: Final = Change(3)
+"""Of two equal items, such as 1 and 1.0, `&` keeps the same as CPython. A dict view hashes no item that it lacks."""
 ZONE_RULES: Final = Change(3)
 """A module can carry the rules of time zones, with which programs compute local times."""
 CALENDAR: Final = Change(3)
