@@ -141,6 +141,10 @@ class Engine(ABC):
         """Returns the Variable with its current value. The stored one is not changed."""
 
     @abstractmethod
+    def check_inputs(self, context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
+        """Raises INVALID_ARGUMENT if a run could not read one of the inputs, which fit their TypeDefinitions."""
+
+    @abstractmethod
     def reads_alike(
         self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]
     ) -> bool:

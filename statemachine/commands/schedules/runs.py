@@ -25,7 +25,7 @@ def check_inputs(context: Context, request: RunWfRequest) -> None:
     plan = _plan(context, request)
     if plan is None:
         raise invalid(f"Couldn't find specified WfSpec {request.wf_spec_name}")
-    variables.check_inputs(plan.entrypoint, request.variables, context)
+    engine_of(plan).check_inputs(context, plan, variables.check_inputs(plan.entrypoint, request.variables, context))
 
 
 def _plan(context: Context, request: RunWfRequest) -> Plan | None:

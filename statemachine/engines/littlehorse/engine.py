@@ -94,6 +94,9 @@ class LittleHorseEngine(Engine):
     def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
         return stored
 
+    def check_inputs(self, context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
+        """A variable has no other type than its TypeDefinition."""
+
     def reads_alike(
         self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]
     ) -> bool:

@@ -13,7 +13,6 @@ from konik.statemachine.context import Context
 from konik.statemachine.definitions import latest_key
 from konik.statemachine.engines.python import inputs
 from konik.statemachine.engines.python.evaluation import WARNING
-from konik.statemachine.engines.python.host import ReadOnlyHost
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.session import Session
 from konik.statemachine.runs.node_type import At
@@ -44,7 +43,7 @@ def choose(at: At, known: Plan, given: Mapping[str, VariableValue]) -> Choice:
 def _obstacle(context: Context, known: Plan, current: Plan, given: Mapping[str, VariableValue]) -> str | None:
     if not known.spec.module or not current.spec.module:
         return "one of them is not a @workflow function"
-    module, host = current.programs.module, _GivenInputs(context, given)
+    module, host = current.programs.module, inputs.GivenInputs(context, given)
     if unknown := sorted(given.keys() - module.definitions.inputs):
         return f"that has no parameter {unknown[0]}"
     if missing := [name for name, each in current.entrypoint.variables.items() if each.required and name not in given]:
@@ -56,17 +55,3 @@ def _obstacle(context: Context, known: Plan, current: Plan, given: Mapping[str, 
         if problem is not None:
             return f"the input {name} {problem}"
     return None
-
-
-class _GivenInputs(ReadOnlyHost):
-    """A run that has these inputs, and has not started."""
-
-    def __init__(self, context: Context, given: Mapping[str, VariableValue]) -> None:
-        super().__init__(context, b"")
-        self._given = given
-
-    def get(self, key: bytes) -> bytes | None:
-        return None
-
-    def variable(self, thread: int, name: str) -> VariableValue | None:
-        return self._given.get(name)

@@ -117,6 +117,9 @@ class PythonEngine(Engine):
     def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
         return mirror.current(reader, plan, stored)
 
+    def check_inputs(self, context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
+        inputs.check(context, plan, given)
+
     def reads_alike(
         self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]
     ) -> bool:
