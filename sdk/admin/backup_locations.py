@@ -126,7 +126,7 @@ class Bucket:
         self._url, self._errors = url.rstrip("/"), (exceptions.BaseError, FileNotFoundError)
         connect: Any = partial(from_url, url, retry_config={"max_retries": RETRIES_MAX})
         try:
-            options = client_options(parse_scheme(url))
+            options = client_options(url, parse_scheme(url))
             self._store = connect(client_options=options | {"timeout": DOWNLOAD_TIMEOUT, "read_timeout": STALL_TIMEOUT})
             # The read timeout also runs while a request is being sent, so uploads need a client without it.
             self._uploads = connect(client_options=options | {"timeout": PART_TIMEOUT})

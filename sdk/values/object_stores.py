@@ -131,7 +131,7 @@ def _connect(url: str) -> Any:
     except ImportError as missing:
         raise SettingError(f"{url} needs the obstore package. Install Konik with the extra `objects`") from missing
     try:
-        options: Any = client_options(parse_scheme(url)) | {"timeout": REQUEST_TIMEOUT}
+        options: Any = client_options(url, parse_scheme(url)) | {"timeout": REQUEST_TIMEOUT}
         return from_url(url, client_options=options, retry_config={"max_retries": RETRIES_MAX})
     except (ValueError, exceptions.BaseError) as error:
         raise SettingError(f"{url} is not a valid location for stored values: {first_line(error)}") from error
