@@ -1,6 +1,7 @@
 """The SDK's loggers. Their records quote runs, and reach handlers that the program chooses, so they are escaped."""
 
 import logging
+from contextlib import suppress
 
 from konik.api.inputs.escapes import printable
 
@@ -14,7 +15,8 @@ def logger(name: str) -> logging.Logger:
 
 def _escape(record: logging.LogRecord) -> bool:
     """Other records keep their template, by which tools such as Sentry group them."""
-    message = record.getMessage()
-    if (escaped := printable(message)) != message:
-        record.msg, record.args = escaped, ()
+    with suppress(Exception):  # A user's `__str__` may raise. The handler reports that, as without this filter.
+        message = record.getMessage()
+        if (escaped := printable(message)) != message:
+            record.msg, record.args = escaped, ()
     return True

@@ -53,7 +53,7 @@ def _unknown_enum_names(document: object, descriptor: Any, prefix: str) -> Itera
         if field is None:
             continue
         path = prefix + field.json_name
-        parts = cast(list[Any], content) if isinstance(content, list) else [content]
+        parts = cast(list[object], content) if isinstance(content, list) else [content]
         if field.message_type and field.message_type.GetOptions().map_entry:
             field = field.message_type.fields_by_name["value"]
             parts = list(cast(dict[str, Any], content).values()) if isinstance(content, dict) else []

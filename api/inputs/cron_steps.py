@@ -25,6 +25,6 @@ def step_warnings(expression: str) -> list[str]:
             start = first if term[1] == "*" else term[1]
             warnings.append(
                 f"{term[0]} in the cron expression matches only {name} {start} of each {period}, because a step starts "
-                f"again each {period}. For a longer interval, list the times, or sleep in a workflow's loop"
+                f"again each {period}. For a longer interval, use several schedules, or sleep in a workflow's loop"
             )
     return warnings

@@ -50,6 +50,6 @@ def with_floats(document: Any) -> Any:
     try:
         if isinstance(document, dict):
             return {key: with_floats(item) for key, item in cast(dict[str, Any], document).items()}
-        return list(map(with_floats, cast(list[Any], document))) if isinstance(document, list) else document
+        return list(map(with_floats, cast(list[object], document))) if isinstance(document, list) else document
     except RecursionError:
         raise ValueError("the JSON is nested too deeply") from None

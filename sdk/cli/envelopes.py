@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager, asynccontextmanager, suppress
 from pathlib import Path
 from uuid import uuid4
 
-from konik.api.inputs.documents import parse_json
+from konik.api.inputs.numbers import parse_with_digits, with_floats
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
@@ -50,9 +50,14 @@ def from_text(name: str, text: str, declared: Enclosed) -> Document:
         content: Document = data if declared.content == "bytes" else data.decode()
     except (OSError, UnicodeDecodeError) as error:
         raise UsageError(f"{name}: {error}") from None
-    if declared.content not in ("bytes", "str"):
+    if declared.content not in ("bytes", "str", "Decimal"):
         with suppress(ValueError):  # A date, or the value of an enum, needs no quotes.
-            content = parse_json(content)
+            content = parse_with_digits(content)
+        try:
+            content = float(content) if declared.content == "float" and isinstance(content, float) else content
+            content = with_floats(content)
+        except ValueError as error:
+            raise UsageError(f"{name}: {error}") from None
     return enclose(declared.marking, lambda: enclosed(content))
 
 

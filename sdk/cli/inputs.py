@@ -1,21 +1,25 @@
 """Converts NAME=VALUE arguments into values of the types that a workflow, an event or a form declares."""
 
 import json
+from contextlib import suppress
 from typing import Any
 
-from konik.api.inputs.documents import parse_json
+from konik.api.inputs.numbers import parse_with_digits, with_floats
 from konik.api.inputs.quantities import parse_boolean, parse_integer, parse_number, parse_seconds
 from konik.api.inputs.times import parse_time
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.external_event_pb2 import ExternalEventDef
-from konik.api.pb.ids_pb2 import ExternalEventDefId
+from konik.api.pb.ids_pb2 import ExternalEventDefId, WfSpecId
+from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import Array, InlineStructDef, Map, Struct, TypeDefinition, VariableValue
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.envelopes import enclosed, from_text
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment.contracts import event_type
 from konik.sdk.client.input_types import InputType
-from konik.sdk.errors import NotFound, ValueConversionError
+from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.ids import wf_run_id
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.narrowing import is_dict, is_list
@@ -46,11 +50,12 @@ async def typed(
     if _is_primitive(type):
         return _primitive(name, text, type.primitive_type, python_type)
     try:
-        document = parse_json(text)
+        document = parse_with_digits(text)
+        if python_type is not None:
+            document, _ = python_type.read(name, document)  # Only to convert it. The StructDef checks the fields.
+        document = with_floats(document)
     except ValueError as error:
         raise UsageError(f"{name}: {error}") from error
-    if python_type is not None:
-        document, _ = python_type.read(name, document)  # Only for its durations. The StructDef checks the fields.
     return await _from_json(client, name, enclosed(document), type)
 
 
@@ -67,7 +72,7 @@ def _primitive(name: str, text: str, kind: VariableType, python_type: InputType 
             value, problems = python_type.read(name, value)
             if problems:
                 raise UsageError(problems[0])
-        return to_value(enclosed(value))
+        return to_value(enclosed(with_floats(value)))
     except (ValueError, ValueConversionError) as error:
         raise UsageError(f"{name}: {error}") from error
 
@@ -87,9 +92,9 @@ def _parse(text: str, kind: VariableType) -> object:
         case VariableType.BOOL:
             return parse_boolean(text)
         case VariableType.JSON_OBJ:
-            return _expect(parse_json(text), dict)
+            return _expect(parse_with_digits(text), dict)
         case VariableType.JSON_ARR:
-            return _expect(parse_json(text), list)
+            return _expect(parse_with_digits(text), list)
         case VariableType.TIMESTAMP:
             return parse_time(text)
         case VariableType.BYTES:
@@ -160,8 +165,11 @@ async def _fill(
     return VariableValue(struct=struct)
 
 
-async def event_content(client: Client, event: str, text: str | None) -> object:
-    """Parses an event's content as its definition declares it. Raises UsageError."""
+async def event_content(client: Client, event: str, text: str | None, receiver: WfSpecId | str | None = None) -> object:
+    """Parses an event's content as its definition declares it. Raises UsageError.
+
+    `receiver` is the version that gets the event, or a workflow's name for its current one. It knows the Python type.
+    """
     try:
         defined = await client.call("GetExternalEventDef", ExternalEventDefId(name=event), ExternalEventDef)
     except NotFound as error:
@@ -170,4 +178,19 @@ async def event_content(client: Client, event: str, text: str | None) -> object:
         return text
     if text is None:
         raise UsageError(f"{event} needs content; pass it as the last argument")
-    return await typed(client, event, text, defined.type_information.return_type)
+    python_type = None
+    if receiver is not None:
+        with suppress(NotFound, PermissionDenied):  # Sending needs no permission to read the workflow.
+            python_type = await _event_type(client, event, receiver)
+    return await typed(client, event, text, defined.type_information.return_type, python_type)
+
+
+async def _event_type(client: Client, event: str, receiver: WfSpecId | str) -> InputType | None:
+    """A `Stored` or `Sealed` content is marked in the text, as for `konik send`, which has no type."""
+    if isinstance(receiver, str):
+        spec = await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=receiver), WfSpec)
+    else:
+        spec = await client.call("GetWfSpec", receiver, WfSpec)
+    classes = json.loads(spec.module or "{}").get("classes", {})
+    found = InputType(event_type(spec, event), classes, allows_unknown_fields=True)
+    return found if found.enclosed is None else None

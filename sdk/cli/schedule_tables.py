@@ -6,6 +6,7 @@ from rich.console import Group
 from rich.table import Column, Table
 from rich.text import Text
 
+from konik.api.inputs.cron_steps import step_warnings
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.sdk.cli.values import shown
 from konik.sdk.client import time_zones
@@ -46,6 +47,7 @@ def details(schedule: ScheduledWfRun) -> Group:
         "workflow": status.workflow,
         "inputs": _inputs(schedule),
         "when": f"{status.cron} {status.timezone}{rules}",
+        "warning": ". ".join(step_warnings(status.cron)),
         "overlap": status.overlap,
         "catch up": _catch_up(status.catch_up),
         "next": _next(status),

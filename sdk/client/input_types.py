@@ -1,23 +1,28 @@
 """Checks an input, or a value for a variable, against the Python type that a `@workflow` function declares for it.
 
 A TypeDefinition says only JSON_OBJ for a dataclass, and DOUBLE for a timedelta. The Python types are in
-`WfSpec.module`, in the grammar of `statemachine/programs/codec/linker.py`. The cluster decodes an input only after the
-run has started, and it keeps unknown fields for the sake of newer workers, so it cannot report a typing mistake.
+`WfSpec.module`, in the grammar of `statemachine/programs/codec/linker.py`. The cluster decides whether a run can read
+an input. It keeps unknown fields for the sake of newer workers, so it cannot report a misspelt one.
 
-`read` never refuses a document that the cluster would read, except for an unknown field. `problems` also sees the
-classes of Python values, which the wire format loses. Both leave pydantic's constraints and validators, and the keys of
-dicts, to the cluster.
+`read` converts what a person has typed, and names the part that it cannot convert. `problems` also sees the classes of
+Python values, which the wire format loses. Both leave pydantic's constraints and validators, and the keys of dicts, to
+the cluster.
 """
 
 import difflib
 import json
-from collections.abc import Callable, Collection, Mapping
+import math
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from copy import copy
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any, NamedTuple, cast
 from uuid import UUID
 
+from konik.api.inputs.numbers import WrittenFloat
 from konik.api.inputs.quantities import parse_seconds
+from konik.sdk.client import spellings
 from konik.sdk.client.machine_version import LOCALS
 from konik.sdk.values.conversion import from_value, within_json
 from konik.sdk.values.markers import MARKINGS, Marking
@@ -41,12 +46,11 @@ _SCALARS: dict[str, tuple[str, tuple[type, ...]]] = {
 }
 """For each scalar type, its description in messages and the JSON types that can represent it."""
 
-_PARSERS: dict[str, Callable[[str], object]] = {
-    "decimal": Decimal,
-    "uuid": UUID,
-    "date": date.fromisoformat,
-    "time": time.fromisoformat,
-    "datetime": datetime.fromisoformat,
+_SPELLINGS: dict[str, Callable[[str], str]] = {
+    "decimal": spellings.of_decimal,
+    "uuid": spellings.of_uuid,
+    "date": spellings.of_date,
+    "time": spellings.of_time,
 }
 _ESCAPES = {
     "int": {"$int"},
@@ -80,8 +84,9 @@ class Enclosed(NamedTuple):
 class InputType:
     """The Python type of one input of a workflow."""
 
-    def __init__(self, description: Any, classes: Mapping[str, Any]) -> None:
+    def __init__(self, description: Any, classes: Mapping[str, Any], *, allows_unknown_fields: bool = False) -> None:
         self._description, self._classes = description, classes
+        self._allows_unknown_fields = allows_unknown_fields
 
     @property
     def is_duration(self) -> bool:
@@ -99,14 +104,18 @@ class InputType:
         members = self._description[1:] if self.is_optional else [self._description]
         return _enclosed(next(each for each in members if each != "none")) if len(members) <= 2 else None
 
+    def part(self, fields: Sequence[str]) -> "InputType":
+        """Returns the type at a path of field names and keys. It is `any` where that is not known."""
+        return InputType(_part(self._description, fields, self._classes), self._classes)
+
     def read(self, name: str, document: object) -> tuple[Any, list[str]]:
-        """Returns the document with durations such as "1h30m" in seconds, and a message for each mismatch."""
-        reader = _Reader(self._classes, {})
+        """Returns the document as the cluster reads it, such as "1h30m" in seconds, and a message for each mismatch."""
+        reader = _Reader(self._classes, self._allows_unknown_fields)
         return reader.read(name, document, self._description), reader.problems
 
     def problems(self, name: str, value: object, declared: Any) -> list[str]:
         """Returns a message for each mismatch of a Python value that is sent as the type `declared`."""
-        reader = _ValueReader(self._classes, {})
+        reader = _ValueReader(self._classes, self._allows_unknown_fields)
         reader.read(name, _with_scalars(from_value(within_json(value, declared)), value), self._description)
         return reader.problems
 
@@ -132,6 +141,24 @@ def _enclosed(description: Any) -> Enclosed | None:
             return None
 
 
+def _part(description: Any, fields: Sequence[str], classes: Mapping[str, Any]) -> Any:
+    if not fields:
+        return description
+    match description:
+        case ["checked", inner, _] | ["recursive", _, inner] | ["union", inner, "none"] | ["union", "none", inner]:
+            return _part(inner, fields, classes)
+        case ["dict", _, item]:
+            return _part(item, fields[1:], classes)
+        case ["typeddict", types, _]:
+            return _part(types.get(fields[0]), fields[1:], classes)
+        case ["record", class_id, *options]:
+            types = {each["name"]: each["type"] for each in classes[class_id]["fields"]}
+            types |= options[0].get("fields", {}) if options else {}
+            return _part(types.get(fields[0]), fields[1:], classes)
+        case _:
+            return "any"
+
+
 def _is_duration(description: Any) -> bool:
     match description:
         case ["checked", inner, _]:
@@ -145,8 +172,11 @@ def _is_duration(description: Any) -> bool:
 class _Reader:
     """Walks a document and its type together. `path` names the current part, as in `order.items[2].qty`."""
 
-    def __init__(self, classes: Mapping[str, Any], recursive: dict[int, Any]) -> None:
-        self._classes, self._recursive = classes, recursive
+    def __init__(self, classes: Mapping[str, Any], allows_unknown_fields: bool) -> None:
+        self._classes, self._allows_unknown_fields = classes, allows_unknown_fields
+        self._recursive: dict[int, Any] = {}
+        self._records: tuple[Mapping[str, Any], ...] = ()
+        """The classes of the records that enclose the current part."""
         self.problems: list[str] = []
 
     def read(self, path: str, document: Any, description: Any) -> Any:
@@ -164,7 +194,9 @@ class _Reader:
             case ["typeddict", fields, required]:
                 return self._fields(path, document, fields, required)
             case ["record", class_id, *options]:
-                return self._record(path, document, self._classes[class_id], options[0] if options else {})
+                outer, self._records = self._records, (*self._records, self._classes[class_id])
+                document = self._record(path, document, self._classes[class_id], options[0] if options else {})
+                self._records = outer
             case ["union", *members]:
                 return self._union(path, document, members)
             case ["literal", "str" | "int" | "bool" | ["enum", _], values]:
@@ -179,7 +211,7 @@ class _Reader:
                 enclosing, self._recursive = self._recursive, {**self._recursive, number: inner}
                 document, self._recursive = self.read(path, document, inner), enclosing
             case ["back", number]:
-                return self.read(path, document, self._recursive[number])
+                return self.read(path, document, self._recursive.get(number))
             case _ if (enclosed := _enclosed(description)) is not None:
                 return self._content(path, document, enclosed)
             case _:  # Includes "any", opaque types, and types that a newer SDK has added.
@@ -201,16 +233,28 @@ class _Reader:
         expected, json_types = _SCALARS[name]
         if is_dict(document) and len(document) == 1 and document.keys() & _ESCAPES.get(name, ()):
             return document
-        if type(document) not in json_types:
-            self._mismatch(path, document, expected)
-        elif isinstance(document, str):
-            try:
-                if name == "timedelta" and not document.lstrip("+-").startswith("P"):  # The cluster reads ISO 8601.
-                    return parse_seconds(document)
-                _PARSERS.get(name, str)(document)
-            except (ValueError, ArithmeticError):
-                self._mismatch(path, document, expected)
+        if (float if isinstance(document, WrittenFloat) else type(document)) in json_types:
+            with suppress(ValueError, ArithmeticError):
+                return self._text(document, name) if isinstance(document, str) else self._number(document, name)
+        self._mismatch(path, document, expected)
         return document
+
+    def _text(self, text: str, name: str) -> object:
+        if name == "timedelta" and not text.lstrip("+-").startswith("P"):  # The cluster reads ISO 8601.
+            return parse_seconds(text)
+        if name == "datetime":
+            is_in_model = any(each.get("library") in ("pydantic", "msgspec") for each in self._records)
+            return spellings.of_datetime(text, may_be_naive=is_in_model)
+        return _SPELLINGS.get(name, str)(text)
+
+    def _number(self, number: object, name: str) -> object:
+        """A Decimal becomes a string if a float would change its digits, and in a struct, whose field is a STR."""
+        if not isinstance(number, WrittenFloat):
+            is_in_struct = any(each.get("struct") for each in self._records)
+            return str(number) if name == "decimal" and is_in_struct else number
+        if name != "decimal" and not math.isfinite(number):
+            raise OverflowError
+        return number.text if name == "decimal" else float(number)
 
     def _choice(self, path: str, document: object, values: list[object]) -> None:
         if document not in values and str(document) not in map(str, values):
@@ -228,12 +272,14 @@ class _Reader:
             return None
         outcomes: list[tuple[Any, list[str]]] = []
         for member in [each for each in members if each != "none"] or members:
-            reader = type(self)(self._classes, self._recursive)
+            reader = copy(self)
+            reader.problems = []
             outcomes.append((reader.read(path, document, member), reader.problems))
         # A member that takes the document unchanged wins: "5m" stays a string for `timedelta | str`.
         best, problems = min(outcomes, key=lambda outcome: (len(outcome[1]), outcome[0] != document))
         self.problems += problems
-        return best
+        is_mistakable = isinstance(document, WrittenFloat) and isinstance(best, str) and "str" in members
+        return document if is_mistakable else best  # A Decimal in quotes could arrive as the union's string.
 
     def _record(self, path: str, document: Any, entry: Mapping[str, Any], options: Mapping[str, Any]) -> Any:
         given: dict[str, Any] = document if is_dict(document) else {}
@@ -269,7 +315,7 @@ class _Reader:
             self._mismatch(path, document, "a JSON object")
             return document
         for key in document:
-            if key not in types and key not in ignored:
+            if key not in types and key not in ignored and not self._allows_unknown_fields:
                 similar = difflib.get_close_matches(str(key), types, n=1)
                 hint = f"did you mean {similar[0]!r}?" if similar else f"it has {', '.join(types)}"
                 self.problems.append(f"{path} has no field {key!r}; {hint}")

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, cast, get_ar
 from google.protobuf.empty_pb2 import Empty
 from typing_extensions import TypeVar
 
+from konik.api.inputs.cron_steps import step_warnings
 from konik.api.pb import schedules_pb2
 from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.ids_pb2 import ScheduledWfRunId
@@ -25,6 +26,7 @@ from konik.sdk.client.runs import Run, TypedWorkflow
 from konik.sdk.client.searches import every_page
 from konik.sdk.errors import PermissionDenied, WorkflowError
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.logs import logger
 from konik.sdk.values.codec.containers import INSTEAD
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.envelopes import envelopes_in
@@ -33,6 +35,8 @@ from konik.sdk.values.transfers import owned_by
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
+
+log = logger(__name__)
 
 Overlap = Literal["allow", "skip", "queue", "replace"]
 Cause = Literal["cron", "trigger", "backfill"]
@@ -184,6 +188,8 @@ class Timing:
         """Returns the request for a schedule of that run. `time_input` names the input for the scheduled time."""
         if id is None and any(any(envelopes_in(each)) for each in run.variables.values()):
             raise WorkflowError(_NEEDS_ID)
+        for warning in step_warnings(self.cron):
+            log.warning("The schedule of %s: %s", run.wf_spec_name, warning)
         options = ScheduleOptions(overlap=f"OVERLAP_{self.overlap.upper()}", time_variable=time_input)
         if (zone := time_zones.official_name(self.timezone)) != "UTC":
             options.time_zone.CopyFrom(time_zones.rules(zone))

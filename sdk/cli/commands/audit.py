@@ -10,22 +10,14 @@ from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
 from rich.table import Table
 
-from konik.api.inputs.times import parse_time
 from konik.api.pb.cluster_pb2 import AuditRecord, AuditRequest
 from konik.sdk.admin.audit import read_audit
 from konik.sdk.cli.connection import Certificates, Server, ask
+from konik.sdk.cli.filters import period
 from konik.sdk.cli.output import Format, Output, print_all, printable
 from konik.sdk.cli.requests import METHODS
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import RequestError
-
-
-def _parse_utc(text: str) -> datetime:
-    """The audit trail is printed in UTC, so a time without an offset is read in UTC."""
-    try:
-        return parse_time(text, zone=UTC, durations_are_past=True)
-    except ValueError as error:
-        raise typer.BadParameter(str(error)) from None
 
 
 def audit(
@@ -36,13 +28,11 @@ def audit(
     ] = None,
     principal: Annotated[str | None, typer.Option(metavar="NAME", help="Only commands of this principal.")] = None,
     since: Annotated[
-        datetime | None,
-        typer.Option(
-            parser=_parse_utc, metavar="TIME", help="The earliest time: 2026-12-31T18:00 (UTC), or 1h for an hour ago."
-        ),
+        str | None,
+        typer.Option(metavar="TIME", help="The earliest time: 2026-12-31T18:00 (UTC), or 1h for an hour ago."),
     ] = None,
     until: Annotated[
-        datetime | None, typer.Option(parser=_parse_utc, metavar="TIME", help="Only before this time.")
+        str | None, typer.Option(metavar="TIME", help="Only before this time. A date includes its day.")
     ] = None,
     output: Output = Format.TABLE,
 ) -> None:
@@ -53,7 +43,8 @@ def audit(
 
     All members are read, and one that does not respond is named on stderr. The exit code is 1 if none responds.
     """
-    wanted = AuditRequest(wf_run_id=wf_run, principal=principal, since_ms=_ms(since), until_ms=_ms(until))
+    start, end = period(since, until, UTC)  # The trail is printed in UTC.
+    wanted = AuditRequest(wf_run_id=wf_run, principal=principal, since_ms=_ms(start), until_ms=_ms(end))
 
     async def print_records(client: Client) -> None:
         async for record in read_audit(client, wanted, _on_member_failure):
@@ -108,4 +99,4 @@ def _ms(moment: datetime | None) -> int | None:
 
 def _on_member_failure(node: str, error: RequestError | None) -> None:
     why = "cannot be reached" if error is None else f"returned an incomplete trail: {error.message}"
-    typer.echo(f"{node} {why}; records that only it has are missing", err=True)
+    typer.echo(printable(f"{node} {why}; records that only it has are missing"), err=True)

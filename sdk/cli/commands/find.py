@@ -13,11 +13,14 @@ from google.protobuf.timestamp_pb2 import Timestamp
 from rich.markup import escape
 from rich.table import Column, Table
 
+from konik.api.inputs.cron_steps import step_warnings
 from konik.api.inputs.documents import parse_json, read_text
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.filters import refuse_doubled_equals
 from konik.sdk.cli.output import Format, Output, Watch, as_dict, print_all, print_one, watch
 from konik.sdk.cli.requests import METHODS, answer_type, empty, id_of, kinds, method_for, method_named, request_of
 from konik.sdk.cli.values import in_full, moment, shortened
@@ -67,7 +70,9 @@ def search(
     request = request_of(method, filters or [])
 
     def found() -> list[Message]:
-        return ask_cluster(server, certificates, lambda client: _found(client, method, request, limit))
+        things = ask_cluster(server, certificates, lambda client: _found(client, method, request, limit))
+        refuse_doubled_equals(() if things else filters or ())
+        return things
 
     if watched:
         watch(time.sleep, lambda: _rows(found()))
@@ -112,7 +117,9 @@ def count(
         answer: Any = ask_cluster(
             server, certificates, lambda client: client.call(method.name, request, answer_type(method))
         )
-        return str(next((content for _, content in answer.ListFields()), 0))
+        number = next((content for _, content in answer.ListFields()), 0)
+        refuse_doubled_equals(() if number else filters or ())
+        return str(number)
 
     if watched:
         watch(time.sleep, counted)
@@ -146,6 +153,8 @@ def call(
             raise UsageError(f"{file} is not a {found.input_type.name}: {error}") from error
         from_file.MergeFrom(request)
         request = from_file
+    for warning in step_warnings(request.cron_expression) if isinstance(request, ScheduleWfRequest) else ():
+        typer.echo(warning, err=True)
     answer = ask_cluster(server, certificates, lambda client: client.call(found.name, request, answer_type(found)))
     print_one(output, as_dict(answer), lambda: _fields(answer))
 

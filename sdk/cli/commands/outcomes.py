@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import sys
 from contextlib import suppress
 from datetime import timedelta
 from typing import Annotated, Any
@@ -19,6 +18,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import opened, sending_to
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import event_content
+from konik.sdk.cli.output import is_terminal, printable
 from konik.sdk.cli.values import as_json, in_full
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.failures import cause_of
@@ -77,10 +77,10 @@ def request(
     """Send a request to a run, and print its handler's reply. The exit code is 1 if the handler raises an exception."""
 
     async def send(client: Client) -> ThreadRun:
-        run_id = (await existing(client, run)).id
-        with sending_to(client, run_id):
-            value = await event_content(client, name, content)
-        return await send_request(client, put_request(run_id, Request(name, object), value, id), limit_of(timeout))
+        found = await existing(client, run)
+        with sending_to(client, found.id):
+            value = await event_content(client, name, content, found.wf_spec_id)
+        return await send_request(client, put_request(found.id, Request(name, object), value, id), limit_of(timeout))
 
     handler = ask_cluster(server, certificates, send)
     if handler.HasField("failure"):
@@ -124,13 +124,16 @@ def print_result(run: WfRun) -> None:
 
 
 def _print_value(value: VariableValue) -> None:
+    """A pipe gets the value unchanged, and a terminal gets escapes for its control characters."""
     if any(envelopes_in(value)):
         content = opened(from_value(value))
         if is_dict(content) or is_list(content):
-            typer.echo(as_json(content), color=True)
+            typer.echo(as_json(content))
             return
         value = to_value(content)
-    if value.HasField("bytes") and not sys.stdout.isatty():
+    if is_terminal():
+        typer.echo(printable(in_full(value)))
+    elif value.HasField("bytes"):
         typer.echo(value.bytes, nl=False)
     else:
         typer.echo(in_full(value), color=True)  # Otherwise escape sequences are removed from a pipe.

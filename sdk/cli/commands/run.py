@@ -16,6 +16,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import copied, sending_to, starting
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import event_content, inputs_of, typed
+from konik.sdk.cli.output import printable
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.input_types import input_types
 from konik.sdk.client.owners import tenant_of
@@ -77,7 +78,7 @@ def run(
             request = await request_of(client, workflow, inputs)
             if event_name:
                 request.event_def_id.name = event_name
-                request.event_content.CopyFrom(to_value(await event_content(client, event_name, content)))
+                request.event_content.CopyFrom(to_value(await event_content(client, event_name, content, workflow)))
         request.MergeFrom(options)
         set_id(request, id, if_exists.value)
         started = await start_run(client, request)
@@ -139,12 +140,13 @@ def send(
             return await client.put_correlated_event(key, event, await event_content(client, event, content), guid=id)
 
     sent = ask_cluster(server, certificates, put)
+    subject = printable(f"{event} with the key {key}")
     if sent.repeated:
-        typer.echo(f"{event} with the key {key} and the id {id} was sent before; nothing was sent now")
+        typer.echo(f"{subject} and the id {printable(id or '')} was sent before; nothing was sent now")
     elif sent.events_ahead:
-        typer.echo(f"the event is number {sent.events_ahead + 1} in the queue of {event} with the key {key}")
+        typer.echo(f"the event is number {sent.events_ahead + 1} in the queue of {subject}")
     elif not sent.external_events:
-        typer.echo(f"no run waits for {event} with the key {key} yet; the event is stored")
+        typer.echo(f"no run waits for {subject} yet; the event is stored")
         typer.echo("Only a `wait` receives it. To reach an @interrupt handler, use `konik interrupt`.", err=True)
 
 
@@ -158,9 +160,10 @@ def interrupt(
     """Send an event to one run. It interrupts the run if the workflow has a handler for it."""
 
     async def put(client: Client) -> None:
-        id = (await existing(client, run)).id
-        with sending_to(client, id):
-            await client.put_external_event(id, event, await event_content(client, event, content))
+        found = await existing(client, run)
+        with sending_to(client, found.id):
+            value = await event_content(client, event, content, found.wf_spec_id)
+            await client.put_external_event(found.id, event, value)
 
     ask_cluster(server, certificates, put)
 

@@ -3,14 +3,12 @@
 import time
 from contextlib import suppress
 from copy import deepcopy
-from datetime import datetime
 from typing import Annotated
 
 import typer
 from rich.table import Column, Table
 from rich.text import Text
 
-from konik.api.inputs.times import parse_time
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, LHStatus
 from konik.api.pb.incidents_pb2 import CurrentStep
 from konik.api.pb.overview_pb2 import RunList, RunSummary
@@ -19,7 +17,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.commands.run import latest_spec, request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.inputs import inputs_of
+from konik.sdk.cli.filters import equalities, input_values, period, refuse_doubled_equals
 from konik.sdk.cli.output import REFRESH_S, Format, Output, Watch, as_dict, coloured, print_all, watch
 from konik.sdk.cli.values import moment, shortened, took
 from konik.sdk.client.async_client import Client
@@ -28,7 +26,6 @@ from konik.sdk.client.recordings import changed_variables
 from konik.sdk.client.searches import every_page, search_request
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound
 from konik.sdk.ids import wf_run_id_text
-from konik.sdk.values.conversion import to_value
 
 PAGE = 1_000
 ENDED = (COMPLETED, ERROR, EXCEPTION)
@@ -47,7 +44,9 @@ Where = Annotated[
 Since = Annotated[
     str | None, typer.Option(metavar="TIME", help="Only runs that started then or later, such as 2h ago.")
 ]
-Until = Annotated[str | None, typer.Option(metavar="TIME", help="Only runs that started then or earlier.")]
+Until = Annotated[
+    str | None, typer.Option(metavar="TIME", help="Only runs that started then or earlier. A date includes its day.")
+]
 
 
 def list_runs(
@@ -74,15 +73,17 @@ def list_runs(
     """
     if where and workflow is None:
         raise UsageError("--where filters by the inputs or variables of one workflow; name the workflow")
+    start, end = period(since, until)
+    wanted = equalities(where or [])
     try:
-        request = search_request(workflow, status=status, since=_time("--since", since), until=_time("--until", until))
+        request = search_request(workflow, status=status, since=start, until=end)
     except ValueError as error:
         raise UsageError(str(error)) from error
     request.id_prefix, request.roots_only = (id or "").strip(), not children and workflow is None
 
     async def read(client: Client) -> list[RunSummary]:
         if where:
-            return await _latest_where(client, request, inputs_of(where), limit)
+            return await _latest_where(client, request, wanted, limit)
         try:
             runs = await _latest(client, request, limit)
         except InvalidArgument:
@@ -137,13 +138,6 @@ def tail(
         ask_cluster(server, certificates, follow)
 
 
-def _time(option: str, text: str | None) -> datetime | None:
-    try:
-        return None if text is None else parse_time(text, durations_are_past=True)
-    except ValueError as error:
-        raise UsageError(f"{option}: {error}") from error
-
-
 async def _latest_where(
     client: Client, search: SearchWfRunRequest, where: dict[str, str], limit: int
 ) -> list[RunSummary]:
@@ -161,9 +155,19 @@ async def _latest_where(
         given = [f"{name}={where[name]}" for name in sorted(by_variable)]
         for name, value in (await request_of(client, spec.id.name, given)).variables.items():
             request.variable_filters.add(var_name=name, value=value)
-        for path in sorted(where.keys() - by_variable):
-            request.input_filters.add(path=path, value=to_value(where[path]))
-        return await _latest(client, request, limit)
+        values, problems = input_values(spec, {path: where[path] for path in sorted(where.keys() - by_variable)})
+        request.input_filters.extend(search_request(None, where=values).input_filters)
+        try:
+            runs = await _latest(client, request, limit)
+        except InvalidArgument:
+            if not problems:
+                raise
+            runs = []
+        if not runs:
+            refuse_doubled_equals(f"{name}={text}" for name, text in where.items())
+            if problems:
+                raise UsageError(problems[0])
+        return runs
 
     if names & indexed:
         with suppress(FailedPrecondition):  # An earlier version did not index the parameter.

@@ -80,7 +80,7 @@ def start(
             typer.echo("The cluster is older than Konik 0.2.0. After an outage it starts every missed run.", err=True)
         return await client.call("ScheduleWf", request, ScheduledWfRun)
 
-    typer.echo(ask_cluster(server, certificates, put).id.id)
+    typer.echo(printable(ask_cluster(server, certificates, put).id.id))
 
 
 def _catch_up(text: str | None) -> timedelta | None:
@@ -133,7 +133,7 @@ def trigger(schedule: Id, server: Server = None, certificates: Certificates = No
 def backfill(
     schedule: Id,
     start: Annotated[str, typer.Argument(help="The first time, in the schedule's zone: 2026-12-01, or '3d ago'.")],
-    end: Annotated[str, typer.Argument(help="The last time.")] = "now",
+    end: Annotated[str, typer.Argument(help="The last time. A date includes its day.")] = "now",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -141,15 +141,16 @@ def backfill(
 
     async def begin(handle: Schedule[object]) -> int:
         zone = (await handle.status()).timezone
-        return await handle.backfill(_time(start, zone), _time(end, zone))
+        return await handle.backfill(_time(start, zone), _time(end, zone, is_end=True))
 
     count = _control(server, certificates, schedule, begin)
     typer.echo(f"backfilling {count} {'time' if count == 1 else 'times'}; `konik schedule show` shows the progress")
 
 
-def _time(text: str, zone: str) -> datetime:
+def _time(text: str, zone: str, *, is_end: bool = False) -> datetime:
+    rules = time_zones.load(time_zones.official_name(zone))
     try:
-        return parse_time(text, zone=time_zones.load(time_zones.official_name(zone)), durations_are_past=True)
+        return parse_time(text, zone=rules, durations_are_past=True, is_end=is_end)
     except ValueError as error:
         raise UsageError(str(error)) from None
 

@@ -136,7 +136,7 @@ async def test_the_answers_of_a_stream_come_as_events(unused_tcp_port: int) -> N
         ),
         ({"output": ["hunter2"]}, "VariableValue has only the fields jsonObj"),
         ({"output": {"array": ["hunter2"]}}, "Array has only the fields items"),
-        ({"status": "DONE"}, "Invalid enum value DONE"),
+        ({"status": "DONE"}, "the field status has no value 'DONE'; write one of TASK_SCHEDULED, "),
         ({"taskRunId": {"gid": ""}}, 'no field named "gid"'),
     ],
 )

@@ -1,0 +1,75 @@
+"""Reads the filters of `konik list` and `konik search`: NAME=VALUE, and periods."""
+
+import re
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from datetime import datetime, tzinfo
+
+from konik.api.inputs.quantities import parse_boolean, parse_integer, parse_number
+from konik.api.inputs.times import parse_time
+from konik.api.pb.wf_spec_pb2 import IndexedInput, WfSpec
+from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.inputs import inputs_of
+from konik.sdk.client.input_types import input_types
+
+
+def period(since: str | None, until: str | None, zone: tzinfo | None = None) -> tuple[datetime | None, datetime | None]:
+    """Parses --since and --until. A date includes its whole day. Raises UsageError."""
+
+    def parse(option: str, text: str | None, is_end: bool) -> datetime | None:
+        try:
+            return None if text is None else parse_time(text, zone=zone, durations_are_past=True, is_end=is_end)
+        except ValueError as error:
+            raise UsageError(f"{option}: {error}") from error
+
+    start, end = parse("--since", since, False), parse("--until", until, True)
+    if start is not None and end is not None and start > end:
+        raise UsageError(f"--since {since} is after --until {until}, so nothing can match; swap them")
+    return start, end
+
+
+def equalities(given: list[str]) -> dict[str, str]:
+    """Splits the values of --where. Raises UsageError."""
+    for each in given:
+        name = each.partition("=")[0]
+        if re.search("[<>!~]", name):
+            raise UsageError(f"{each!r} is not a filter: a search tests only equality; write NAME=VALUE")
+        if name != name.strip():
+            raise UsageError(f"{each!r} is not a filter; write NAME=VALUE without spaces around the =")
+    return inputs_of(given)
+
+
+def refuse_doubled_equals(given: Iterable[str]) -> None:
+    """Raises UsageError for `a==b`. Call it when a search has found nothing, because a value may start with `=`."""
+    for name, doubled, text in (each.partition("==") for each in given):
+        if doubled and "=" not in name:
+            raise UsageError(f"nothing has the {name} {'=' + text!r}; to search for {text!r}, write {name}={text}")
+
+
+def input_values(spec: WfSpec, where: Mapping[str, str]) -> tuple[dict[str, object], list[str]]:
+    """Reads the value for each path as `konik run` would, and returns a message for each that it would refuse.
+
+    Such a value stays as it was typed, because runs of an earlier version may have it.
+    """
+    forms, types = {each.path: each.form for each in spec.input_index.fields}, input_types(spec.module)
+    values, problems = dict[str, object](where), list[str]()
+    for path in (each for each in where if each in forms):
+        name, *fields = path.split(".")
+        try:
+            value = _scalar(where[path], forms[path])
+        except ValueError as error:
+            problems.append(f"{path}: {error}")
+            continue
+        values[path], mismatches = types[name].part(fields).read(path, value) if name in types else (value, [])
+        problems += mismatches
+    return values, problems
+
+
+def _scalar(text: str, form: IndexedInput.Form) -> object:
+    if form == IndexedInput.BOOLEAN:
+        return parse_boolean(text)
+    if form == IndexedInput.NUMBER:
+        with suppress(ValueError):
+            return parse_integer(text)
+        return parse_number(text)
+    return text
