@@ -1,6 +1,5 @@
 """`Workflow`: compiles builder functions to the requests that register them."""
 
-import logging
 from datetime import timedelta
 from typing import Any, Self
 
@@ -13,10 +12,11 @@ from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec, WorkflowRetentionPolicy
 from konik.sdk.builder.programs import record_steps, with_line
 from konik.sdk.builder.threads import TaskDefaults, ThreadBuilder, ThreadFunction, whole_seconds
 from konik.sdk.errors import KonikError, WorkflowError
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import MetadataClient
 from konik.sdk.values.typedefs import type_definition
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 ENTRYPOINT = "entrypoint"
 

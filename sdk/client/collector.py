@@ -10,7 +10,6 @@ feed was not complete during its life, it is kept.
 """
 
 import asyncio
-import logging
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import aclosing, suppress
@@ -33,12 +32,13 @@ from konik.sdk.client.schedule_ids import is_hidden
 from konik.sdk.client.searches import pages
 from konik.sdk.errors import ClientClosed, NotFound, SettingError, ValueAccessError, ValueConversionError
 from konik.sdk.ids import PARENT_SEPARATOR
+from konik.sdk.logs import logger
 from konik.sdk.values import object_names, settings
 from konik.sdk.values.envelopes import envelopes_in, objects_in
 from konik.sdk.values.markers import Marking
 from konik.sdk.values.object_names import HOUR_S, ObjectName, Owner, segment
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 T = TypeVar("T")
 

@@ -1,16 +1,16 @@
 """Sends a reader's acknowledgements in batches, because each call is a log entry."""
 
 import asyncio
-import logging
 import math
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
 from konik.api.pb.changes_pb2 import AcknowledgeChangesRequest, FeedCursor
 from konik.sdk.errors import ClientClosed, DeadlineExceeded, FailedPrecondition, ResourceExhausted, Unavailable
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 TIMEOUT_S: Final = 5.0
 """Long enough for a failover."""

@@ -5,7 +5,6 @@ own part of a range. The rest keeps its position and gets a poll of its own, so 
 """
 
 import asyncio
-import logging
 from collections.abc import AsyncGenerator, Iterator
 from contextlib import aclosing, suppress
 from functools import partial
@@ -15,9 +14,10 @@ from konik.api.pb import changes_pb2 as pb
 from konik.sdk.client.changes import Change, require_feed
 from konik.sdk.client.feed_acks import OUTAGES, Acknowledger, Slots
 from konik.sdk.errors import ClientClosed, DeadlineExceeded, FailedPrecondition, NotFound, RequestError
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 ALL_SLOTS: Final = Slots(0, 4096)
 

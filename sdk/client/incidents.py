@@ -1,6 +1,5 @@
 """Incidents, the bulk jobs that resolve them, and the number of runs at each step of a workflow."""
 
-import logging
 from collections.abc import AsyncIterator, Callable, Generator, Iterable, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -18,12 +17,13 @@ from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.searches import every_page, pages
 from konik.sdk.errors import PermissionDenied, Unimplemented, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient
 
 if TYPE_CHECKING:
     from konik.sdk.language.workflows import WorkflowFunction
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 _POLL_S = 0.2
 

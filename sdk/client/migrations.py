@@ -1,7 +1,6 @@
 """Moves live runs to another version of their workflow, or says what that would do."""
 
 import difflib
-import logging
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, Literal
@@ -20,11 +19,12 @@ from konik.sdk.client.migration_reports import Finding, MigrationGroup, Migratio
 from konik.sdk.client.searches import pages
 from konik.sdk.errors import NotFound, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.logs import logger
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 _POLL_S: Final = 0.2
 _SAMPLES_MAX: Final = 3

@@ -1,7 +1,6 @@
 """Writes changes to Kafka, as LittleHorse's two output topics."""
 
 import asyncio
-import logging
 import re
 from collections.abc import AsyncGenerator, Callable, Mapping
 from concurrent.futures import Future
@@ -18,8 +17,9 @@ from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord
 from konik.sdk.client.changes import Change
 from konik.sdk.errors import SettingError
 from konik.sdk.export.relay import ExportError, key_of
+from konik.sdk.logs import logger
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 # librdkafka warns of this setting at every start, and users cannot change it.
 log.addFilter(lambda record: "enable.gapless.guarantee is experimental" not in record.getMessage())
 

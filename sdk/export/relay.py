@@ -5,7 +5,6 @@ before the oldest one that is not confirmed. A killed exporter therefore repeats
 """
 
 import asyncio
-import logging
 import time
 from collections import deque
 from collections.abc import AsyncGenerator
@@ -17,8 +16,9 @@ from google.protobuf.message import Message
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Change
 from konik.sdk.errors import KonikError
+from konik.sdk.logs import logger
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 WINDOW_CHANGES_MAX: Final = 1_000
 WINDOW_BYTES_MAX: Final = 64 << 20

@@ -2,7 +2,6 @@
 
 import asyncio
 import base64
-import logging
 import random
 from collections.abc import AsyncGenerator, Collection, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -21,8 +20,9 @@ from konik.sdk.clock import Clock, SystemClock
 from konik.sdk.errors import SettingError
 from konik.sdk.export.relay import ExportError, key_of
 from konik.sdk.export.webhook_messages import body_of, type_of
+from konik.sdk.logs import logger
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 BACKOFF_FIRST_S: Final = 1.0
 BACKOFF_MAX_S: Final = 300.0

@@ -13,7 +13,6 @@ Releases before 0.3.0 stored no label. Their checkpoints are matched by number.
 """
 
 import json
-import logging
 import threading
 import typing
 from collections import deque
@@ -33,6 +32,7 @@ from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError, WorkerError
 from konik.sdk.ids import task_run_id_text
+from konik.sdk.logs import logger
 from konik.sdk.values import envelopes, inference, transfers
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.conversion import from_value, to_value
@@ -43,7 +43,7 @@ from konik.sdk.values.schema import holds_envelope
 
 T = TypeVar("T")
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 DIGESTED_VALUES_MAX: Final = 1_000
 """The values within a part's arguments that its digest covers, so that a large argument costs little."""

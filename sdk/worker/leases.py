@@ -1,7 +1,6 @@
 """The lease of a task attempt: it expires at the task's timeout, and checkpoints and heartbeats renew it."""
 
 import asyncio
-import logging
 from collections.abc import Coroutine
 from typing import Any, TypeVar
 
@@ -13,8 +12,9 @@ from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.owners import tenant_of
 from konik.sdk.errors import FailedPrecondition, KonikError, WorkerError
+from konik.sdk.logs import logger
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 T = TypeVar("T")
 

@@ -1,16 +1,16 @@
 """Logs a worker's connection problems: once when a problem has persisted, and once when it is over."""
 
 import asyncio
-import logging
 from collections.abc import Sequence
 
 from konik.sdk.admin.status import node_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import RequestError, TokenError
+from konik.sdk.logs import logger
 from konik.sdk.transport.diagnosis import no_answer
 from konik.sdk.transport.failover import ELSEWHERE
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 PATIENCE_S = 3.0
 """A shorter failure, such as the restart of a node, is not logged."""

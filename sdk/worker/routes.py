@@ -6,13 +6,13 @@ addresses that its client was configured with. It keeps dialling the advertised 
 """
 
 import asyncio
-import logging
 from collections.abc import Callable, Sequence
 
+from konik.sdk.logs import logger
 from konik.sdk.transport.failover import Servers
 from konik.sdk.worker.streams import WorkStream
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 FALLBACK_AFTER_S = 1.0
 """How long to wait for an advertised address that neither accepts nor refuses the connection."""

@@ -1,7 +1,6 @@
 """`konik export` copies a subscription of the change feed to Kafka or to a webhook."""
 
 import asyncio
-import logging
 import os
 from collections.abc import Generator
 from contextlib import AbstractAsyncContextManager, contextmanager, suppress
@@ -13,7 +12,7 @@ import typer
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.output import printable
+from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
 from konik.sdk.export import kafka_settings, relay, webhook_messages
@@ -126,13 +125,6 @@ def _tenant() -> str:
     return os.environ.get("LHC_TENANT_ID", "").strip() or "default"
 
 
-class _Printable(logging.Formatter):
-    """Escapes control characters, because lines quote runs and other systems."""
-
-    def format(self, record: logging.LogRecord) -> str:
-        return printable(super().format(record))
-
-
 def _run(
     server: str | None,
     certificates: Path | None,
@@ -140,9 +132,7 @@ def _run(
     opening: AbstractAsyncContextManager[relay.Destination],
 ) -> None:
     async def until_a_signal(client: Client) -> None:
-        handler = logging.StreamHandler()
-        handler.setFormatter(_Printable("%(asctime)s %(levelname)s %(message)s"))
-        logging.basicConfig(level=logging.INFO, handlers=[handler])
+        log_to_stderr("INFO", "%(asctime)s %(levelname)s %(message)s")
         exporting = asyncio.create_task(relay.export(client, subscription, opening))
 
         def stop() -> None:

@@ -1,6 +1,5 @@
 """`konik objects` maintains the object store of `Stored` values."""
 
-import logging
 from contextlib import suppress
 from datetime import timedelta
 from typing import Annotated
@@ -10,6 +9,7 @@ import typer
 from konik.api.inputs.quantities import parse_seconds
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client.collector import MIN_AGE, collect_objects
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="Maintain the object store of Stored values.")
@@ -29,7 +29,7 @@ def collect(
         age = timedelta(seconds=parse_seconds(min_age))
     except (ValueError, OverflowError) as error:
         raise UsageError(f"--min-age: {error}") from None
-    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
+    log_to_stderr("INFO", "%(asctime)s %(message)s")
     with suppress(KeyboardInterrupt):
         count = ask_cluster(server, certificates, lambda client: collect_objects(client, min_age=age, follow=not once))
         typer.echo(f"removed {count} object{'' if count == 1 else 's'}")

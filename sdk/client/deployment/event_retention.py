@@ -4,16 +4,16 @@ An event has one definition for all workflows and versions, and each registratio
 """
 
 import copy
-import logging
 from collections.abc import Collection, Sequence
 
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.sdk.client.deployment.contracts import Contract, retention_of
 from konik.sdk.client.deployment.meanings import stored_event
 from konik.sdk.client.deployment.specs import in_use
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 
 async def sufficient(

@@ -3,7 +3,6 @@
 import ast
 import copy
 import inspect
-import logging
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -25,9 +24,10 @@ from konik.sdk.client.deployment.specs import in_use, nodes_of, task_calls
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
 from konik.sdk.language.source_files import SourceLost, definitions_of
 from konik.sdk.language.tasks import Task
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 WAY_OUT = (
     "Keep the old task for the runs that call it, and give the new one another name: @task(name='{name}-2'). "
