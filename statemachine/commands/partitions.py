@@ -21,8 +21,10 @@ from konik.api.pb.routing_pb2 import (
     InitialisePartition,
     ListNodes,
     PlacePartition,
+    RetireMember,
     RoutingTable,
     SetRebalancing,
+    SetReplicas,
 )
 from konik.api.pb.splits_pb2 import Split
 from konik.statemachine import version
@@ -35,7 +37,7 @@ from konik.statemachine.rejection import Code, Rejection, failed_precondition, i
 from konik.statemachine.splits import phases, plans
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFINITIONS, LIMIT_DEFS, SUBSCRIPTIONS, TASK_DEFS, WF_SPECS
-from konik.statemachine.topology import routing
+from konik.statemachine.topology import removals, routing
 
 
 @internal("konik.InitialisePartition", InitialisePartition, since=version.PARTITIONS)
@@ -195,6 +197,35 @@ def set_rebalancing(context: Context, request: SetRebalancing) -> Empty:
     return Empty()
 
 
+@internal("konik.SetReplicas", SetReplicas, since=version.REPLICA_PLACEMENT)
+def set_replicas(context: Context, request: SetReplicas) -> Empty:
+    """Stores the wanted number of replicas. Raises INVALID_ARGUMENT, or FAILED_PRECONDITION during a split."""
+    try:
+        routing.replica_count(request.replicas)
+    except ValueError as error:
+        raise invalid(str(error)) from None
+    if request.initial and (routing.chosen_replicas(context.txn) or context.routing is not routing.SINGLE):
+        return Empty()
+    if context.routing is routing.SINGLE:
+        _require_no_split(context)
+        context.txn.put(routing.REPLICAS_KEY, keys.number(request.replicas))
+    else:
+        with _next_table(context) as table:
+            table.replicas = request.replicas
+    return Empty()
+
+
+@internal("konik.RetireMember", RetireMember, since=version.REPLICA_PLACEMENT)
+def retire_member(context: Context, member: RetireMember) -> Empty:
+    removals.retire(context, member)
+    return Empty()
+
+
+def _require_no_split(context: Context) -> None:
+    if plans.in_progress(context.txn):
+        raise failed_precondition("a partition is being split; wait until that has finished")
+
+
 @contextmanager
 def _next_table(context: Context) -> Iterator[RoutingTable]:
     """Yields a copy of the table, and stores it as the next version if it was changed.
@@ -204,8 +235,7 @@ def _next_table(context: Context) -> Iterator[RoutingTable]:
     current = context.routing
     if current is routing.SINGLE or routing.own_number(context.txn) != routing.DEFINITIONS:
         raise failed_precondition("only partition 0 of a cluster with several partitions places replicas")
-    if plans.in_progress(context.txn):
-        raise failed_precondition("a partition is being split; wait until that has finished")
+    _require_no_split(context)
     table = RoutingTable()
     table.CopyFrom(current.table)
     yield table

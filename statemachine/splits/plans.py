@@ -43,6 +43,7 @@ def begin(context: Context, parent: int, voters: Sequence[str]) -> Split:
             return last.progress
         raise failed_precondition(f"partition {last.plan.parent} is being split; wait until that has finished")
     plan = _plan(last.plan.id + 1, context.routing.table, parent, voters)
+    plan.table.replicas = routing.chosen_replicas(context.txn)
     _save(context, SplitRecord(plan=plan, progress=planned(plan)))
     return planned(plan)
 
@@ -68,7 +69,7 @@ def record(context: Context, reported: Split) -> None:
 def _plan(id: int, current: RoutingTable, parent: int, voters: Sequence[str]) -> SplitPlan:
     """Gives the upper half of the parent's slots to a new partition.
 
-    All of the parent's voters found the child, even if they are more than three. A voter that does not fork could
+    All of the parent's voters found the child, even if they are more than it needs. A voter that does not fork could
     otherwise become the leader and send snapshots that take all founders past the fork.
     """
     child = len(current.placements)
