@@ -11,7 +11,7 @@ from konik.api.pki.ca import issue_for_client, issue_for_node
 from konik.cluster.config import node_id
 from konik.cluster.config.address import Address
 from konik.cluster.partitions.layout import PORT_STEP
-from konik.statemachine.topology.routing import PARTITIONS_MAX
+from konik.statemachine.topology.routing import PARTITIONS_MAX, REPLICAS_DEFAULT, replica_count
 
 CLIENTS, PEERS = 2023, 2011
 """The ports for clients and for other nodes."""
@@ -20,6 +20,7 @@ OPERATOR = "operator"
 
 _CLUSTER_ID = re.compile(r"""^cluster_id\s*=\s*["'](.+?)["']""", re.MULTILINE)
 _PARTITIONS = re.compile(r"^partitions = (\d{1,2})$", re.MULTILINE)
+_REPLICAS = re.compile(r"^replicas = (\d)$", re.MULTILINE)
 _MEMBER = re.compile(r'^\[members\.(.+)\]\npeer = "(.+):\d+"$', re.MULTILINE)
 """Matches the id and the host of a member as `configuration` writes them."""
 
@@ -37,6 +38,9 @@ def init(
         int | None,
         typer.Option(min=1, max=PARTITIONS_MAX, help="How many partitions the new cluster starts with; by default 1."),
     ] = None,
+    replicas: Annotated[
+        int | None, typer.Option(help="How many replicas each partition has: 3, 5 or 7; by default 3.")
+    ] = None,
 ) -> None:
     """Write the configuration and the certificates for the machines of a new cluster.
 
@@ -49,12 +53,14 @@ def init(
         raise typer.BadParameter("two nodes have the same id")
     _require_one_cluster_id([directory / node / "konik.toml" for node in hosts], cluster_id)
     try:
+        if replicas is not None and replica_count(replicas) > len(hosts):
+            typer.echo(f"warning: {replicas} replicas need {replicas} nodes; until then, there are fewer", err=True)
         certificates = directory / "certificates"
         for node, host in hosts.items():
             place = directory / node
             _move(issue_for_node(certificates, node, [host]), place / "tls")
             typer.echo(f"{place}/: for /etc/konik on {host}")
-            _write_configuration(place / "konik.toml", cluster_id, node, hosts, partitions)
+            _write_configuration(place / "konik.toml", cluster_id, node, hosts, partitions, replicas)
         own = directory / OPERATOR
         _move(issue_for_client(certificates, OPERATOR), own)
     except ValueError as error:
@@ -74,16 +80,19 @@ def _require_one_cluster_id(files: list[Path], cluster_id: str) -> None:
 
 
 def _write_configuration(
-    file: Path, cluster_id: str, node: str, hosts: Mapping[str, str], partitions: int | None
+    file: Path, cluster_id: str, node: str, hosts: Mapping[str, str], partitions: int | None, replicas: int | None
 ) -> None:
     """Writes a node's configuration. If the file was edited, or has another cluster id, it goes into FILE.new.
 
-    Without `partitions`, the file keeps the number that it has.
+    Without `partitions` or `replicas`, the file keeps the number that it has.
     """
     existing = file.read_text(errors="replace") if file.exists() else None
     had = int(found[1]) if (found := _PARTITIONS.search(existing or "")) else 1
-    content, proposed = configuration(cluster_id, node, hosts, partitions or had), file.with_name(f"{file.name}.new")
-    if existing is not None and existing != configuration(cluster_id, node, dict(_MEMBER.findall(existing)), had):
+    had_replicas = int(found[1]) if (found := _REPLICAS.search(existing or "")) else REPLICAS_DEFAULT
+    content = configuration(cluster_id, node, hosts, partitions or had, replicas or had_replicas)
+    proposed = file.with_name(f"{file.name}.new")
+    unedited = configuration(cluster_id, node, dict(_MEMBER.findall(existing or "")), had, had_replicas)
+    if existing not in (None, unedited):
         proposed.write_text(content)
         typer.echo(f"  kept {file}, which was edited or has another cluster_id; compare it with {proposed}")
         return
@@ -117,18 +126,26 @@ def _parse_node(given: str) -> tuple[str, str]:
         raise typer.BadParameter(f"{given!r} is not NODE=HOST, such as konik-1=konik-1.example.org") from None
 
 
-def configuration(cluster_id: str, node: str, hosts: Mapping[str, str], partitions: int = 1) -> str:
+def configuration(
+    cluster_id: str, node: str, hosts: Mapping[str, str], partitions: int = 1, replicas: int = REPLICAS_DEFAULT
+) -> str:
     """Returns the konik.toml of one node. `hosts` maps every node's id to its host."""
     members = "\n".join(
         f'\n[members.{name}]\npeer = "{host}:{PEERS}"\nclient = "{host}:{CLIENTS}"' for name, host in hosts.items()
     )
     several = "" if partitions == 1 else SEVERAL.format(count=partitions, step=PORT_STEP, peers=PEERS)
+    several += "" if replicas == REPLICAS_DEFAULT else REPLICAS.format(count=replicas)
     return FILE.format(cluster_id=cluster_id, node=node, members=members, several=several, peers=PEERS, clients=CLIENTS)
 
 
 SEVERAL = """
 # The number of partitions of a new cluster. Partition N listens for other nodes on port {peers} + {step} * N.
 partitions = {count}
+"""
+
+REPLICAS = """
+# The number of replicas of each partition of a new cluster. `konik partition replicas` changes it later.
+replicas = {count}
 """
 
 

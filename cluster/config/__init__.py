@@ -34,7 +34,7 @@ from konik.cluster.config.address import Address
 from konik.cluster.config.errors import explained, misspelt_variables
 from konik.cluster.config.resources import DEFAULT_BYTES, DEFAULT_SHARES, MINIMUM_BYTES
 from konik.cluster.config.types import ANY_CASE, Bytes, Count, Directory, ExistingFile, Flag, HostPort, Number, Seconds
-from konik.statemachine.topology.routing import PARTITIONS_MAX
+from konik.statemachine.topology.routing import PARTITIONS_MAX, REPLICAS_DEFAULT, replica_count
 
 
 class ConfigurationError(Exception):
@@ -46,6 +46,9 @@ NODE_LETTERS_MAX = 63
 
 ZONE_LETTERS_MAX = 63
 """The longest zone name, as for the value of a Kubernetes label."""
+
+REPLACE_SECONDS_MIN = 10.0
+"""With a shorter `replace_after_s`, even a quick restart would move a node's replicas."""
 
 _NODE_ID = re.compile(rf"[A-Za-z0-9][-A-Za-z0-9.]{{0,{NODE_LETTERS_MAX - 1}}}")
 
@@ -232,6 +235,13 @@ class Config(BaseSettings):
         le=PARTITIONS_MAX,
         description="the number of partitions of a new cluster; an existing cluster keeps the partitions that it has",
     )
+    replicas: Annotated[Count, AfterValidator(replica_count)] = Field(
+        REPLICAS_DEFAULT,
+        description="the replicas of each partition of a new cluster: 3, 5 or 7; `konik partition replicas` changes it",
+    )
+    replace_after_s: Seconds = Field(
+        600.0, description="move the replicas of a node that has been silent for this long to spare nodes; 0: never"
+    )
     separate_gateway: Flag = Field(
         False, description="serve clients from a separate process even if the cluster has only one partition"
     )
@@ -299,6 +309,13 @@ class Config(BaseSettings):
         file_secret_settings: PydanticBaseSettingsSource,
     ) -> tuple[PydanticBaseSettingsSource, ...]:
         return init_settings, env_settings, InitSettingsSource(settings_cls, cls._from_file)
+
+    @field_validator("replace_after_s")
+    @classmethod
+    def _outlasts_a_restart(cls, seconds: float) -> float:
+        if seconds != 0 and not seconds >= REPLACE_SECONDS_MIN:
+            raise ValueError(f"write at least {REPLACE_SECONDS_MIN:g} s, or 0 to never replace a node's replicas")
+        return seconds
 
     @model_validator(mode="after")
     def _check_consistency(self) -> "Config":

@@ -12,15 +12,20 @@ from konik.cluster.clock import Clock
 from konik.cluster.consensus.driver import Driver
 from konik.cluster.consensus.network import Hello, Peer
 from konik.cluster.raft import quorum
-from konik.cluster.raft.membership import Member, Membership
+from konik.cluster.raft.membership import FOUNDER, Member, Membership
 from konik.cluster.raft.progress import Mode
 from konik.statemachine.rejection import Rejection, failed_precondition
+from konik.statemachine.storage.transaction import Readable
+from konik.statemachine.topology import removals
 
 ASKS_SECONDS = 5.0
 """How long a request to join stays valid. A node repeats its request until it is added or stopped."""
 
 REMOVED_SECONDS = 30.0
-"""How long a removed member must be silent, which shows that it was stopped, before it is admitted automatically."""
+"""How long a removed member must be silent, which shows that it was stopped, before it is admitted automatically.
+
+It applies only to a removal that the state does not record, because some member had an earlier release.
+"""
 
 SILENT_SECONDS = 1.0
 """A member that has been silent for longer than this counts as unresponsive."""
@@ -43,6 +48,7 @@ class Members:
         met: Callable[[str], bytes | None],
         version: Callable[[], int],
         clock: Clock,
+        state: Readable,
     ) -> None:
         """The callbacks describe the connections and the state:
 
@@ -51,7 +57,7 @@ class Members:
         * `met(name)`: the data directory id that a founder had at its first connection, or this node's own.
         * `version()`: the active version of the state machine.
         """
-        self._me, self._driver, self._clock = me, driver, clock
+        self._me, self._driver, self._clock, self._state = me, driver, clock, state
         self._peer, self._ahead, self._met, self._version = peer, ahead, met, version
         self._applicants: dict[str, tuple[Hello, float]] = {}
         """The nodes that were refused because they are not members, with the time of their last attempt."""
@@ -99,8 +105,9 @@ class Members:
                 )
             return member.votes and self.is_settled()
         if applicant is None:
+            empty = " on an empty data directory" if removals.has_retired(self._state, name) else ""
             raise failed_precondition(
-                f"no node {name} asks to join: start it with --join, and with the members in its configuration"
+                f"no node {name} asks to join: start it with --join{empty}, and with the members in its configuration"
             )
         if applicant.founder and (member is not None or applicant.directory != self._met(name)):
             raise failed_precondition(
@@ -123,12 +130,12 @@ class Members:
     def admit(self, only: Collection[str] | None = None) -> None:
         """Adds the nodes that ask to join, one at a time, and logs those that cannot be added now.
 
-        A node that an operator removed is not admitted while it keeps running. With `only`, exactly the nodes with
-        those names are admitted.
+        A node that an operator removed is admitted only with a new data directory. With `only`, exactly the nodes
+        with those names are admitted.
         """
         now = self._clock.monotonic()
         asking = (name for name, (_, asked) in self._applicants.items() if now - asked <= ASKS_SECONDS)
-        wanted = (name for name in asking if (name not in self._removed if only is None else name in only))
+        wanted = (name for name in asking if (not self._is_held_off(name) if only is None else name in only))
         for name in sorted(wanted):
             try:
                 self.add(name)
@@ -136,6 +143,30 @@ class Members:
                 if refusal.message != self._last_refusal:
                     self._last_refusal = refusal.message
                     log.warning("a node asks to join but cannot be added now", node=name, reason=refusal.message)
+
+    def _is_held_off(self, name: str) -> bool:
+        if removals.has_retired(self._state, name):
+            return self._applicant(name) is None
+        return name in self._removed
+
+    def removed_at(self, hello: Hello) -> int | None:
+        """Returns a committed index by which the sender of `hello` had left for ever, or None if it may be a member.
+
+        A membership that lacks the node proves nothing alone, because this replica may lag.
+        """
+        core = self._driver().core
+        member = core.membership.get(hello.node)
+        if member is not None and member.directory in _directories(hello):
+            return None
+        return core.commit if self._is_retired(hello) and self.is_settled() else None
+
+    def is_member_at(self, index: int) -> bool:
+        """Whether this replica has committed that entry and is still a member, so a notice of removal is outdated."""
+        core = self._driver().core
+        return core.commit >= index and self._me in core.membership.names
+
+    def _is_retired(self, hello: Hello) -> bool:
+        return any(removals.is_retired(self._state, hello.node, directory) for directory in _directories(hello))
 
     def remove(self, name: str) -> bool:
         """Removes the member with that name. Returns True once its removal is committed.
@@ -198,18 +229,19 @@ class Members:
     def _applicant(self, name: str) -> Hello | None:
         """Returns the Hello of the non-member with that name, if it is connected or was refused recently."""
         hello, asked = self._applicants.get(name, (None, 0.0))
-        return self._ahead(name) or (hello if self._clock.monotonic() - asked <= ASKS_SECONDS else None)
+        hello = self._ahead(name) or (hello if self._clock.monotonic() - asked <= ASKS_SECONDS else None)
+        return None if hello is None or self._is_retired(hello) else hello
 
     def _is_running(self, member: Member) -> bool:
         """Whether the member is running. A learner may still be receiving a snapshot, so it need not acknowledge."""
-        return self._answers(member.name) if member.votes else self._is_heard(member.name)
+        return self._answers(member.name) if member.votes else self.is_heard(member.name)
 
     def _answers(self, name: str) -> bool:
         """Whether the member has been heard recently, and has acknowledged an entry in this term."""
         progress = self._driver().core.progress.get(name)
-        return progress is not None and progress.match > 0 and self._is_heard(name)
+        return progress is not None and progress.match > 0 and self.is_heard(name)
 
-    def _is_heard(self, name: str) -> bool:
+    def is_heard(self, name: str) -> bool:
         """Whether the member is connected, and has been heard recently or the term has just started."""
         progress = self._driver().core.progress.get(name)
         if progress is None or self._peer(name) is None:
@@ -221,3 +253,8 @@ class Members:
         core = self._driver().core
         progress = core.progress[name]
         return progress.mode is Mode.REPLICATE and core.log.last - progress.match <= BEHIND_ENTRIES_MAX
+
+
+def _directories(hello: Hello) -> tuple[str, ...]:
+    """Returns the directory ids under which a membership can list the sender of `hello`."""
+    return (hello.directory.hex(), *(FOUNDER if hello.founder else ()))

@@ -66,7 +66,7 @@ class MaintenanceServices:
         self._view = view
         self._configured = ConfigureCluster(fail_at_thread_limit=fail_at_thread_limit)
         node, machine = view.node, applier.machine
-        self.members = Members(node, lambda: driver, view.peer, ahead, met, lambda: machine.version, clock)
+        self.members = Members(node, lambda: driver, view.peer, ahead, met, lambda: machine.version, clock, state)
         self.duties = LeaderDuties(
             lambda: self._configured,
             state,

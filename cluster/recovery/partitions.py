@@ -85,4 +85,5 @@ def _recovered_table(config: Config, replicas: dict[int, Survivor]) -> RoutingTa
                 "has survived, restore a backup"
             )
     placements = [Placement(nodes=[] if number == DEFINITIONS else [config.node]) for number in latest.partitions]
-    return RoutingTable(version=latest.version + 1, ranges=latest.table.ranges, placements=placements)
+    old = latest.table
+    return RoutingTable(version=old.version + 1, ranges=old.ranges, placements=placements, replicas=old.replicas)

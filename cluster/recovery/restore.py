@@ -252,12 +252,14 @@ def _placed(old: Routing, config: Config) -> Routing:
     if old is SINGLE:
         return old
     zones = {node.name: node.zone for node in old.table.nodes}
-    placements = first_placements({name: zones.get(name, "") for name in sorted(config.members)}, len(old.partitions))
+    zones = {name: zones.get(name, "") for name in sorted(config.members)}
+    placements = first_placements(zones, len(old.partitions), routing.replicas_of(old.table))
     return Routing(
         RoutingTable(
             version=old.version + 1,
             ranges=old.table.ranges,
             placements=[Placement(nodes=nodes) for nodes in placements],
+            replicas=old.table.replicas,
         )
     )
 

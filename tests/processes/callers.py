@@ -22,7 +22,7 @@ from littlehorse.model import (
 )
 from littlehorse.workflow import WorkflowThread
 
-from konik.cluster.partitions.placement.planner import REPLICAS
+from konik.statemachine.topology.routing import REPLICAS_DEFAULT
 from tests.processes.published_client import PublishedClient, configuration
 from tests.processes.server_processes import Cluster, eventually
 
@@ -149,7 +149,7 @@ def _checksums(cluster: Cluster, partition: int, after: int) -> dict[str, bytes]
     """Returns the state checksum of each replica, if all are of the same entry."""
     replicas = cluster.replicas().get(partition, {})
     indexes = {status.mark_index for status in replicas.values()}
-    expected = min(len(cluster.nodes), REPLICAS) if partition else len(cluster.nodes)
+    expected = min(len(cluster.nodes), REPLICAS_DEFAULT) if partition else len(cluster.nodes)
     if len(replicas) < expected or len(indexes) > 1 or min(indexes) <= after:
         return None
     return {node: status.mark_hash for node, status in replicas.items()}

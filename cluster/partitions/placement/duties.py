@@ -1,7 +1,8 @@
 """The placement work of a partition's leader.
 
-The leader of partition 0 keeps the table's list of nodes current and starts moves. The leader of any other partition
-initialises it, and makes its Raft membership follow its placement. Both transfer leadership to the preferred node.
+The leader of partition 0 keeps the table's list of nodes current, marks the dead ones, and starts moves. The leader of
+any other partition initialises it, and makes its Raft membership follow its placement. Both transfer leadership to the
+preferred node.
 
 The simulation runs this module too, so it must not use files, sockets or asyncio.
 """
@@ -29,7 +30,9 @@ from konik.cluster.consensus.network import Hello
 from konik.cluster.courier import Send
 from konik.cluster.partitions.interface import method_of
 from konik.cluster.partitions.placement import moves, planner
+from konik.cluster.partitions.placement.liveness import Liveness
 from konik.cluster.replica.services import Services
+from konik.statemachine import version
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.topology import routing
@@ -99,6 +102,8 @@ class PlacementDuties:
         self._config, self._number, self._services, self._clock = config, number, services, clock
         self._send, self._latest, self._member = send, latest, member
         self._transfer_timer = TransferTimer()
+        self._liveness = Liveness(config.replace_after_s)
+        self._logged_dead: set[str] = set()
         self._preferred: tuple[Routing, str] = SINGLE, ""
         """The last table that was looked at, and this partition's preferred leader in it."""
         self._sent_at = -inf
@@ -111,6 +116,7 @@ class PlacementDuties:
         if own is not SINGLE:
             self._transfer_to_preferred(own)
         if not self._leads:
+            self._liveness.reset()
             return
         if own is SINGLE:
             self._initialise(self._latest())
@@ -138,6 +144,7 @@ class PlacementDuties:
     # -- partition 0 ------------------------------------------------------------------------------------------------
 
     def _plan(self, table: RoutingTable) -> None:
+        self._observe(table)
         if not self._services.maintenance.members.is_settled():
             return
         members = self._members(table)
@@ -148,8 +155,35 @@ class PlacementDuties:
         elif table.rebalancing and not (planner.in_progress(table) or any(planner.plan(table, rebalance=True))):
             self._change(SetRebalancing(rebalancing=False))
 
+    def _observe(self, table: RoutingTable) -> None:
+        members, membership = self._services.maintenance.members, self._services.driver.core.membership
+        answering = {self._config.node, *filter(members.is_heard, membership.names)}
+        self._liveness.observe(self._clock.monotonic(), [n.name for n in table.nodes], membership.voters, answering)
+        dead = routing.dead_nodes(table)
+        for name in sorted(dead - self._logged_dead):
+            log.warning("a node is dead; its replicas move to spare nodes, if there are any", node=name)
+        for name in sorted(answering.intersection(self._logged_dead - dead)):
+            log.info("a dead node has returned; `konik rebalance` gives it replicas again", node=name)
+        self._logged_dead = dead
+
     def _members(self, table: RoutingTable) -> list[ClusterNode]:
-        """Describes the members. One that is not connected keeps its description in the table."""
+        """Describes the members, and the founders that have not joined, with whether each is dead."""
+        names, was_dead = self._services.driver.core.membership.names, routing.dead_nodes(table)
+        absent = [node for node in table.nodes if node.name not in names and node.name not in table.draining]
+        can_mark = version.REPLICA_PLACEMENT.is_in(self._services.machine.version)
+        return [
+            ClusterNode(
+                name=node.name,
+                peer=node.peer,
+                client=node.client,
+                zone=node.zone,
+                dead=can_mark and self._liveness.is_dead(node.name, was_dead=node.name in was_dead),
+            )
+            for node in (*self._addressed(table), *absent)
+        ]
+
+    def _addressed(self, table: RoutingTable) -> list[ClusterNode]:
+        """Returns the members' addresses and zones. One that is not connected keeps those in the table."""
         config, listed = self._config, {node.name: node for node in table.nodes}
         members = []
         for member in self._services.driver.core.membership.members:
@@ -198,7 +232,8 @@ class PlacementDuties:
             try:
                 members.remove(name)
             except Rejection:  # Too few of the other replicas are healthy now.
-                if (after := moves.unblocked(placement, table.draining, self._is_healthy)) is not None:
+                candidates = moves.expendable(placement, table)
+                if (after := moves.unblocked(placement, candidates, self._is_healthy)) is not None:
                     self._change(PlacePartition(partition=self._number, before=placement, after=after))
 
     def _is_healthy(self, name: str) -> bool:

@@ -1,7 +1,7 @@
 """Gives a new cluster its partitions.
 
-The setting `partitions` counts only when a cluster is founded. A founder therefore writes a marker file together with
-its data directory, and deletes it once partition 0 has a routing table.
+The settings `partitions` and `replicas` count only when a cluster is founded. A founder therefore writes a marker file
+together with its data directory, and deletes it once partition 0 has stored them.
 """
 
 import asyncio
@@ -10,7 +10,7 @@ from typing import Final
 
 import structlog
 
-from konik.api.pb.routing_pb2 import InitialisePartition, RoutingTable
+from konik.api.pb.routing_pb2 import InitialisePartition, RoutingTable, SetReplicas
 from konik.cluster.config import Config
 from konik.cluster.consensus.network import Hello
 from konik.cluster.data_directory import BootstrapMode, has_data_directory, make_data_directory
@@ -34,7 +34,7 @@ log = structlog.get_logger()
 
 
 def make_node_directory(config: Config, mode: BootstrapMode) -> None:
-    """Calls `make_data_directory`, and marks the founder of a cluster with several partitions.
+    """Calls `make_data_directory`, and marks a founder that has settings to store.
 
     Also raises DirectoryRefused if a founder's directory holds partitions of an earlier cluster.
     """
@@ -44,7 +44,7 @@ def make_node_directory(config: Config, mode: BootstrapMode) -> None:
                 f"{config.data_dir / layout.PARTITIONS_DIRECTORY} holds partitions of an existing cluster: start the "
                 "node with --join, or name another data_dir"
             )
-        if config.partitions > 1 and mode is not BootstrapMode.JOINING:
+        if (config.partitions > 1 or config.replicas != routing.REPLICAS_DEFAULT) and mode is not BootstrapMode.JOINING:
             config.data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
             _marker(config).touch()
             sync_directory(config.data_dir)
@@ -55,6 +55,11 @@ def make_node_directory(config: Config, mode: BootstrapMode) -> None:
 
 def is_founding(config: Config) -> bool:
     """Whether this node must not serve clients yet, because a run would be stored in the wrong partition."""
+    return config.partitions > 1 and is_founder(config)
+
+
+def is_founder(config: Config) -> bool:
+    """Whether this node must run a `Founder`."""
     return _marker(config).exists()
 
 
@@ -65,7 +70,9 @@ def _marker(config: Config) -> Path:
 def first_table(config: Config, zones: dict[str, str]) -> RoutingTable:
     """Returns the first routing table of a cluster of the configured members. `zones` may lack some of them."""
     zones = {name: zones.get(name, "") for name in sorted(config.members)}
-    table = routing.even(planner.first_placements(zones, config.partitions))
+    table = routing.even(planner.first_placements(zones, config.partitions, config.replicas))
+    if config.replicas != routing.REPLICAS_DEFAULT:
+        table.replicas = config.replicas
     for placement in table.placements[1:]:
         placement.founding = True
     for name, zone in zones.items():
@@ -75,7 +82,7 @@ def first_table(config: Config, zones: dict[str, str]) -> RoutingTable:
 
 
 class Founder:
-    """Stores the first routing table through a founder's replica of partition 0. The first founder's table wins."""
+    """Stores the first routing table, or only the number of replicas, in partition 0. The first founder's wins."""
 
     def __init__(self, local: LocalPartition) -> None:
         """Must be created before the node starts.
@@ -93,6 +100,8 @@ class Founder:
         if self._config.partitions > 1:
             await self._wait_for_zones()
             await self._store_table()
+        elif self._config.replicas != routing.REPLICAS_DEFAULT:
+            await self._store_replicas()
         self._transport.on_applicant = self._on_applicant
         _marker(self._config).unlink()
 
@@ -107,8 +116,13 @@ class Founder:
         while self._local.replica.services.leader is None:
             await asyncio.sleep(POLL_SECONDS)
         until = loop.time() + ZONES_SECONDS_MAX
-        while len(members) > planner.REPLICAS and members - self._zones.keys() and loop.time() < until:
+        while len(members) > self._config.replicas and members - self._zones.keys() and loop.time() < until:
             await asyncio.sleep(POLL_SECONDS)
+
+    async def _store_replicas(self) -> None:
+        request = SetReplicas(replicas=self._config.replicas, initial=True)
+        while (await submit(self._local, request)).code is not Code.OK:
+            await asyncio.sleep(POLL_SECONDS)  # The leader has not activated the state machine's version yet.
 
     async def _store_table(self) -> None:
         while self._local.routing.version == 0:

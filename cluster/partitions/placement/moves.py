@@ -13,19 +13,24 @@ from collections.abc import Callable, Iterable
 from konik.api.pb.routing_pb2 import Placement, PlacePartition, RoutingTable
 from konik.cluster.partitions.placement import planner
 from konik.cluster.raft.membership import Membership
+from konik.statemachine.topology.routing import dead_nodes
 
 
 def start_next(table: RoutingTable) -> PlacePartition | None:
-    """Returns the command that starts the next move, or cancels one to a node that is being removed.
+    """Returns the command that starts the next move, or cancels one to a node that is dead or being removed.
 
-    Moves run one at a time, so that their snapshots do not compete for the disks and the network.
+    Moves run one at a time, so that their snapshots do not compete for the disks and the network. A partition
+    without a majority holds up no other.
     """
+    unfit, stranded = dead_nodes(table).union(table.draining), planner.stranded(table)
     for number, before in enumerate(table.placements):
-        if before.joining in table.draining:
+        if before.joining in unfit:
             # The replica may vote already, so it must leave the Raft group before its node deletes it.
             after = Placement(nodes=before.nodes, leaving=before.joining)
             return PlacePartition(partition=number, before=before, after=after)
-    if planner.in_progress(table) or any(each.founding for each in table.placements):
+    if any(move.partition not in stranded for move in planner.in_progress(table)):
+        return None
+    if any(each.founding for each in table.placements):
         return None
     move = next(planner.plan(table, rebalance=table.rebalancing), None)
     if move is None:
@@ -46,13 +51,18 @@ def advanced(placement: Placement, committed: Membership) -> Placement | None:
     return None
 
 
-def unblocked(placement: Placement, draining: Iterable[str], is_healthy: Callable[[str], bool]) -> Placement | None:
-    """Returns a placement in which an unhealthy draining replica leaves instead of a healthy one, or None.
+def expendable(placement: Placement, table: RoutingTable) -> set[str]:
+    """Returns the nodes whose replica may leave instead of `placement.leaving`. See `unblocked`."""
+    return {*table.draining, *(() if placement.leaving in table.draining else dead_nodes(table))}
+
+
+def unblocked(placement: Placement, candidates: Iterable[str], is_healthy: Callable[[str], bool]) -> Placement | None:
+    """Returns a placement in which an unhealthy one of the candidates leaves instead of a healthy one, or None.
 
     The healthy replica cannot leave while the majority needs it, and no other move starts until it has left. A dead
     node could otherwise never be removed.
     """
-    unhealthy = min((name for name in draining if name in placement.nodes and not is_healthy(name)), default=None)
+    unhealthy = min((name for name in candidates if name in placement.nodes and not is_healthy(name)), default=None)
     if unhealthy is None or placement.joining or not is_healthy(placement.leaving):
         return None
     return Placement(nodes=sorted({*placement.nodes, placement.leaving} - {unhealthy}), leaving=unhealthy)

@@ -6,12 +6,11 @@ the plan that an operator is shown is the one that runs. Partition 0 is on every
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from konik.api.pb.routing_pb2 import Placement, RoutingTable
-from konik.statemachine.topology.routing import holders
-
-REPLICAS: Final = 3
+from konik.cluster.raft import quorum
+from konik.statemachine.topology.routing import REPLICAS_DEFAULT, dead_nodes, holders, replicas_of
 
 
 class Move(NamedTuple):
@@ -22,9 +21,9 @@ class Move(NamedTuple):
     joining: str
 
 
-def first_placements(zones: Mapping[str, str], partitions: int) -> list[list[str]]:
+def first_placements(zones: Mapping[str, str], partitions: int, replicas: int = REPLICAS_DEFAULT) -> list[list[str]]:
     """Returns the nodes of each partition of a new cluster. `zones` has every node, with "" for an unknown zone."""
-    spread = _Spread(zones, [[] for _ in range(partitions)])
+    spread = _Spread(zones, [[] for _ in range(partitions)], replicas)
     for _ in spread.moves(rebalance=True):
         pass
     return [sorted(nodes) for nodes in spread.placements]
@@ -36,21 +35,34 @@ def in_progress(table: RoutingTable) -> list[Move]:
     return [Move(number, each.leaving, each.joining) for number, each in placements if each.leaving or each.joining]
 
 
+def stranded(table: RoutingTable) -> set[int]:
+    """Returns the partitions that have no majority without their dead nodes. No move of theirs can finish."""
+    dead = dead_nodes(table)
+    return {
+        number
+        for number, each in enumerate(table.placements)
+        if each.nodes and len(set(each.nodes) - dead) < quorum.needed(len(each.nodes))
+    }
+
+
 def plan(table: RoutingTable, *, rebalance: bool) -> Iterator[Move]:
     """Yields the moves that follow those in progress, in order.
 
-    They empty the draining nodes and give each partition its number of replicas. With `rebalance`, further moves put
-    the replicas in different zones and even out the nodes.
+    They empty the draining nodes, give each partition its number of replicas, and replace those on dead nodes. With
+    `rebalance`, further moves put the replicas in different zones and even out the nodes.
     """
     zones = {node.name: node.zone for node in table.nodes if node.name not in table.draining}
-    return _Spread(zones, [_after_move(each) for each in table.placements]).moves(rebalance=rebalance)
+    placements = [_after_move(each) for each in table.placements]
+    spread = _Spread(zones, placements, replicas_of(table), dead_nodes(table), stranded(table))
+    return spread.moves(rebalance=rebalance)
 
 
 def preferred_leaders(table: RoutingTable) -> list[str]:
     """Returns the node that should lead each partition, so that no node leads more partitions than it must."""
     everywhere = [node.name for node in table.nodes]
+    unfit = dead_nodes(table).union(table.draining)
     candidates = [
-        [name for name in nodes if name not in table.draining] or nodes
+        [name for name in nodes if name not in unfit] or nodes
         for nodes in (everywhere, *map(_after_move, table.placements[1:]))
     ]
     led: dict[str, list[int]] = {name: [] for nodes in candidates for name in nodes}
@@ -81,9 +93,19 @@ def _after_move(placement: Placement) -> list[str]:
 
 
 class _Spread:
-    """The replicas of all partitions while moves are planned. Only the nodes in `zones` may keep or get replicas."""
+    """The replicas of all partitions while moves are planned."""
 
-    def __init__(self, zones: Mapping[str, str], placements: Sequence[list[str]]) -> None:
+    def __init__(
+        self,
+        zones: Mapping[str, str],
+        placements: Sequence[list[str]],
+        replicas: int,
+        dead: Collection[str] = (),
+        stranded: Collection[int] = (),
+    ) -> None:
+        """Only the nodes in `zones` may keep replicas, and only those that are not `dead` may get one."""
+        self._wanted, self._dead = min(replicas, len(zones)), dead
+        self._movable = [number for number in range(1, len(placements)) if number not in stranded]
         self._zones = {name: zone or (name,) for name, zone in zones.items()}
         """A node with an unknown zone counts as a zone of its own."""
         self.placements = placements
@@ -101,18 +123,25 @@ class _Spread:
             yield move
 
     def _required(self) -> Move | None:
-        wanted = min(REPLICAS, len(self._zones))
-        for number, nodes in enumerate(self.placements[1:], start=1):
+        """A dead node keeps its replica until a spare node can take it, because the node may return with its data."""
+        for number in self._movable:
+            nodes = self.placements[number]
             staying = [name for name in nodes if name in self._zones]
-            leaving = min(set(nodes) - set(staying), default="")
-            if len(staying) < wanted:
-                return Move(number, leaving, self._best_addition(staying, self._lightest_first(staying)))
-            if leaving or len(staying) > wanted:
-                return Move(number, leaving or self._best_removal(staying), "")
+            live = [name for name in staying if name not in self._dead]
+            draining = min(set(nodes) - set(staying), key=lambda name: (name not in self._dead, name), default="")
+            dead = min(set(staying) - set(live), default="")
+            if len(staying) > self._wanted or (draining and len(staying) == self._wanted):
+                return Move(number, draining or dead or self._best_removal(staying), "")
+            leaving = draining if len(staying) < self._wanted else dead
+            if len(live) < self._wanted and (spares := self._lightest_first(staying)):
+                return Move(number, leaving, self._best_addition(live, spares))
+            if draining in self._dead:
+                return Move(number, draining, "")
         return None
 
     def _lightest_first(self, without: Collection[str] = ()) -> list[str]:
-        return sorted(self._zones.keys() - without, key=lambda name: (self._load[name], name))
+        """Returns the nodes that may get a replica."""
+        return sorted(self._zones.keys() - without - {*self._dead}, key=lambda name: (self._load[name], name))
 
     def _best_addition(self, staying: Collection[str], candidates: Sequence[str]) -> str:
         """Returns the first candidate in another zone than the staying nodes or, failing that, the first one."""
@@ -129,9 +158,12 @@ class _Spread:
         """
         best, best_gain = None, (0, 1)  # A move between loads that differ by 1 would only swap them.
         lightest_first = self._lightest_first()
-        for number, nodes in enumerate(self.placements):
-            zones, candidates = self._zone_count(nodes), [name for name in lightest_first if name not in nodes]
-            for leaving in sorted(nodes) if candidates else ():
+        for number in self._movable:
+            nodes = self.placements[number]
+            if not (candidates := [name for name in lightest_first if name not in nodes]):
+                continue
+            zones = self._zone_count(nodes)
+            for leaving in sorted(nodes):
                 staying = set(nodes) - {leaving}
                 joining = self._best_addition(staying, candidates)
                 gain = self._zone_count([*staying, joining]) - zones, self._load[leaving] - self._load[joining]

@@ -115,7 +115,7 @@ class MovingGroup(Group):
         While two nodes drain, a partition has two replicas, and no majority would survive the loss of one.
         """
         voters = [node.services.driver.core.membership.voters for node in self.running() if node.services is not None]
-        has_spare = bool(voters) and all(len(each) >= planner.REPLICAS for each in voters)
+        has_spare = bool(voters) and all(len(each) >= routing.REPLICAS_DEFAULT for each in voters)
         return super().may_lose_a_disk() and self.whole.counts["defined"] > 0 and has_spare
 
     def remove(self, node: Node, identity: bytes, seconds: float) -> None:
@@ -253,7 +253,10 @@ class Moving(Partitioned):
         table = self._latest().table
         for group in self.groups[1:]:
             names = [node.name for node in group.nodes]
-            if len(names) != min(planner.REPLICAS, len(NODES) - len(table.draining)) or {*names} & {*table.draining}:
+            wanted = min(routing.replicas_of(table), len(NODES) - len(table.draining))
+            if len(names) != wanted or {*names} & {
+                *table.draining
+            }:
                 raise Violation(f"partition {group.number} is on {names}, and {table.draining} are draining")
 
 

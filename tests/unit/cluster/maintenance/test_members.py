@@ -31,6 +31,7 @@ class Bench:
         self.connected = {"b", "c"}
         self.ahead: dict[str, Hello] = {}
         self.met: dict[str, bytes] = {}
+        self.state: dict[bytes, bytes] = {}
         self.members = Members(
             "a",
             lambda: self,  # type: ignore[arg-type, return-value]  # in what is asked of a driver
@@ -39,6 +40,7 @@ class Bench:
             self.met.get,
             lambda: 1,
             clock,
+            self.state,
         )
         for peer in ("b", "c"):
             self.hear(peer)
