@@ -32,9 +32,10 @@ from konik.cluster.journal.identity import DirectoryInUse, DirectoryRefused, Not
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.journal.records import CorruptLog
 from konik.cluster.partitions import layout
+from konik.cluster.peers import removal
 from konik.cluster.peers.pem import PemError, parse_certificates
 from konik.cluster.peers.tls import TlsFiles, certified_names
-from konik.statemachine.topology.routing import DEFINITIONS
+from konik.statemachine.topology.routing import DEFINITIONS, REPLICAS_DEFAULT
 
 DISK_FREE_BYTES_MIN = 5 << 30
 SYNCS, SYNC_BYTES = 200, 4096
@@ -80,6 +81,7 @@ def findings(config: Config) -> Iterator[Finding]:
         _sync,
         _clock,
         _descriptors,
+        _membership,
         _memory,
         _ports,
         certificate_findings,
@@ -211,6 +213,18 @@ def _further_partitions(config: Config) -> Sequence[int]:
     """Returns the partitions other than 0 that this node holds or, before its first start, may get."""
     is_new = not (config.data_dir / LOG_DIRECTORY).exists()
     return range(1, config.partitions) if is_new else layout.stored_partitions(config)
+
+
+def _membership(config: Config) -> Iterator[Finding]:
+    """The setting `replicas` counts only for a new cluster, so it is checked only before the first start."""
+    if removal.is_removed(config):
+        yield Finding("membership", f"{config.node} was removed from its cluster", removal.advice(config), True)
+    nodes, wanted = len(config.members), config.replicas
+    if (config.data_dir / LOG_DIRECTORY).exists() or (config.partitions == 1 and wanted == REPLICAS_DEFAULT):
+        return
+    replicas = nodes if config.partitions == 1 else min(nodes, wanted)
+    found = f"{replicas} for each partition on {nodes} nodes, of which {(replicas - 1) // 2} may fail"
+    yield Finding("replicas", found, f"add nodes: {wanted} replicas need {wanted} nodes" if nodes < wanted else None)
 
 
 def _memory(config: Config) -> Iterator[Finding]:

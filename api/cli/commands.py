@@ -18,6 +18,7 @@ from konik.cluster.data_directory import BootstrapMode
 from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.journal.records import CorruptLog
 from konik.cluster.partitions.placement.founding import make_node_directory
+from konik.cluster.peers import removal
 from konik.cluster.recovery.backup_file import BackupRefused
 from konik.cluster.recovery.partitions import surviving_node
 from konik.cluster.recovery.recover import RecoveryRefused
@@ -77,6 +78,8 @@ def server(
     With --bootstrap-or-join on all nodes, as on Kubernetes, the nodes decide by themselves. The first by name founds
     the cluster once all others report that they have no data, and the others join it. With the setting admit_nodes, the
     leader adds them without `konik member add`.
+
+    A node that is removed from its cluster exits with 0. If it is started on the same directory again, it exits with 2.
     """
     flags = {
         "node": node,
@@ -91,6 +94,8 @@ def server(
         if bootstrap + join + bootstrap_or_join > 1:
             raise _CommandError("a node either founds its cluster (--bootstrap) or joins it (--join): give one flag", 2)
         settings = _settings(config, **flags)
+        if removal.is_removed(settings):  # The systemd unit does not restart a node after exit code 2.
+            raise _CommandError(f"{settings.node} was removed from its cluster; {removal.advice(settings)}", 2)
         logs.configure(settings)
         for warning in settings.warnings:
             structlog.get_logger().warning(warning)

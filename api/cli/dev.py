@@ -21,6 +21,7 @@ from konik.cluster.config import ConfigurationError
 from konik.cluster.config.address import PORT_MAX, Address
 from konik.cluster.data_directory import has_data_directory
 from konik.cluster.partitions.layout import PORT_STEP
+from konik.cluster.peers import removal
 
 RESTART_SECONDS = 1.0
 STOP_SECONDS_MAX = 10.0
@@ -52,6 +53,10 @@ class DevNode:
         self._configuration = configuration
         self.log = configuration.parent / f"{self.name}.log"
         self.process: asyncio.subprocess.Process | None = None
+
+    @property
+    def is_removed(self) -> bool:
+        return (self._configuration.parent / self.name / removal.MARKER).exists()
 
     async def start(self) -> None:
         arguments = ["server", "--config", str(self._configuration), "--node", self.name]
@@ -139,6 +144,9 @@ class DevCluster:
         while node.process is not None:
             code = await node.process.wait()
             if self._stopping:
+                return
+            if node.is_removed:
+                console.print(f"{node.name} was removed from the cluster, and has stopped")
                 return
             console.print(f"{node.name} ended ({exit_reason(code)}); starting it again (its log: {node.log})")
             await asyncio.sleep(RESTART_SECONDS)

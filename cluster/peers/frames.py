@@ -20,6 +20,7 @@ OUTCOME = "outcome"
 SNAPSHOT_REQUEST = "copy-wanted"
 CLOCK = "clock"
 LEADER_TIME = "leader-time"
+REMOVED = "removed"
 
 LEADER_TIME_SINCE = 3
 """The first protocol with LEADER_TIME. A peer closes the connection on a frame that it does not know."""
@@ -50,6 +51,7 @@ FIELDS: dict[str, tuple[Field, ...]] = {
     SNAPSHOT_REQUEST: (number,),
     CLOCK: (number,),
     LEADER_TIME: (number,),
+    REMOVED: (identifier, number),
 }
 
 
@@ -96,3 +98,11 @@ def clock(wall_ms: int) -> tuple[object, ...]:
 def leader_time(time_ms: int) -> tuple[object, ...]:
     """The cluster time that the leader gives its clients, in milliseconds since 1970."""
     return LEADER_TIME, time_ms
+
+
+def removed(directory: bytes, index: int) -> tuple[object, ...]:
+    """The answer to the Hello of a node whose data directory had left the cluster by entry `index`.
+
+    It is the connection's only frame, so it does no harm that earlier releases close the connection on it.
+    """
+    return REMOVED, directory, index
