@@ -161,6 +161,12 @@ class ClusterPartitions:
             return (self._node,) if roster is None else sorted({self._node, *roster.membership.names})
         return self._routing.table.placements[number].nodes if number in self._routing.partitions else ()
 
+    def is_serving(self, number: int) -> bool:
+        return self[number].is_serving
+
+    def is_linked(self, number: int, node: str) -> bool:
+        return self.replica(number, node).status is not None
+
     def _own(self, number: int) -> ReplicaHandle | None:
         return self.replica(number, self._node) if number == DEFINITIONS or self._node in self.nodes(number) else None
 
