@@ -55,6 +55,8 @@ TYPES_SINCE: Final = {"collections.deque": version.DEQUES, "zoneinfo.ZoneInfo": 
 
 
 _OF_EVERY_ERROR: Final = frozenset(("args", "__cause__", "__class__"))
+_UNLISTED: Final = frozenset(((Decimal, "rotate"), (Uuid, "time")))
+"""Python has these members, and the tables have their names only for other classes."""
 
 
 def is_instance(runtime: Runtime, value: Value, classes: tuple[type, ...], names: frozenset[str]) -> bool:
@@ -84,7 +86,8 @@ def _no_attribute(runtime: Runtime, value: Value, name: str) -> Raised:
     has_own_class = isinstance(value, Record | EnumMember | Error | UserClass | BuiltInClass | Zone | TableFunction)
     library = LIBRARIES[runtime.language]
     is_listed = name in library.methods or name in library.attributes
-    is_listed = is_listed and (type(value), name) != (Decimal, "rotate")  # The tables have only that of a deque.
+    if (type(value), name) in _UNLISTED and version.UNLISTED_MEMBERS.is_in(runtime.language):
+        is_listed = False
     if not name.startswith("__") and (value is None or (not has_own_class and is_listed)):
         return raised("AttributeError", f"'{type_name(value)}' object has no attribute '{name}'")
     return unsupported(f"{type_name(value)}.{name}")

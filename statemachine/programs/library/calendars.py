@@ -3,12 +3,13 @@
 from datetime import date, datetime, time, timezone
 
 from konik.statemachine import version
-from konik.statemachine.programs.errors import raised, value_error
+from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
 from konik.statemachine.programs.library.tables import attribute, function, method
+from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.local_times import named_zone
 from konik.statemachine.programs.operations.text import charged
 from konik.statemachine.programs.runtime import Runtime
-from konik.statemachine.programs.values.kinds import Tuple, Zone
+from konik.statemachine.programs.values.kinds import Tuple, Zone, plain, type_name
 from konik.statemachine.programs.values.zones import days_in_month, is_leap
 
 
@@ -38,8 +39,13 @@ def _abbreviation_at(runtime: Runtime, self: timezone | Zone, moment: datetime |
 
 
 @function("calendar.isleap", since=version.CALENDAR)
-def _isleap(runtime: Runtime, /, year: int) -> bool:
-    return is_leap(year)
+def _isleap(runtime: Runtime, /, year: Value) -> bool:
+    number = plain(runtime, year)
+    if number is None:
+        raise type_error("unsupported operand type(s) for %: 'NoneType' and 'int'")
+    if not isinstance(number, int):
+        raise unsupported(f"isleap of a {type_name(year)}")  # Python applies `%` to anything.
+    return is_leap(number)
 
 
 @function("calendar.monthrange", since=version.CALENDAR)

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, value_error
 from konik.statemachine.programs.library.builtins import sorted_list, sum_items
 from konik.statemachine.programs.library.tables import ABSENT, function, method
@@ -301,6 +302,12 @@ def _pop_any(runtime: Runtime, self: Set, /) -> Value:
     return key
 
 
+def _distinct(runtime: Runtime, iterable: Value) -> Value:
+    """The result is no set, because an intersection treats other iterables differently."""
+    found = _set(runtime, iterable)
+    return Tuple(runtime, found.keys(runtime)) if version.INTERSECTED_ITEMS.is_in(runtime.language) else found
+
+
 def _register_set_operation(symbol: str, name: str, update_name: str) -> None:
     @method(update_name, Set)
     def update(runtime: Runtime, self: AnySet, /, *others: Value) -> None:
@@ -308,7 +315,7 @@ def _register_set_operation(symbol: str, name: str, update_name: str) -> None:
             raise mismatch(f"set.{name}() takes exactly one argument ({len(others)} given)")
         if symbol == "&":
             # Python leaves the set unchanged if one of the iterables raises.
-            others = tuple(other if isinstance(other, AnySet) else _set(runtime, other) for other in others)
+            others = tuple(other if isinstance(other, AnySet) else _distinct(runtime, other) for other in others)
         for other in others:
             operations.update_set(runtime, symbol, self, other)
 

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, unsupported, value_error
 from konik.statemachine.programs.meter import Meter, check_size
 from konik.statemachine.programs.objects import Value
@@ -26,6 +27,7 @@ from konik.statemachine.programs.values.mappings import (
     Counter,
     DefaultDict,
     Dict,
+    DictView,
     FrozenSet,
     Set,
     key_token,
@@ -203,9 +205,13 @@ def update_set(meter: Meter, symbol: str, target: AnySet, other: Value) -> None:
     """Applies `|=`, `&=`, `-=` or `^=` with any iterable."""
     if symbol == "&":
         kept = other if is_set_like(other) else Set(meter, each(meter, other))
+        takes_theirs = not isinstance(other, AnySet) or len(other) <= len(target)  # CPython iterates over that one.
         for key in target.keys(meter):
             if not contains(meter, kept, key):
                 target.remove(meter, key)
+        if takes_theirs and type(kept) is not DictView and version.INTERSECTED_ITEMS.is_in(meter.language):
+            for key in kept.keys(meter):
+                target.replace_key(meter, key)
     elif symbol == "^":
         for key in Set(meter, items_of(meter, other)).keys(meter):
             if target.remove(meter, key) is GAP:
@@ -217,6 +223,10 @@ def update_set(meter: Meter, symbol: str, target: AnySet, other: Value) -> None:
 
 
 def combine_sets(meter: Meter, symbol: str, a: Value, b: Value, kind: type) -> AnySet:
+    if symbol == "&" and version.INTERSECTED_ITEMS.is_in(meter.language):
+        view, other = (a, b) if type(a) is DictView and is_set_like(a) else (b, a)
+        if type(view) is DictView and not is_set_like(other):  # Python hashes only the items that the view has.
+            return Set(meter, (key for key in each(meter, other) if contains(meter, view, key)))
     result = (FrozenSet if kind is FrozenSet else Set)(meter, each(meter, a))
     update_set(meter, symbol, result, b)
     return result

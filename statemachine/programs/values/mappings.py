@@ -82,6 +82,11 @@ class HashTable(Packable):
         self.entries.append(value)
         self.version += 1
 
+    def replace_key(self, meter: Meter, key: Value) -> None:
+        """Puts the key in the place of an equal one, such as 1.0 for 1, if the table has one."""
+        if (position := self.index.get(key_token(meter, key))) is not None:
+            self.entries[position] = key
+
     def remove(self, meter: Meter, key: Value) -> Value:
         """Removes a key and returns its value, or GAP if it is missing."""
         token = key_token(meter, key)

@@ -77,6 +77,7 @@ Order(id='o', lines=[1]).model_dump(mode='json'), attrs.evolve(Tag('a'), label='
 json.dumps({{'b': [1, 2.5, None, True, 'é'], 'a': {{}}, 'c': 0}}, indent=2, sort_keys=True), json.dumps({{1: (2,)}})
 Size.S == 's', json.dumps([Size.S, Level.HIGH])
 json.loads('{{"a": [1, 2.0, "x", null]}}'), json.dumps([decimal.Decimal(1)], default=lambda v: str(v))
+{{1, 2}} & {{1.0}}, {{1}} & {{1.0, 2}}, {{1}}.intersection([True, 2]), {{'a': 1}}.items() & [[2], ('a', 1)]
 collections.Counter('abracadabra').most_common(2), repr(collections.Counter('abb') - collections.Counter('a'))
 type(1).__name__, type(Item('a', 1)).__name__, type(ValueError()) == ValueError, type(decimal.Decimal(1)).__name__
 """
@@ -134,6 +135,7 @@ def test_common_errors_have_the_classes_and_texts_of_python_3_11(source, kind, t
         "sorted([{1}, {2}])",
         "'ab' * 2 is 'abab'",
         "b'a'.hex(':')",
+        "uuid.UUID(int=5).time",
         "'\\u0264'.upper()",
     ],
 )
