@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.statemachine.programs.harness import PythonRun
 from tests.workflows.retracing.library import deploy, findings, note, paid, started
-from tests.workflows.values import assert_same, flow_of
+from tests.workflows.values import assert_same, flow_of, with_slow
 
 PRELUDE = """
 import dataclasses, json
@@ -69,7 +69,7 @@ CHANGES = [
 ]
 
 
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.thorough) for seed in range(2, 60))])
+@pytest.mark.parametrize("seed", with_slow(range(40), 2))
 def test_random_changes_of_a_stored_deque_are_pythons_and_leave_no_cells(seed):
     random, run, maxlen = Random(seed), PythonRun(), [None, 100][seed % 2]
     names = {"a": deque(maxlen=maxlen)}

@@ -9,7 +9,7 @@ from konik.sdk.language.error_attributes import TEXT_BYTES_MAX, attributes_of
 from konik.statemachine import limits
 from konik.testing import Cluster
 from tests.workflows.python import outcome_of
-from tests.workflows.values import assert_refused, assert_same, flow_of
+from tests.workflows.values import assert_refused, assert_same, flow_of, with_slow
 
 PRELUDE = """
 import dataclasses
@@ -119,7 +119,7 @@ except (Offline, Gone) as e:
 """
 
 
-@pytest.mark.parametrize("raiser", ["fail", "in_branch", "in_task", "in_child", "in_task_of_child"])
+@pytest.mark.parametrize("raiser", with_slow(["fail", "in_task", "in_child", "in_branch", "in_task_of_child"], 3))
 def test_attributes_are_pythons_wherever_the_exception_was_raised(raiser):
     outcomes = assert_same(flow_of(PRELUDE, "n: int", READS.format(raiser=raiser)), [(n,) for n in range(6)])
     assert outcomes[1] == "[404, '/a', True, True, None, '404 /a', '/a']"
@@ -199,3 +199,15 @@ def test_the_content_of_a_business_error_needs_no_later_language_version():
     body = "try:\n  pause()\nexcept Short as e:\n  return f'{e.content} {e.message}'"
     compiled = flow_of(prelude, "", body).compiled
     assert (compiled.needs, "attributes" in compiled.request.module) == ({}, False)
+
+
+@pytest.mark.parametrize("raiser", ["in_task", "in_child"])
+def test_a_migration_reads_an_attribute_that_the_old_code_ignored(raiser):
+    prelude = f"from {flow_of(PRELUDE, '', 'pass').function.__module__} import *\npaid = Event('paid', int)"
+    body = f"try:\n  {raiser}(1)\nexcept ApiError as e:\n  seen = READ\npaid.wait('key')\nreturn seen"
+    old, new = (flow_of(prelude, "", body.replace("READ", read)) for read in ("'failed'", "e.message"))
+    cluster = Cluster(old)
+    run = cluster.start(old)
+    cluster.deploy(new, force=True)
+    run.migrate()
+    assert run.variables()["seen"] == "/a"

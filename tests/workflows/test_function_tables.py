@@ -7,7 +7,7 @@ import pytest
 from konik.testing import Cluster
 from tests.workflows.python import outcome_of
 from tests.workflows.retracing.library import check, deploy, findings, note, paid, started
-from tests.workflows.values import assert_refused, assert_same, flow_of
+from tests.workflows.values import assert_refused, assert_same, flow_of, with_slow
 
 PRELUDE = """
 import asyncio
@@ -70,7 +70,7 @@ BODIES = {
 }
 
 
-@pytest.mark.parametrize("name", BODIES)
+@pytest.mark.parametrize("name", with_slow(BODIES, 6))
 def test_a_table_gives_pythons_result(name):
     assert_same(flow_of(PRELUDE, "kind: str, n: int", BODIES[name]), KINDS)
 

@@ -7,7 +7,7 @@ import pytest
 from konik.sdk import TaskContext, task, undo, workflow
 from konik.testing import Cluster
 from tests.workflows.python import locally, outcome_of, same_as_python
-from tests.workflows.values import assert_refused, assert_same, flow_of
+from tests.workflows.values import assert_refused, assert_same, flow_of, with_slow
 
 PRELUDE = """
 import dataclasses, typing, attrs, msgspec, pydantic
@@ -59,7 +59,7 @@ def clear(n: int) -> int:
 ENTRIES = [("sku", "pen"), ("sku", "ink"), ("count", 2), ("count", "3"), ("count", 0), ("tags", ["a"]), ("amount", 4)]
 
 
-@pytest.mark.parametrize("kind", ["Item", "Row", "Tag", "Pair", "Model", "Closed"])
+@pytest.mark.parametrize("kind", with_slow(["Item", "Model", "Row", "Tag", "Pair", "Closed"], 2))
 def test_random_rows_give_pythons_record_or_exception_class(kind):
     flow = flow_of(PRELUDE, "row: dict", f"made = {kind}(**row)\npause()\nreturn repr(made)")
     cluster, random, built = Cluster(flow), Random(kind), 0
@@ -73,17 +73,20 @@ def test_random_rows_give_pythons_record_or_exception_class(kind):
 
 @pytest.mark.parametrize(
     "call",
-    [
-        "Item(**row)",
-        "Item('cap', **row)",
-        "Item(count=clear(5), **row)",
-        "Item(**row, **dict(tags=[str(len(row))]))",
-        "Item(**row, count=row.pop('count', 9))",
-        "Item(**row, tags=[str(clear(row.pop('count', 9)))])",
-        "Item(**(row or None))",
-        "Item(**{1: row})",
-        "[Item(**each) for each in (row, row | {'sku': 'cap'})]",
-    ],
+    with_slow(
+        [
+            "Item(**row)",
+            "Item('cap', **row)",
+            "Item(count=clear(5), **row)",
+            "Item(**row, **dict(tags=[str(len(row))]))",
+            "Item(**row, count=row.pop('count', 9))",
+            "Item(**row, tags=[str(clear(row.pop('count', 9)))])",
+            "Item(**(row or None))",
+            "Item(**{1: row})",
+            "[Item(**each) for each in (row, row | {'sku': 'cap'})]",
+        ],
+        3,
+    ),
 )
 def test_keywords_are_checked_in_pythons_order_and_words(call):
     rows = [{"sku": "pen", "count": 1}, {"count": 1}, {"sku": "pen"}, {}, {"sku": "pen", "count": 1, "size": 2}]

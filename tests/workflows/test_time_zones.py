@@ -20,7 +20,7 @@ from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from tests.workflows.python import outcome_of
 from tests.workflows.retracing.library import deploy, findings, paid, started
-from tests.workflows.values import assert_refused, assert_same, flow_of
+from tests.workflows.values import assert_refused, assert_same, flow_of, with_slow
 
 PRELUDE = """
 import calendar
@@ -49,11 +49,12 @@ BODIES = {
 }
 
 
-@pytest.mark.parametrize("name", BODIES)
+@pytest.mark.parametrize("name", with_slow(BODIES, 4))
 def test_local_times_are_pythons_in_gaps_and_repeated_hours(name):
     assert_same(flow_of(PRELUDE, "at: datetime", BODIES[name]), AROUND_CHANGES)
 
 
+@pytest.mark.thorough
 def test_a_computed_key_finds_any_zone():
     body = "try:\n  zone = ZoneInfo(key)\nexcept ZoneInfoNotFoundError as e:\n  return repr(e)\nexcept ValueError:\n"
     body += "  return 'malformed'\npause()\nreturn shown(at + timedelta(days=200), at.astimezone(zone))"

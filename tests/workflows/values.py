@@ -23,6 +23,11 @@ def flow_of(prelude, parameters, body):
     return module_of(f"{_HEAD}{textwrap.dedent(prelude)}\n{heading}{textwrap.indent(body, '    ')}\n").flow
 
 
+def with_slow(cases, quick):
+    """Marks all but the first `quick` cases as thorough."""
+    return [pytest.param(each, marks=[pytest.mark.thorough] * (n >= quick)) for n, each in enumerate(cases)]
+
+
 def assert_same(flow, argument_lists):
     """Returns the outcomes."""
     cluster, outcomes = Cluster(flow), []
