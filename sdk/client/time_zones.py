@@ -3,7 +3,6 @@
 The system's own data is not used. It has no version that would tell which of two programs has the later rules.
 """
 
-import difflib
 from bisect import bisect_left
 from datetime import datetime, timedelta
 from functools import cache
@@ -11,6 +10,7 @@ from importlib import import_module, resources
 from zoneinfo import ZoneInfo
 
 from konik.api.pb.schedules_pb2 import TimeZone
+from konik.sdk.client.zone_advice import advice
 from konik.sdk.errors import WorkflowError, abridged
 
 _END_S = 4_102_444_800
@@ -35,9 +35,7 @@ def official_name(name: str) -> str:
     known, wanted = _names(), name.strip().lower().replace(" ", "_")
     if wanted in known:
         return known[wanted]
-    similar = [each for each in known if each.endswith(f"/{wanted}")] or difflib.get_close_matches(wanted, known, 1)
-    advice = f"did you mean {known[similar[0]]!r}?" if similar else "use an IANA name, such as 'Europe/Berlin'"
-    raise WorkflowError(f"there is no time zone {abridged(name)!r}; {advice}")
+    raise WorkflowError(f"there is no time zone {abridged(name)!r}; {advice(wanted, names())}")
 
 
 @cache
