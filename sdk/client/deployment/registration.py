@@ -7,7 +7,6 @@ A new version gets the newest language version that the cluster has. The fingerp
 the cluster or of the SDK changes no workflow. Only a deploy moves unchanged code to a newer language version.
 """
 
-import logging
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Protocol
@@ -36,10 +35,11 @@ from konik.sdk.client.machine_version import (
 )
 from konik.sdk.errors import DeployError, PermissionDenied, abridged
 from konik.sdk.language.tasks import Task
+from konik.sdk.logs import logger
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.values.typedefs import struct_definition, structs_in
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 
 class CompiledWorkflow(Protocol):
