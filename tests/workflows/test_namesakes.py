@@ -8,6 +8,7 @@ from datetime import timedelta
 
 import pytest
 
+from konik.api.pb.values_pb2 import ClassOrigins
 from konik.sdk import (
     Failure,
     Request,
@@ -19,8 +20,8 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.client.deployment.registration import fingerprints
+from konik.sdk.language import reports
 from konik.sdk.language.class_paths import RAISED_BY_CLUSTER
-from konik.sdk.worker import attempts
 from konik.statemachine.programs.errors import BUILT_IN_ERRORS
 from konik.testing import Cluster
 from tests.workflows.generated.comparison import load
@@ -159,7 +160,7 @@ def test_a_business_error_is_still_caught_by_its_name():
 
 
 def test_the_name_decides_for_an_older_worker(monkeypatch):
-    monkeypatch.setattr(attempts, "origins_of", lambda kind: attempts.LHTaskError().origins)
+    monkeypatch.setattr(reports, "origins_of", lambda kind: ClassOrigins())
     cluster = Cluster(classifies)
     assert [cluster.start(classifies, each).result for each in ("csv.Error", "Shipping.Declined")] == [
         "sqlite3",
