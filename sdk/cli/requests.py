@@ -5,18 +5,21 @@ Methods and fields come from the protobuf descriptors, so a new RPC needs no cod
 
 import re
 from collections.abc import Iterable, Sequence
+from datetime import datetime
 from difflib import get_close_matches
 from itertools import dropwhile
 from typing import Any
 
+import typer
 from google.protobuf.descriptor import EnumDescriptor, FieldDescriptor, MethodDescriptor
 from google.protobuf.json_format import ParseDict, ParseError
 from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
 from konik.api.inputs.documents import parse_json
+from konik.api.inputs.numbers import parse_with_digits, with_floats
 from konik.api.inputs.quantities import parse_boolean, parse_integer, parse_number, parse_seconds
-from konik.api.inputs.times import parse_time
+from konik.api.inputs.times import is_whole_day, parse_time
 from konik.api.pb import changes_pb2, limits_pb2, runs_pb2, schedule_control_pb2, service_pb2
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.errors import ValueConversionError
@@ -35,6 +38,7 @@ METHODS: dict[str, MethodDescriptor] = {
     for method in file.DESCRIPTOR.services_by_name[service].methods
 }
 PAGING = ("bookmark", "limit")
+PERIOD_ENDS = ("latest_start", "end", "window_end")
 PER_SECOND = {"seconds": 1, "ms": 1000}
 """A field with one of these words in its name also takes a duration: `ttl_seconds=1h`."""
 
@@ -264,7 +268,7 @@ def _put_message(message: Message, field: FieldDescriptor, text: str) -> None:
     if _is(field, "WfRunId"):
         target.CopyFrom(wf_run_id(text))
     elif _is(field, "Timestamp"):
-        target.FromDatetime(parse_time(text, durations_are_past=True))
+        target.FromDatetime(_time(message, field, text))
     elif _is(field, "VariableValue"):
         target.CopyFrom(to_value(_json_or_text(text)))
     elif text.lstrip()[:1] in ("{", "["):
@@ -273,13 +277,23 @@ def _put_message(message: Message, field: FieldDescriptor, text: str) -> None:
         raise ValueError(f"write {' '.join(_parts(field.message_type))} joined by `/`, or a JSON object")
 
 
+def _time(message: Message, field: FieldDescriptor, text: str) -> datetime:
+    """A date that ends a period includes its day, except in a deletion, where an existing script would delete more."""
+    is_end = field.name in PERIOD_ENDS and is_whole_day(text)
+    if is_end and message.DESCRIPTOR.name == "BulkDeleteWfRun":
+        typer.echo(f"{field.name}={text} is midnight, and leaves out that day; add a time to include it", err=True)
+        is_end = False
+    return parse_time(text, durations_are_past=True, is_end=is_end)
+
+
 def _json_or_text(text: str) -> Any:
     try:
-        return parse_json(text)
+        document = parse_with_digits(text)
     except ValueError:
         if text.lstrip()[:1] in ("{", "["):
             raise ValueError(f"{text!r} is not valid JSON; if it is a string, put it in double quotes") from None
         return text
+    return with_floats(document)
 
 
 def _member(kind: EnumDescriptor, text: str) -> int:
