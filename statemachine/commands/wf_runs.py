@@ -28,6 +28,7 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Rejection, already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.runs import deletion, ids, starts, termination, variables, wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.events import successors
 from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.storage import keys
@@ -84,6 +85,7 @@ def _start(context: Context, request: RunWfRequest, plan: Plan, wf_run: WfRun, e
     id, inherited = wf_run.id, []
     _check_parent(context, plan.spec, id)
     inputs = variables.check_inputs(plan.entrypoint, request.variables, context)
+    engine_of(plan).check_inputs(context, plan, inputs)
     if existing is not None:
         if request.if_exists == IF_EXISTS_USE_RUNNING:
             _require_nothing_owed(finished := wf_runs.require(context, id))
