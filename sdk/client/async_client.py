@@ -1,6 +1,5 @@
 """`Client`, the async client. It adds typed methods for definitions, runs and events to a `Connection`."""
 
-import logging
 import random
 from collections.abc import AsyncGenerator, AsyncIterator, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
@@ -51,6 +50,7 @@ from konik.sdk.language.completion import parse_token
 from konik.sdk.language.forms import complete_form, form_name, open_forms
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import Limit, Rate
+from konik.sdk.logs import logger
 from konik.sdk.options import takes_options
 from konik.sdk.transport import stream_calls
 from konik.sdk.transport.connection import TIMEOUT_S, Connection
@@ -62,7 +62,7 @@ if TYPE_CHECKING:
     from konik.sdk.language.workflows import WorkflowFunction
     from konik.sdk.transport.tokens import Token
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 P = ParamSpec("P")
 R = TypeVar("R")

@@ -7,7 +7,6 @@ would be mistaken for the worker abandoning the attempt.
 
 import asyncio
 import inspect
-import logging
 import time
 import traceback
 from collections.abc import Awaitable, Callable, Sequence
@@ -28,10 +27,11 @@ from konik.sdk.language.rehearsal import running_task
 from konik.sdk.language.reports import FUNCTION, INPUT, RESULT, Stage
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.task_context import CANCELLED, Sink, TaskContext, activate
+from konik.sdk.logs import logger
 
 T = TypeVar("T")
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 LOG_CHARACTERS_MAX = 30_000
 """A TaskRun keeps the logs of all its attempts."""

@@ -5,7 +5,6 @@ The future's callback frees the slot and sends a report, so no attempt can skip 
 """
 
 import asyncio
-import logging
 import secrets
 from collections.abc import Sequence
 from functools import partial
@@ -23,6 +22,7 @@ from konik.sdk.errors import InternalError, InvalidArgument, KonikError, Resourc
 from konik.sdk.ids import task_run_id_text
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.tasks import Task
+from konik.sdk.logs import logger
 from konik.sdk.transport.channels import address_of
 from konik.sdk.worker import attempts
 from konik.sdk.worker.attempts import Cancellation
@@ -36,7 +36,7 @@ from konik.sdk.worker.routes import Routes
 from konik.sdk.worker.slots import Slots
 from konik.sdk.worker.streams import WorkStream
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 HEARTBEAT_S = 60.0
 HEARTBEAT_AFTER_FAILURE_S = 5.0

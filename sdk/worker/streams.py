@@ -6,7 +6,6 @@ assigned still arrive, and reports are still acknowledged.
 """
 
 import asyncio
-import logging
 from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -17,13 +16,14 @@ import grpc.aio
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, ReportTaskRun, ScheduledTask
 from konik.api.pb.worker_pb2 import DESCRIPTOR, HeldAttempt, HeldAttempts, WorkRequest, WorkResponse
 from konik.sdk.client.async_client import Client
+from konik.sdk.logs import logger
 from konik.sdk.transport.connection import is_cancelled
 from konik.sdk.transport.failover import backoffs
 from konik.sdk.transport.statuses import from_status
 from konik.sdk.worker.outages import PATIENCE_S, Outages
 from konik.sdk.worker.outputs import Output
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 WORK = f"/{DESCRIPTOR.services_by_name['Worker'].full_name}/Work"
 

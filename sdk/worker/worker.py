@@ -6,7 +6,6 @@ Each task has a `Poller` for each queue, with its own streams and threads, so th
 import asyncio
 import copy
 import inspect
-import logging
 import os
 import secrets
 import socket
@@ -30,13 +29,14 @@ from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import DEFAULT_QUEUE, checked_queue
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
+from konik.sdk.logs import logger
 from konik.sdk.worker.monitoring import task_metrics
 from konik.sdk.worker.outages import PATIENCE_S, Outages
 from konik.sdk.worker.poller import LAST_REPORTS_S, Poller
 from konik.sdk.worker.signals import SIGNALS
 from konik.sdk.worker.slots import Slots
 
-log = logging.getLogger(__name__)
+log = logger(__name__)
 
 CLOSING_S = 5.0
 """How long a signalled program may take to exit after its workers have stopped."""
