@@ -201,6 +201,10 @@ async def _failure(
 
 
 def _task_traceback(error: BaseException, stage: Stage) -> TracebackType | None:
-    """Returns the traceback without its first frame, which is the call in this module."""
+    """Returns the traceback without its first frames, which are the call in this module and `Task.invoke`."""
     trace = error.__traceback__
-    return trace.tb_next or trace if trace is not None and stage is FUNCTION else trace
+    while stage is FUNCTION and trace is not None and trace.tb_next is not None:
+        if trace.tb_frame.f_globals.get("__name__") not in (__name__, "konik.sdk.language.tasks"):
+            break
+        trace = trace.tb_next
+    return trace
