@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from konik.api.inputs.documents import read_text
 from konik.sdk.errors import SettingError
 
 PREFIX: Final = "KONIK_PRODUCER_"
@@ -49,9 +50,9 @@ def producer_settings(brokers: str, file: Path | None, variables: Mapping[str, s
 def _properties(file: Path) -> dict[str, str]:
     """Reads lines of the form `name=value`. An error never quotes a line, because it may hold a password."""
     try:
-        lines = file.read_text(encoding="utf-8-sig").splitlines()
-    except UnicodeDecodeError:
-        raise SettingError(f"{file} is not UTF-8 text") from None
+        lines = read_text(file).splitlines()
+    except ValueError as error:
+        raise SettingError(f"{file}: {error}") from None
     found = {}
     for number, line in enumerate(map(str.strip, lines), 1):
         if line and not line.startswith("#"):

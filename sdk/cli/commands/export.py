@@ -9,6 +9,7 @@ from typing import Annotated
 
 import typer
 
+from konik.api.inputs.documents import read_text
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
@@ -107,7 +108,11 @@ def webhook(
     elif os.environ.get(SECRET):
         raise UsageError(f"both --secret-file and {SECRET} are set; remove one of them")
     else:
-        signers = signers_of(secret_file.read_text(encoding="utf-8-sig", errors="replace"), str(secret_file))
+        try:
+            secrets = read_text(secret_file)
+        except ValueError as error:
+            raise UsageError(f"{secret_file}: {error}") from None
+        signers = signers_of(secrets, str(secret_file))
     _run(server, certificates, subscription, connect(Endpoint(url, signers, chosen, concurrency, timeout), _tenant()))
 
 
