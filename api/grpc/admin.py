@@ -1,8 +1,9 @@
-"""The admin service: a node's status, leadership transfer, membership, splits, backups and the audit trail."""
+"""The admin service: status, health, leadership transfer, membership, splits, backups and the audit trail."""
 
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import aclosing
+from functools import partial
 from typing import Final, TypeVar
 
 import structlog
@@ -22,6 +23,7 @@ from konik.statemachine.rejection import Code
 
 SERVICE: Final = cluster_pb2.DESCRIPTOR.services_by_name["Cluster"].full_name
 STATUS_PATH: Final = f"/{SERVICE}/Status"
+HEALTH_PATH: Final = f"/{SERVICE}/Health"
 TRANSFER_PATH: Final = f"/{SERVICE}/TransferLeadership"
 ADD_MEMBER_PATH: Final = f"/{SERVICE}/AddMember"
 REMOVE_MEMBER_PATH: Final = f"/{SERVICE}/RemoveMember"
@@ -35,12 +37,14 @@ GET_SPLIT_PATH: Final = f"/{SPLITS_SERVICE}/GetSplit"
 
 STATUS_SECONDS = 1.0
 """The interval between updates for a caller that follows the status."""
+HEALTH_SECONDS = 3.0
 
 ASKED: Final = "an operator has asked"
 """The log message for admin requests. They are not state machine commands, so the audit trail lacks them."""
 
 
 AnswerBytes = Callable[[bytes, RpcContext], Awaitable[bytes]]
+Describe = Callable[[RpcContext], Awaitable[Result]]
 Request = TypeVar("Request", bound=Message)
 
 STALL_SECONDS_MAX = 60.0
@@ -55,7 +59,8 @@ class AdminService:
     def __init__(self, administration: Administration, serving: Router, listener: Listener) -> None:
         self._administration, self._serving, self._listener = administration, serving, listener
         self.methods: Mapping[str, AnswerBytes] = {
-            STATUS_PATH: self._status,
+            STATUS_PATH: partial(self._read, "Status", self._describe),
+            HEALTH_PATH: partial(self._read, "Health", self._check),
             TRANSFER_PATH: self._operator_method(cluster_pb2.TransferLeadershipRequest, administration.transfer),
             ADD_MEMBER_PATH: self._operator_method(cluster_pb2.AddMemberRequest, administration.add_member),
             REMOVE_MEMBER_PATH: self._operator_method(cluster_pb2.RemoveMemberRequest, administration.remove_member),
@@ -63,6 +68,12 @@ class AdminService:
             SPLIT_PATH: self._operator_method(splits_pb2.SplitPartitionRequest, administration.split),
             GET_SPLIT_PATH: self._operator_method(splits_pb2.GetSplitRequest, administration.get_split),
         }
+        self.follows = {
+            STATUS_PATH: partial(self._follow, "Status", self._describe, STATUS_SECONDS),
+            HEALTH_PATH: partial(self._follow, "Health", self._check, HEALTH_SECONDS),
+        }
+        """The methods that support live updates, by path."""
+        self.follow_status = self.follows[STATUS_PATH]
 
     async def backup(self, request: bytes, context: RpcContext) -> None:
         """Streams a backup to the caller."""
@@ -91,23 +102,29 @@ class AdminService:
                 await write(context, part)
         return ok()
 
-    async def _status(self, request: bytes, context: RpcContext) -> bytes:
-        """Any authenticated caller may read the status."""
+    async def _read(self, name: str, describe: Describe, request: bytes, context: RpcContext) -> bytes:
+        """Any authenticated caller may read the status and the health."""
         del request
-        result = await observed("Status", self._describe(context))
+        result = await observed(name, describe(context))
         if result.code is not Code.OK:
             await abort(context, result)
         return result.body
 
-    async def follow_status(self, request: bytes, context: RpcContext) -> AsyncGenerator[Result]:
-        """Yields the status periodically until the node stops."""
+    async def _follow(
+        self, name: str, describe: Describe, seconds: float, request: bytes, context: RpcContext
+    ) -> AsyncGenerator[Result]:
+        """Yields the answer periodically until the node stops."""
         del request
         while not self._serving.draining:
-            result = await observed("Status", self._describe(context))
+            result = await observed(name, describe(context))
             yield result
             if result.code is not Code.OK:
                 return
-            await asyncio.sleep(STATUS_SECONDS)
+            await asyncio.sleep(seconds)
+
+    async def _check(self, context: RpcContext) -> Result:
+        await self._listener.identify(context)
+        return ok((await self._administration.health.check()).SerializeToString())
 
     async def _describe(self, context: RpcContext) -> Result:
         await self._listener.identify(context)

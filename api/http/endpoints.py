@@ -3,6 +3,7 @@
 LittleHorse's paths also work, so that existing probes need no change.
 """
 
+import asyncio
 import os
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
@@ -13,8 +14,9 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import Route
 
-from konik.api.pki.expiry import Expiry
+from konik.api.pb.cluster_pb2 import HealthReport, Problem
 from konik.api.telemetry.metrics import NodeCollector, Scrape, registry
+from konik.cluster.operations.certificates import Expiry
 from konik.cluster.operations.monitoring import Monitoring
 from konik.cluster.replica.metrics import Labelled, Measurements
 
@@ -45,8 +47,10 @@ def measured(monitoring: Monitoring) -> Scrape:
 
     async def scrape() -> CollectorRegistry:
         count = monitoring.partition_count
-        replicas = await monitoring.measurements()
+        replicas, report = await asyncio.gather(monitoring.measurements(), monitoring.health())
         figures, labelled = {"partitions": count}, expiry.figures()
+        if report is not None:
+            figures["health_nodes_answered"], labelled["problem"] = len(report.answered), _problems(report, count)
         answered = {number: each for number, each in replicas.items() if each is not None}
         if count == 1:
             only = answered.get(0, Measurements({}, {}))
@@ -56,6 +60,18 @@ def measured(monitoring: Monitoring) -> Scrape:
         return registry(NodeCollector(node, Measurements(figures, labelled), answered))
 
     return scrape
+
+
+def _problems(report: HealthReport, partitions: int) -> Labelled:
+    """The label `subject` names the problem's nodes, because `node` is the one that reports."""
+
+    def labels(problem: Problem) -> tuple[str, ...]:
+        partition = str(problem.partition) if problem.HasField("partition") and partitions > 1 else ""
+        severity = Problem.Severity.Name(problem.severity).lower()
+        return problem.kind, severity, problem.runbook, ",".join(problem.nodes), partition
+
+    names = "kind", "severity", "runbook", "subject", "partition"
+    return Labelled(names, dict.fromkeys(map(labels, report.problems), 1))
 
 
 def node_pages(monitoring: Monitoring, scrape: Scrape) -> Pages:

@@ -21,6 +21,44 @@ class StatusRequest(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
 
+class HealthRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class HealthReport(_message.Message):
+    __slots__ = ("node", "problems", "restarting", "answered")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    PROBLEMS_FIELD_NUMBER: _ClassVar[int]
+    RESTARTING_FIELD_NUMBER: _ClassVar[int]
+    ANSWERED_FIELD_NUMBER: _ClassVar[int]
+    node: str
+    problems: _containers.RepeatedCompositeFieldContainer[Problem]
+    restarting: _containers.RepeatedScalarFieldContainer[str]
+    answered: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, node: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., restarting: _Optional[_Iterable[str]] = ..., answered: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class Problem(_message.Message):
+    __slots__ = ("kind", "severity", "message", "nodes", "partition", "runbook")
+    class Severity(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        WARNING: _ClassVar[Problem.Severity]
+        CRITICAL: _ClassVar[Problem.Severity]
+    WARNING: Problem.Severity
+    CRITICAL: Problem.Severity
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    SEVERITY_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    RUNBOOK_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    severity: Problem.Severity
+    message: str
+    nodes: _containers.RepeatedScalarFieldContainer[str]
+    partition: int
+    runbook: str
+    def __init__(self, kind: _Optional[str] = ..., severity: _Optional[_Union[Problem.Severity, str]] = ..., message: _Optional[str] = ..., nodes: _Optional[_Iterable[str]] = ..., partition: _Optional[int] = ..., runbook: _Optional[str] = ...) -> None: ...
+
 class TransferLeadershipRequest(_message.Message):
     __slots__ = ("node", "partition")
     NODE_FIELD_NUMBER: _ClassVar[int]
@@ -202,18 +240,24 @@ class AuditRecord(_message.Message):
     def __init__(self, index: _Optional[int] = ..., step: _Optional[int] = ..., time_ms: _Optional[int] = ..., tenant: _Optional[str] = ..., principal: _Optional[str] = ..., method: _Optional[str] = ..., about: _Optional[str] = ..., wf_run_id: _Optional[str] = ..., request: _Optional[bytes] = ..., partition: _Optional[int] = ...) -> None: ...
 
 class Member(_message.Message):
-    __slots__ = ("node", "address", "votes", "behind", "connected")
+    __slots__ = ("node", "address", "votes", "behind", "connected", "directory", "silent", "round_trip_ms")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     VOTES_FIELD_NUMBER: _ClassVar[int]
     BEHIND_FIELD_NUMBER: _ClassVar[int]
     CONNECTED_FIELD_NUMBER: _ClassVar[int]
+    DIRECTORY_FIELD_NUMBER: _ClassVar[int]
+    SILENT_FIELD_NUMBER: _ClassVar[int]
+    ROUND_TRIP_MS_FIELD_NUMBER: _ClassVar[int]
     node: str
     address: str
     votes: bool
     behind: int
     connected: bool
-    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., votes: bool = ..., behind: _Optional[int] = ..., connected: bool = ...) -> None: ...
+    directory: str
+    silent: bool
+    round_trip_ms: float
+    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., votes: bool = ..., behind: _Optional[int] = ..., connected: bool = ..., directory: _Optional[str] = ..., silent: bool = ..., round_trip_ms: _Optional[float] = ...) -> None: ...
 
 class PartitionStatus(_message.Message):
     __slots__ = ("partition", "slots", "nodes", "replica", "first_slot")
@@ -230,7 +274,7 @@ class PartitionStatus(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., slots: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., replica: _Optional[_Union[NodeStatus, _Mapping]] = ..., first_slot: _Optional[int] = ...) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split")
+    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -256,6 +300,11 @@ class NodeStatus(_message.Message):
     DISK_BYTES_FIELD_NUMBER: _ClassVar[int]
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     SPLIT_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    DIRECTORY_FIELD_NUMBER: _ClassVar[int]
+    UPTIME_S_FIELD_NUMBER: _ClassVar[int]
+    LAST_BACKUP_MS_FIELD_NUMBER: _ClassVar[int]
+    RECENT_SYNC_MS_FIELD_NUMBER: _ClassVar[int]
     node: str
     role: Role
     leader: str
@@ -281,4 +330,9 @@ class NodeStatus(_message.Message):
     disk_bytes: int
     partitions: _containers.RepeatedCompositeFieldContainer[PartitionStatus]
     split: _splits_pb2.Split
-    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ...) -> None: ...
+    cluster_id: str
+    directory: str
+    uptime_s: float
+    last_backup_ms: int
+    recent_sync_ms: float
+    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ...) -> None: ...

@@ -68,6 +68,8 @@ FIGURES: Final[dict[str, str]] = {
     "machine_version": "The active state machine version.",
     "machine_version_known": "The highest state machine version that this node supports.",
     "partitions": "How many partitions the cluster has.",
+    "problem": "1 for each current problem of the cluster, as `konik health` lists it when it asks this node.",
+    "health_nodes_answered": "How many nodes answered this node's latest health check, itself included.",
     "replica_up": "1 if the process of a replica that this node holds has reported its metrics, otherwise 0.",
 }
 """The help text of each node metric, which is exported as `konik_<name>`. Names with `_total` are counters."""

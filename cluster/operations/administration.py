@@ -13,6 +13,8 @@ from konik.api.pb.cluster_pb2 import AuditPart, AuditRequest, BackupPart, Backup
 from konik.cluster.audit import retired
 from konik.cluster.config import Config
 from konik.cluster.operations import audit, backups, requests
+from konik.cluster.operations.health.checker import Checker
+from konik.cluster.operations.health.facts import Surveyor
 from konik.cluster.operations.requests import ask, ask_held, held_replicas
 from konik.cluster.partitions.interface import Partitions
 from konik.cluster.partitions.layout import PARTITIONS_DIRECTORY
@@ -33,6 +35,7 @@ class Administration:
 
     def __init__(self, partitions: Partitions, config: Config) -> None:
         self._partitions, self._config = partitions, config
+        self.health = Checker(Surveyor(partitions, config).survey, config)
 
     async def status(self) -> NodeStatus:
         """Returns the status of partition 0's replica, with those of all partitions if there are several."""

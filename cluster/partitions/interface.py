@@ -1,7 +1,7 @@
 """The interface through which a process reaches the partitions of its cluster."""
 
 import asyncio
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from functools import partial
 from typing import NamedTuple, Protocol
 
@@ -92,6 +92,15 @@ class Partitions(Protocol):
 
     def replica(self, number: int, node: str) -> Partition:
         """Returns the replica on that node. If it is down, calls get UNAVAILABLE at once."""
+
+    def nodes(self, number: int) -> Sequence[str]:
+        """Returns the nodes that hold the partition."""
+
+    def is_serving(self, number: int) -> bool:
+        """Whether this process can route a call to the partition without waiting for a replica or a leader."""
+
+    def is_linked(self, number: int, node: str) -> bool:
+        """Whether this process reaches the replica on that node now."""
 
 
 def method_of(request: Message) -> str:

@@ -6,6 +6,8 @@ that does not read must never block this node or fill its memory.
 
 import asyncio
 import socket
+import struct
+import sys
 from collections.abc import Callable
 from typing import Protocol, cast
 
@@ -37,6 +39,9 @@ SOCKET_OPTIONS = (
         if hasattr(socket, name)
     ),
 )
+
+_TCP_INFO = struct.Struct("68xI")
+"""Linux's `struct tcp_info` up to `tcpi_rtt`, the smoothed round-trip time in microseconds."""
 
 
 class Owner(Protocol):
@@ -108,6 +113,14 @@ class PeerConnection(asyncio.Protocol):
         """The names in the peer's certificate; None without TLS."""
         certificate = self._transport.get_extra_info("peercert")
         return None if certificate is None else certified_names(certificate)
+
+    @property
+    def round_trip_ms(self) -> float:
+        """The kernel's estimate, which a busy process does not inflate. 0 where the system has none."""
+        if sys.platform != "linux" or self._transport.is_closing():
+            return 0.0
+        info = self._transport.get_extra_info("socket").getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
+        return float(_TCP_INFO.unpack(info)[0]) / 1000
 
     # asyncio.Protocol
 

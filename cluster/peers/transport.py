@@ -103,6 +103,8 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         """The latest accepted Hello of each peer, connected or not."""
         self.on_applicant: Callable[[Hello], None] = lambda hello: None
         """Called with the Hello of each node of this cluster that is refused because it is not a member."""
+        self.on_lost: Callable[[Hello], None] = lambda hello: None
+        """Called with the Hello of each accepted peer whose connection is lost."""
         self.on_link: Callable[[LinkHello, frozenset[str] | None], asyncio.Protocol | str | None] | None = None
         """Gets a LinkHello and the names in its sender's certificate. Returns the protocol that takes the connection
         over, the reason for refusing it, or None while this process cannot check links yet."""
@@ -196,6 +198,11 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
     def _connected_as(self, admission: Admission, name: str) -> Hello | None:
         connection = self._connections.get(name)
         return self.hellos[name] if connection is not None and connection.admission is admission else None
+
+    def round_trip_ms(self, peer: str) -> float:
+        """See `PeerConnection.round_trip_ms`. 0 if the peer is not connected."""
+        connection = self._connections.get(peer)
+        return 0.0 if connection is None else connection.round_trip_ms
 
     def disconnect(self, peer: str, reason: str) -> None:
         """Close the connection to `peer`, if there is one."""
@@ -357,6 +364,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         elif connection.peer is not None and self._connections.get(connection.peer) is connection:
             del self._connections[connection.peer]
             log.info("connection lost", peer=connection.peer, reason=reason)
+            self.on_lost(self.hellos[connection.peer])
             self._onNodeDisconnected(self.nodes[connection.peer])
             if connection.peer not in self._membership.names and connection.peer not in self._dialling:
                 del self.nodes[connection.peer]

@@ -107,7 +107,7 @@ class ReplicaMetrics:
             "checkpoint_behind_seconds": self.checkpointer.behind_seconds,
             "disk_bytes": disk.total,
             "disk_free_bytes": disk.free,
-            "last_backup_timestamp_seconds": _modified(data / LAST_BACKUP),
+            "last_backup_timestamp_seconds": last_backup(self.config),
             "machine_version": services.machine.version,
             "machine_version_known": services.release.known,
         }
@@ -135,10 +135,10 @@ class ReplicaMetrics:
         }
 
 
-def _modified(file: Path) -> float:
-    """Returns the file's modification time in Unix seconds, or 0 if it does not exist."""
+def last_backup(config: Config) -> float:
+    """Returns when this replica last served a backup, in Unix seconds, or 0 if it never did."""
     try:
-        return file.stat().st_mtime
+        return (config.data_dir / LAST_BACKUP).stat().st_mtime
     except FileNotFoundError:
         return 0.0
 

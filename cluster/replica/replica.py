@@ -10,6 +10,7 @@ import secrets
 import shutil
 from collections.abc import Callable
 from pathlib import Path
+from statistics import median
 
 import structlog
 
@@ -25,6 +26,7 @@ from konik.cluster.consensus.driver import Driver, core_from_disk
 from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, Peer
 from konik.cluster.data_directory import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.journal.journal import LmdbJournal
+from konik.cluster.maintenance.member_view import SILENT_SECONDS_MAX
 from konik.cluster.peers import frames
 from konik.cluster.peers.address_book import AddressBook
 from konik.cluster.peers.tls import TlsFiles
@@ -33,7 +35,7 @@ from konik.cluster.peers.wire import Wire
 from konik.cluster.raft.membership import FOUNDER, Member, Membership, unpack
 from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
-from konik.cluster.replica.metrics import ReplicaMetrics
+from konik.cluster.replica.metrics import ReplicaMetrics, last_backup
 from konik.cluster.replica.services import Services
 from konik.cluster.replica.syncobj_adapter import SyncObjAdapter
 from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
@@ -53,6 +55,9 @@ TRANSFER_SECONDS_MAX = 0.5
 DRAIN_SECONDS_MIN, DRAIN_SECONDS_MAX = 0.1, 0.3
 """How long a stopping node refuses new calls before it closes its port. gRPC cancels calls that race the close."""
 POLL_SECONDS = 0.005
+
+RECENT_SYNCS = 9
+"""How many syncs make `recent_sync_ms`: enough that a single slow one does not count."""
 
 ROLES = {
     Role.FOLLOWER: FOLLOWER,
@@ -79,6 +84,7 @@ class Replica:
         self._fatal = fatal
         self._loop = asyncio.get_running_loop()
         self._clock = SystemClock()
+        self._started_at = self._clock.monotonic()
         self._scheduler = LoopScheduler(self._loop, self._clock)
         self._process = Process(config.node, secrets.token_bytes(NONCE_BYTES))
         self._open()
@@ -351,6 +357,7 @@ class Replica:
         core, journal, services = self.driver.core, self.journal.statistics, self.services
         index, sum = services.maintenance.checksums.last
         disk = shutil.disk_usage(self.config.data_dir)
+        now, syncs = self._clock.monotonic(), list(journal.latest_seconds)[-RECENT_SYNCS:]
         status = NodeStatus(
             node=self.config.node,
             role=ROLES[core.role],
@@ -374,6 +381,11 @@ class Replica:
             state_bytes=self.store.occupancy().used_bytes,
             disk_free_bytes=disk.free,
             disk_bytes=disk.total,
+            cluster_id=self.config.cluster_id,
+            directory=self.journal.identity.directory.hex(),
+            uptime_s=now - self._started_at,
+            last_backup_ms=int(last_backup(self.config) * 1000),
+            recent_sync_ms=median(syncs) * 1000 if len(syncs) == RECENT_SYNCS else 0.0,
         )
         followers = core.progress
         for member in core.membership.members:
@@ -381,7 +393,9 @@ class Replica:
                 node=member.name, address=str(self._addresses.client(member)), votes=member.votes
             )
             listed.connected = member.name == self.config.node or self._peer(member.name) is not None
+            listed.directory, listed.round_trip_ms = member.directory, self.transport.round_trip_ms(member.name)
             if member.name in followers:
+                listed.silent = now - followers[member.name].heard > SILENT_SECONDS_MAX
                 listed.behind = core.log.last - followers[member.name].match
         return status
 

@@ -7,11 +7,11 @@ from prometheus_client.parser import text_string_to_metric_families
 from konik.api.pb.forks_pb2 import BeginSplit
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.splits_pb2 import Split
-from konik.api.pki.expiry import Expiry
 from konik.api.telemetry.metrics import FIGURES, Calls, NodeCollector, registry
 from konik.cluster.config import load
 from konik.cluster.data_directory import make_data_directory
 from konik.cluster.histogram import Histogram
+from konik.cluster.operations.certificates import Expiry
 from konik.cluster.replica.metrics import Measurements
 from konik.cluster.replica.replica import Replica
 from tests.unit.cluster.partitions import forking

@@ -54,6 +54,8 @@ class FakeNode:
 
     def __init__(self, data: Path) -> None:
         self.config: Any = SimpleNamespace(node="n1", data_dir=data, tls=None, listeners={})
+        self.config.min_election_timeout_s, self.config.max_election_timeout_s = 0.3, 0.6
+        self.unserved: set[int] = set()
         self.routing = routing.SINGLE
         self.replicas = [FakeReplica(self.config, 0)]
 
@@ -61,6 +63,15 @@ class FakeNode:
         """Adds the partitions from 1 on, each with its nodes."""
         self.routing = routing.Routing(routing.even([[], *placements]))
         self.replicas += [FakeReplica(self.config, number) for number in self.routing.partitions[1:]]
+
+    def nodes(self, number: int) -> list[str]:
+        return list(self.routing.table.placements[number].nodes) if number else ["n1"]
+
+    def is_serving(self, number: int) -> bool:
+        return number not in self.unserved
+
+    def is_linked(self, number: int, node: str) -> bool:
+        return number not in self.unserved
 
     def replica(self, number: int, node: str) -> LocalPartition:
         fake: Any = self.replicas[number]

@@ -4,8 +4,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from konik.api.pki.ca import YEAR, issue_for_node
-from konik.api.pki.expiry import Expiry
 from konik.cluster.config import Config, load
+from konik.cluster.operations.certificates import Expiry
 
 
 def node_with_certificates(directory: Path) -> Config:

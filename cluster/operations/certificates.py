@@ -1,4 +1,4 @@
-"""Exports the expiry times of the certificates that a node presents or trusts, for alerts."""
+"""The expiry times of the certificates that a node presents or trusts."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,14 +17,19 @@ class Expiry:
         """For each file, its inode and modification time, and the earliest expiry of its certificates."""
 
     def figures(self) -> dict[str, Labelled]:
-        """As `ReplicaMetrics.labelled`. An unreadable file is left out, and the log says why."""
-        expiries: dict[tuple[str, ...], float] = {}
+        """As `ReplicaMetrics.labelled`."""
+        expiries: dict[tuple[str, ...], float] = {(file,): at for file, at in self.by_file().items()}
+        return {"certificate_expires_timestamp_seconds": Labelled(("file",), expiries)}
+
+    def by_file(self) -> dict[str, float]:
+        """Returns each file's earliest expiry in Unix seconds. An unreadable file is left out; the log says why."""
+        expiries = {}
         for file in self._files:
             try:
-                expiries[(str(file),)] = self._expiry(file)
+                expiries[str(file)] = self._expiry(file)
             except OSError:
                 self._cache.pop(file, None)
-        return {"certificate_expires_timestamp_seconds": Labelled(("file",), expiries)}
+        return expiries
 
     def _expiry(self, file: Path) -> float:
         found = file.stat()

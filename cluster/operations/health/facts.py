@@ -1,0 +1,143 @@
+"""Collects the facts from which problems are derived: each node's own, and those of all nodes.
+
+Every process of a node can report for the whole node, so the check needs neither a leader nor partition 0.
+"""
+
+import asyncio
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Final
+
+from konik.api.pb.health_pb2 import NodeFacts, ReplicaFacts
+from konik.api.pb.routing_pb2 import RoutingTable
+from konik.cluster.clock import SystemClock
+from konik.cluster.config import Config
+from konik.cluster.operations import requests
+from konik.cluster.operations.certificates import Expiry
+from konik.cluster.operations.replica import READY_SECONDS_MAX
+from konik.cluster.operations.requests import ask, held_replicas
+from konik.cluster.partitions.interface import Partition, Partitions
+from konik.statemachine.entry import Result, ok
+from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.topology.routing import DEFINITIONS
+
+REPLICA_SECONDS_MAX: Final = READY_SECONDS_MAX + 0.5
+NODE_SECONDS_MAX: Final = REPLICA_SECONDS_MAX + 1.0
+
+FALLBACKS_MAX: Final = 3
+"""How many of a node's other replicas are asked if its partition 0 is silent. Each costs a TLS handshake."""
+
+
+@dataclass(frozen=True)
+class Survey:
+    """The facts of a cluster, as one node has collected them."""
+
+    node: str
+    members: tuple[str, ...]
+    table: RoutingTable
+    facts: Mapping[str, NodeFacts]
+    """Of the members that have answered."""
+    time_ms: int
+    clock_offsets_ms: Mapping[str, int] = field(default_factory=dict)
+    """How far each node's clock is ahead of the collecting node's."""
+
+    @property
+    def restarting(self) -> set[str]:
+        return {node for each in self.facts.values() for node in each.presence.restarting} & set(self.members)
+
+    def holders(self, number: int) -> list[str]:
+        """Returns the nodes that should serve the partition. The target of a move is not among them yet."""
+        return sorted(self.members if number == DEFINITIONS else self.table.placements[number].nodes)
+
+    def replicas(self, number: int) -> dict[str, ReplicaFacts]:
+        """Returns the partition's replicas that have answered, by node."""
+        return {node: each.replicas[number] for node, each in self.facts.items() if number in each.replicas}
+
+
+class Surveyor:
+    """Collects facts in one process of a node. `config` has the settings of the node."""
+
+    def __init__(self, partitions: Partitions, config: Config) -> None:
+        self._partitions, self._config = partitions, config
+        self._expiry = Expiry(config)
+
+    async def answer(self, _: bytes) -> Result:
+        """The operation with which another node asks for this node's facts."""
+        return ok((await self._own_facts()).SerializeToString())
+
+    async def survey(self) -> Survey:
+        """Asks all members concurrently. One that does not answer delays the result by a few seconds."""
+        partitions, me = self._partitions, self._config.node
+        members, table = tuple(partitions.nodes(DEFINITIONS)), partitions.routing.table
+        facts, offsets = dict[str, NodeFacts](), dict[str, int]()
+
+        async def collect(node: str) -> None:
+            if (found := await (self._own_facts() if node == me else self._facts_of(node))) is not None:
+                facts[node] = found
+                if found.is_complete:
+                    offsets[node] = found.time_ms - _now_ms()
+
+        await asyncio.gather(*map(collect, members))
+        return Survey(me, members, table, dict(sorted(facts.items())), _now_ms(), offsets)
+
+    async def _own_facts(self) -> NodeFacts:
+        partitions, me = self._partitions, self._config.node
+        facts = NodeFacts(is_complete=True)
+        await asyncio.gather(self._add_replicas(facts, me), self._add_presence(facts))
+        for number in partitions.routing.partitions:
+            if not partitions.is_serving(number):
+                facts.unserved.append(number)
+            if me not in (nodes := partitions.nodes(number)):
+                for node in nodes:
+                    if not partitions.is_linked(number, node):
+                        facts.broken_links.add(partition=number, node=node)
+        if expiries := self._expiry.by_file():
+            facts.certificate = min(expiries, key=expiries.__getitem__)
+            facts.certificate_expires_ms = int(expiries[facts.certificate] * 1000)
+        facts.time_ms = _now_ms()
+        return facts
+
+    async def _add_presence(self, facts: NodeFacts) -> None:
+        own = self._partitions.replica(DEFINITIONS, self._config.node)
+        with suppress(Rejection):
+            facts.presence.ParseFromString(await ask(own, requests.PRESENCE, seconds=REPLICA_SECONDS_MAX))
+
+    async def _add_replicas(self, facts: NodeFacts, node: str) -> None:
+        """Uses only operations that every release has."""
+
+        async def add(replica: Partition) -> None:
+            names = requests.STATUS, requests.READINESS, requests.TROUBLE
+            with suppress(Rejection):
+                status, unready, trouble = await asyncio.gather(
+                    *(ask(replica, name, seconds=REPLICA_SECONDS_MAX) for name in names)
+                )
+                found = facts.replicas[replica.number]
+                found.status.ParseFromString(status)
+                found.is_current, found.disk_trouble = not unready, trouble.decode()
+
+        await asyncio.gather(*map(add, held_replicas(self._partitions, node)))
+
+    async def _facts_of(self, node: str) -> NodeFacts | None:
+        if (facts := await self._ask(DEFINITIONS, node)) is not None:
+            return facts
+        partitions = self._partitions
+        held = [number for number in partitions.routing.partitions[1:] if node in partitions.nodes(number)]
+        answers = await asyncio.gather(*(self._ask(number, node) for number in held[:FALLBACKS_MAX]))
+        return next((each for each in answers if each is not None), None)
+
+    async def _ask(self, number: int, node: str) -> NodeFacts | None:
+        """Asks one of a node's processes for the facts of the node."""
+        replica = self._partitions.replica(number, node)
+        try:
+            return NodeFacts.FromString(await ask(replica, requests.NODE_FACTS, seconds=NODE_SECONDS_MAX))
+        except Rejection as refusal:
+            if refusal.code is not Code.UNIMPLEMENTED:
+                return None
+        facts = NodeFacts()
+        await self._add_replicas(facts, node)
+        return facts
+
+
+def _now_ms() -> int:
+    return int(SystemClock().wall() * 1000)

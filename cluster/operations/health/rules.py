@@ -1,0 +1,114 @@
+"""Derives all problems from a survey, and has the rules for disks, clocks, certificates, backups and releases."""
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from math import inf
+from statistics import median
+from typing import Final
+
+from konik.api.pb.cluster_pb2 import NodeStatus, Problem
+from konik.cluster.operations.health import kinds, replication
+from konik.cluster.operations.health.facts import Survey
+from konik.statemachine.topology.routing import DEFINITIONS
+
+DAY_SECONDS: Final = 86_400
+
+DISK_FREE_SHARE_MIN: Final = 0.1
+SYNC_MS_MAX: Final = 100.0
+ROUND_TRIP_SHARE_MAX: Final = 1 / 3
+"""Of the shortest election timeout. On a slower link, a single lost packet can start an election."""
+CLOCK_OFFSET_MS_MAX: Final = 1_000
+CERTIFICATE_SECONDS_MIN: Final = 14 * DAY_SECONDS
+BACKUP_SECONDS_MAX: Final = 2 * DAY_SECONDS
+UPGRADE_PAUSE_SECONDS_MAX: Final = 3_600
+"""An upgrade has stalled if no node has been restarted for this long."""
+
+
+def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
+    """Returns the problems in the order of their kinds."""
+    found = [
+        *replication.problems(survey),
+        *_disks(survey),
+        *_slow_links(survey, 1000 * min_election_timeout_s * ROUND_TRIP_SHARE_MAX),
+        *_clocks(survey),
+        *_certificates(survey),
+        *_backups(survey),
+        *_versions(survey),
+    ]
+    order = [kind.name for kind in kinds.KINDS]
+    return sorted(found, key=lambda problem: order.index(problem.kind))
+
+
+def _statuses(survey: Survey) -> dict[str, NodeStatus]:
+    """Returns the status of each node's replica of partition 0."""
+    return {node: each.status for node, each in survey.replicas(DEFINITIONS).items()}
+
+
+def _disks(survey: Survey) -> Iterator[Problem]:
+    for node, facts in survey.facts.items():
+        replicas = [facts.replicas[number] for number in sorted(facts.replicas)]
+        if not replicas:
+            continue
+        status = replicas[0].status
+        if trouble := next((each.disk_trouble for each in replicas if each.disk_trouble), ""):
+            yield kinds.DISK_FULL(f"{node}: {trouble}", node)
+        elif status.disk_free_bytes < DISK_FREE_SHARE_MIN * status.disk_bytes:
+            share, megabytes = status.disk_free_bytes / status.disk_bytes, status.disk_free_bytes // 10**6
+            yield kinds.DISK_LOW(f"only {share:.1%} of the disk of {node} is free ({megabytes:,} MB)", node)
+        if (sync_ms := max(each.status.recent_sync_ms for each in replicas)) > SYNC_MS_MAX:
+            yield kinds.DISK_SLOW(f"{node} takes {sync_ms:.0f} ms to sync its log", node)
+
+
+def _slow_links(survey: Survey, round_trip_ms_max: float) -> Iterator[Problem]:
+    """A connection that has just carried nothing keeps an old estimate, so only the leader's connections count."""
+    for node, replica in survey.replicas(DEFINITIONS).items():
+        if replica.status.leader == node:
+            for member in replica.status.members:
+                if member.round_trip_ms > round_trip_ms_max and not member.silent:
+                    message = f"a round trip between {node} and {member.node} takes {member.round_trip_ms:.0f} ms"
+                    yield kinds.LINK_SLOW(message, *sorted((node, member.node)))
+
+
+def _clocks(survey: Survey) -> Iterator[Problem]:
+    offsets = survey.clock_offsets_ms
+    for node in sorted(offsets):
+        if abs(offset := offsets[node] - median(offsets.values())) > CLOCK_OFFSET_MS_MAX:
+            direction = "ahead of" if offset > 0 else "behind"
+            yield kinds.CLOCK_WRONG(f"the clock of {node} is {abs(offset) / 1000:,.1f} s {direction} the others", node)
+
+
+def _certificates(survey: Survey) -> Iterator[Problem]:
+    for node, facts in survey.facts.items():
+        left_s = (facts.certificate_expires_ms - survey.time_ms) / 1000
+        if facts.certificate and left_s < CERTIFICATE_SECONDS_MIN:
+            when = f"{'expires' if left_s > 0 else 'expired'} at {_time(facts.certificate_expires_ms)}"
+            yield kinds.CERTIFICATE_EXPIRES(f"the certificate {facts.certificate} of {node} {when}", node)
+
+
+def _backups(survey: Survey) -> Iterator[Problem]:
+    """Only the node that served a backup knows of it, so the rule needs the word of every node."""
+    statuses = _statuses(survey).values()
+    if len(statuses) < len(survey.members) or not all(each.HasField("last_backup_ms") for each in statuses):
+        return
+    if last_ms := max(each.last_backup_ms for each in statuses):
+        if survey.time_ms - last_ms > 1000 * BACKUP_SECONDS_MAX:
+            yield kinds.BACKUP_OLD(f"the last backup was taken at {_time(last_ms)}")
+    elif (seconds := max(each.uptime_s for each in statuses)) > BACKUP_SECONDS_MAX:
+        yield kinds.BACKUP_OLD(f"the cluster has run for {seconds // DAY_SECONDS:.0f} days without a backup")
+
+
+def _versions(survey: Survey) -> Iterator[Problem]:
+    statuses, releases = _statuses(survey), dict[tuple[int, str], list[str]]()
+    for node, status in statuses.items():
+        releases.setdefault((status.machine_version_known, status.version), []).append(node)
+    youngest_s = min((each.uptime_s or inf for each in statuses.values()), default=0)  # Earlier releases report none.
+    if len(releases) > 1 and youngest_s > UPGRADE_PAUSE_SECONDS_MAX and not survey.restarting:
+        listed = (
+            f"{version} (machine version {known}) on {', '.join(nodes)}"
+            for (known, version), nodes in sorted(releases.items())
+        )
+        yield kinds.MIXED_VERSIONS(f"the nodes run different releases: {'; '.join(listed)}")
+
+
+def _time(ms: int) -> str:
+    return f"{datetime.fromtimestamp(ms / 1000, UTC):%Y-%m-%d %H:%M} UTC"
