@@ -6,20 +6,48 @@ that it did reach knows about them.
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import grpc
 import grpc.aio
 
-from konik.api.pb.cluster_pb2 import FOLLOWER, LEADER, Member, NodeStatus, PartitionStatus, Role, StatusRequest
+from konik.api.pb.cluster_pb2 import (
+    CANDIDATE,
+    FOLLOWER,
+    LEADER,
+    Member,
+    NodeStatus,
+    PartitionStatus,
+    Role,
+    StatusRequest,
+)
 from konik.api.pb.splits_pb2 import Split
+from konik.sdk.admin.answers import is_empty, is_same_cluster, latest, votes_in
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, Unavailable
 from konik.sdk.transport.diagnosis import no_answer
+from konik.sdk.transport.statuses import from_status
 
 STATUS = "/konik.v1.Cluster/Status"
 TIMEOUT_S = 2.0
+
+ROUNDS_MAX = 2
+"""How often the members are asked. A removed node names former members, and these name the current ones."""
+
+_ROLES: "dict[Role, str]" = {LEADER: "leader", FOLLOWER: "follower", CANDIDATE: "candidate"}
+
+_Answers = Mapping[str, NodeStatus | grpc.aio.AioRpcError]
+"""By address."""
+
+
+class NoStatus(Unavailable):
+    """The nodes at the addresses `running` answer, but their replicas of partition 0 do not."""
+
+    def __init__(self, running: Sequence[str]) -> None:
+        message = f"the process of partition 0 does not answer at {', '.join(running)}; see `konik health`"
+        super().__init__("Status", grpc.StatusCode.UNAVAILABLE, message)
+        self.running = running
 
 
 class NoSuchPartition(KonikError):
@@ -51,6 +79,15 @@ class MemberStatus:
         return None
 
     @property
+    def state(self) -> str:
+        """The role in a word. A replica that cannot vote is `empty` or a `learner`, and not a follower."""
+        if self.role is None:
+            return "unreachable"
+        if not self.votes and self.role != LEADER:
+            return "empty" if self.answer is not None and is_empty(self.answer) else "learner"
+        return _ROLES[self.role]
+
+    @property
     def term(self) -> int:
         """The term to which `role` refers, or 0."""
         source = self.answer or self.witness
@@ -65,6 +102,8 @@ class ClusterStatus:
     """
 
     members: tuple[MemberStatus, ...]
+    ignored: tuple[str, ...] = ()
+    """A sentence about each node that has answered, but is not a member."""
 
     @property
     def reachable(self) -> list[NodeStatus]:
@@ -110,13 +149,22 @@ class ClusterStatus:
         if not 0 < number < len(self.partitions):
             raise NoSuchPartition(f"there is no partition {number}; the highest is {max(len(self.partitions) - 1, 0)}")
         nodes = [member for member in self.members if member.node in self.partitions[number].nodes]
-        replicas = [replace(node, answer=_replica(node.answer, number), witness=None) for node in nodes]
+        answers = {node.node: _replica(node.answer, number) for node in nodes}
+        reference = latest(answer for answer in answers.values() if answer is not None)
+        replicas = [
+            replace(node, answer=answer, witness=None, votes=_has_vote(node.node, answer, reference))
+            for node, answer in zip(nodes, answers.values(), strict=True)
+        ]
         return ClusterStatus(
             tuple(
                 replica if node.witness is None else replace(replica, witness=_witness(replica, replicas))
                 for node, replica in zip(nodes, replicas, strict=True)
             )
         )
+
+
+def _has_vote(node: str, answer: NodeStatus | None, reference: NodeStatus) -> bool:
+    return votes_in(reference, node) and (answer is None or _votes(answer))
 
 
 def _replica(answer: NodeStatus | None, number: int) -> NodeStatus | None:
@@ -128,40 +176,86 @@ def _replica(answer: NodeStatus | None, number: int) -> NodeStatus | None:
 
 async def node_status(client: Client, address: str, timeout_s: float = TIMEOUT_S) -> NodeStatus | None:
     """One node's answer, None if it gives none within `timeout_s`."""
+    answer = await _call(client, address, timeout_s)
+    return answer if isinstance(answer, NodeStatus) else None
+
+
+async def _call(client: Client, address: str, timeout_s: float) -> NodeStatus | grpc.aio.AioRpcError:
     method = client.channel(address).unary_unary(STATUS, StatusRequest.SerializeToString, NodeStatus.FromString)
     try:
         answer: NodeStatus = await method(StatusRequest(), timeout=timeout_s, metadata=await client.metadata())
-    except grpc.aio.AioRpcError:
-        return None
+    except grpc.aio.AioRpcError as error:
+        return error
     return answer
 
 
 async def cluster_status(client: Client, timeout_s: float = TIMEOUT_S) -> ClusterStatus:
-    """Asks the client's servers for the members, and every member for itself. Raises Unavailable if none answers."""
+    """Asks the client's servers for the members, and every member for itself. Raises Unavailable if none answers.
+
+    The cluster is that of the first server that answers, and its members are those in the latest answer.
+    """
     known = client.servers.addresses
-    answers = await asyncio.gather(*(node_status(client, address, timeout_s) for address in known))
-    heard = {address: answer for address, answer in zip(known, answers, strict=True) if answer is not None}
-    if not heard:
-        why = await no_answer(known, encrypted=client.is_encrypted)
-        raise Unavailable("Status", grpc.StatusCode.UNAVAILABLE, why)
-    named = {member.node: member for answer in heard.values() for member in answer.members}
-    members = await asyncio.gather(*(_ask(client, named[node], heard, timeout_s) for node in sorted(named)))
+    asked = dict(zip(known, await asyncio.gather(*(_call(client, each, timeout_s) for each in known)), strict=True))
+    first = next((answer for answer in asked.values() if isinstance(answer, NodeStatus)), None)
+    if first is None:
+        raise await _no_status(client, asked)
+    for _ in range(ROUNDS_MAX):
+        heard, reference = _of_one_cluster(asked, first)
+        if not (unasked := sorted({member.address for member in reference.members} - asked.keys())):
+            break
+        asked.update(zip(unasked, await asyncio.gather(*(_call(client, x, timeout_s) for x in unasked)), strict=True))
+    heard, reference = _of_one_cluster(asked, first)
+    members = [_member(member, heard) for member in sorted(reference.members, key=lambda member: member.node)]
     if all(member.route is None or member.route in known for member in members):
         # No address that the cluster named has worked, so their silence says nothing about the members.
         members = [
             member if member.answer or member.address in known else replace(member, witness=_witness(member, members))
             for member in members
         ]
-    return ClusterStatus(tuple(members))
+    return ClusterStatus(tuple(members), tuple(_ignored(asked, heard, reference)))
 
 
-async def _ask(client: Client, member: Member, heard: dict[str, NodeStatus], timeout_s: float) -> MemberStatus:
-    """Asks a member at its advertised address. Failing that, uses its answer among those `heard` at other addresses."""
-    direct = await node_status(client, member.address, timeout_s)
-    for route, answer in ((member.address, direct), *heard.items()):
+def _of_one_cluster(asked: _Answers, first: NodeStatus) -> tuple[dict[str, NodeStatus], NodeStatus]:
+    """Returns the answers from the cluster of `first` by address, and the latest of them."""
+    given = {address: answer for address, answer in asked.items() if isinstance(answer, NodeStatus)}
+    reference = latest(answer for answer in given.values() if is_same_cluster(answer, first))
+    heard = {at: it for at, it in given.items() if is_same_cluster(it, first) or is_same_cluster(it, reference)}
+    return heard, latest(heard.values())
+
+
+def _member(member: Member, heard: dict[str, NodeStatus]) -> MemberStatus:
+    """Uses the answer at the member's advertised address. Failing that, uses its answer at another address."""
+    for route, answer in ((member.address, heard.get(member.address)), *heard.items()):
         if answer is not None and answer.node == member.node:  # several members may advertise one load balancer
-            return MemberStatus(member.node, member.address, member.votes, answer, route)
+            return MemberStatus(member.node, member.address, member.votes and _votes(answer), answer, route)
     return MemberStatus(member.node, member.address, member.votes, None)
+
+
+def _votes(answer: NodeStatus) -> bool:
+    """A node that has lost its disk is not the voter that others still list under its name."""
+    return votes_in(answer, answer.node) or not is_empty(answer)
+
+
+def _ignored(asked: _Answers, heard: dict[str, NodeStatus], reference: NodeStatus) -> Iterator[str]:
+    names = {member.node for member in reference.members}
+    for address, answer in asked.items():
+        if isinstance(answer, NodeStatus) and address not in heard:
+            named = f" ({answer.cluster_id})" if answer.cluster_id not in ("", reference.cluster_id) else ""
+            yield f"{address} is {answer.node} of another cluster{named}"
+        elif isinstance(answer, NodeStatus) and answer.node not in names:
+            yield f"{address} is {answer.node}, which is not a member: it was removed, or has not been added yet"
+
+
+async def _no_status(client: Client, asked: _Answers) -> KonikError:
+    """Prefers a node's own reason to a diagnosis of the network."""
+    errors = {address: error for address, error in asked.items() if isinstance(error, grpc.aio.AioRpcError)}
+    for error in errors.values():
+        if error.code() in (grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED):
+            return from_status("Status", error.code(), error.details() or "")
+    if running := [address for address, error in errors.items() if "partition 0" in (error.details() or "")]:
+        return NoStatus(running)
+    why = await no_answer(list(asked), encrypted=client.is_encrypted)
+    return Unavailable("Status", grpc.StatusCode.UNAVAILABLE, why)
 
 
 def _witness(member: MemberStatus, members: list[MemberStatus]) -> NodeStatus | None:

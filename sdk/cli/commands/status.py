@@ -1,4 +1,4 @@
-"""`konik status` shows a cluster's members, its leader, and each member's log indexes."""
+"""`konik status` shows a cluster's members, its leader, each member's log indexes, and its problems."""
 
 import time
 from collections.abc import Iterable
@@ -11,11 +11,17 @@ from rich.filesize import decimal
 from rich.table import Table
 from rich.text import Text
 
-from konik.api.pb.cluster_pb2 import CANDIDATE, FOLLOWER, LEADER, PartitionStatus, Role
+from konik.api.pb.cluster_pb2 import CANDIDATE, FOLLOWER, LEADER, HealthReport, PartitionStatus, Role
 from konik.api.pb.splits_pb2 import Split
+from konik.sdk.admin import tolerance
+from konik.sdk.admin.health import PARTITION_UNAVAILABLE, health_of
 from konik.sdk.admin.status import ClusterStatus, MemberStatus, cluster_status
+from konik.sdk.cli.commands import health
 from konik.sdk.cli.connection import Certificates, Server, ask
+from konik.sdk.cli.errors import FAILED
 from konik.sdk.cli.output import Format, Output, Watch, print_one, watch
+from konik.sdk.client.async_client import Client
+from konik.sdk.errors import Unavailable, Unimplemented
 
 ROLES: "dict[Role, str]" = {LEADER: "leader", FOLLOWER: "follower", CANDIDATE: "candidate"}
 UNREACHABLE = "unreachable"
@@ -30,7 +36,14 @@ COLUMNS = {
 }
 """The table's headings, by the key in the JSON form."""
 REPLICA_KEYS = ("node", "pid", "role", "commit_index", "applied_index")
-COLOURS = {"leader": "bold green", "follower": "", "candidate": "yellow", UNREACHABLE: "red"}
+COLOURS = {
+    "leader": "bold green",
+    "follower": "",
+    "candidate": "yellow",
+    "learner": "yellow",
+    "empty": "red",
+    UNREACHABLE: "red",
+}
 
 
 def status(
@@ -43,27 +56,49 @@ def status(
     """Show a cluster's members, its leader, and each member's commit and applied index.
 
     One server lists the members, and then each member is asked for its own status. With several partitions, a
-    second table shows the replicas of each. A split that is running or was rolled back is named below. The exit code
-    is 1 if no server responds.
+    second table shows the replicas of each. A split that is running or was rolled back is named below, and so are
+    the problems that `konik health` lists. The exit code is 1 if a partition is unavailable, or no server responds.
     """
     if as_json:
         typer.echo("konik status: --json is deprecated; use --output json instead", err=True)
         output = Format.JSON
     if watched:
-        watch(time.sleep, lambda: _tables(ask(server, certificates, cluster_status)))
+        watch(time.sleep, lambda: _tables(*ask(server, certificates, _look)))
         return
-    found = ask(server, certificates, cluster_status)
-    print_one(output, as_dict(found), lambda: _tables(found))
+    found, report = ask(server, certificates, _look)
+    print_one(output, as_dict(found, report), lambda: _tables(found, report))
+    if _is_unavailable(found, report):
+        raise typer.Exit(FAILED)
 
 
-def as_dict(found: ClusterStatus) -> dict[str, Any]:
-    """The JSON form. Programs depend on these keys; figures of a member that did not answer itself are null."""
+async def _look(client: Client) -> tuple[ClusterStatus, HealthReport | None]:
+    """The report is None if no node can check, as in an earlier release."""
+    found = await cluster_status(client)
+    try:
+        return found, await health_of(client, found)
+    except (Unavailable, Unimplemented):
+        return found, None
+
+
+def _is_unavailable(found: ClusterStatus, report: HealthReport | None) -> bool:
+    if report is not None:
+        return any(problem.kind == PARTITION_UNAVAILABLE for problem in report.problems)
+    partitions = (found.partition(number) for number in range(len(found.partitions) or 1))
+    is_indirect = any(member.witness for member in found.members)  # Replicas that do not answer may well be running.
+    return any(not each.leader and (each.reachable or not is_indirect) for each in partitions)
+
+
+def as_dict(found: ClusterStatus, report: HealthReport | None = None) -> dict[str, Any]:
+    """The JSON form. Programs depend on these keys; what no node has answered is null."""
     return {
         "leader": found.leader,
         "term": found.term,
         "members": [_member(member) for member in found.members],
         "partitions": [_partition(found.partition(each.partition), each) for each in found.partitions],
         "split": None if found.split is None else _split(found.split),
+        "failures_survived": tolerance.failures_survived(found),
+        "problems": None if report is None else [health.as_dict(problem) for problem in report.problems],
+        "ignored": list(found.ignored),
     }
 
 
@@ -101,7 +136,7 @@ def _member(member: MemberStatus) -> dict[str, Any]:
         "node": member.node,
         "address": member.address,
         "pid": answer.pid if answer else None,
-        "role": UNREACHABLE if member.role is None else ROLES[member.role],
+        "role": member.state,
         "commit_index": answer.commit_index if answer else None,
         "applied_index": answer.applied_index if answer else None,
         "version": answer.version if answer else None,
@@ -119,12 +154,16 @@ def _caption(found: ClusterStatus) -> str | None:
     return f"{', '.join(reported)}: no route from here. Shown as reported by {witnesses}."
 
 
-def _tables(found: ClusterStatus) -> RenderableType:
+def _tables(found: ClusterStatus, report: HealthReport | None = None) -> RenderableType:
     parts: list[RenderableType] = [_members_table(found)]
     if found.partitions:
         parts.append(_partitions_table(found))
     if found.split is not None:
         parts.append(Text(_describe_split(found.split)))
+    parts += [Text(f"Ignored: {each}.", "yellow") for each in found.ignored]
+    parts.append(Text(tolerance.describe(found)))
+    if report is not None:
+        parts.append(health.describe(report, report.problems))
     return Group(*parts)
 
 

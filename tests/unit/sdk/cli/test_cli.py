@@ -48,7 +48,7 @@ def answer(node: str, role: Any, members: list[Any], term: int = 4, pid: int = 1
 
 @pytest.mark.asyncio
 async def test_status_asks_every_member_for_itself(nodes: Any, run: Any) -> None:
-    members = [Member(node=f"n{i}", address=node.address) for i, node in enumerate(nodes)]
+    members = [Member(node=f"n{i}", address=node.address, votes=True) for i, node in enumerate(nodes)]
     nodes[0].answers["Status"] = answer("n0", FOLLOWER, members, pid=100)
     nodes[1].answers["Status"] = answer("n1", LEADER, members, pid=101, index=12)
     await nodes[2].stop()
@@ -59,6 +59,9 @@ async def test_status_asks_every_member_for_itself(nodes: Any, run: Any) -> None
         "term": 4,
         "partitions": [],
         "split": None,
+        "failures_survived": 0,
+        "problems": [],
+        "ignored": [],
         "members": [
             {
                 "node": "n0",
@@ -103,7 +106,7 @@ async def test_status_asks_every_member_for_itself(nodes: Any, run: Any) -> None
 @pytest.mark.asyncio
 async def test_status_goes_on_when_the_first_server_is_down(nodes: Any, run: Any) -> None:
     await nodes[0].stop()
-    nodes[1].answers["Status"] = answer("n1", CANDIDATE, [Member(node="n1", address=nodes[1].address)])
+    nodes[1].answers["Status"] = answer("n1", CANDIDATE, [Member(node="n1", address=nodes[1].address, votes=True)])
     result = await run("status", "--server", f"{nodes[0].address},{nodes[1].address}")
     assert result.exit_code == 0
     assert "candidate" in result.stdout
@@ -121,7 +124,7 @@ async def test_status_fails_with_advice_when_no_server_answers(nodes: Any, run: 
 
 @pytest.mark.asyncio
 async def test_a_transfer_goes_to_the_leader_and_waits_until_another_one_leads(nodes: Any, run: Any) -> None:
-    members = [Member(node=f"n{i}", address=node.address) for i, node in enumerate(nodes)]
+    members = [Member(node=f"n{i}", address=node.address, votes=True) for i, node in enumerate(nodes)]
     asked: list[str] = []
 
     def lead(leader: int, term: int) -> None:
@@ -158,7 +161,7 @@ async def test_a_transfer_without_a_leader_fails_with_advice(nodes: Any, run: An
 
 @pytest.mark.asyncio
 async def test_a_transfer_that_came_to_another_node_is_no_success(nodes: Any, run: Any) -> None:
-    members = [Member(node=f"n{i}", address=node.address) for i, node in enumerate(nodes[:2])]
+    members = [Member(node=f"n{i}", address=node.address, votes=True) for i, node in enumerate(nodes[:2])]
     nodes[0].answers["Status"] = answer("n0", LEADER, members, term=4)
     nodes[1].answers["Status"] = answer("n1", FOLLOWER, members, term=4)
 

@@ -16,7 +16,7 @@ def answer(node: str, leaders: str, down: int | None = None) -> NodeStatus:
 
     def replica(number: int) -> NodeStatus:
         role = LEADER if leaders[number] == node else FOLLOWER
-        members = [Member(node=name, connected=True) for name in PLACEMENTS[number]]
+        members = [Member(node=name, connected=True, votes=True) for name in PLACEMENTS[number]]
         return NodeStatus(node=node, role=role, leader=leaders[number], term=number + 1, pid=number, members=members)
 
     status = replica(0)

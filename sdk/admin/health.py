@@ -1,0 +1,71 @@
+"""Asks a cluster for its current problems. A node computes the list; this module chooses which node to ask."""
+
+import asyncio
+from collections.abc import Sequence
+
+import grpc
+import grpc.aio
+
+from konik.api.pb.cluster_pb2 import HealthReport, HealthRequest, NodeStatus, Problem
+from konik.sdk.admin.status import ClusterStatus, NoStatus, cluster_status
+from konik.sdk.client.async_client import Client
+from konik.sdk.errors import Unavailable, Unimplemented
+from konik.sdk.transport.statuses import from_status
+
+HEALTH = "/konik.v1.Cluster/Health"
+TIMEOUT_S = 30.0
+"""A node takes several seconds to confirm a new problem, and longer if it waits for dead machines."""
+
+PARTITION_UNAVAILABLE = "partition-unavailable"
+CLUSTER_UNREACHABLE = "cluster-unreachable"
+"""The only kind of problem that no node can report."""
+
+_SILENT = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED)
+
+
+async def cluster_health(client: Client) -> HealthReport:
+    """Returns the problems, also if no node answers. Raises Unimplemented if only earlier releases answer."""
+    try:
+        return await health_of(client, await cluster_status(client))
+    except Unavailable as silence:
+        if isinstance(silence, NoStatus) and (report := await _widest_report(client, silence.running)) is not None:
+            return report
+        problem = Problem(kind=CLUSTER_UNREACHABLE, message=silence.message, runbook="unreachable-node")
+        problem.severity = Problem.CRITICAL
+        return HealthReport(problems=[problem])
+
+
+async def health_of(client: Client, status: ClusterStatus) -> HealthReport:
+    """Asks the best connected member that can answer. Raises Unavailable or Unimplemented if there is none."""
+    routes = {each.route: each.answer for each in status.members if each.route and each.answer}
+    code = grpc.StatusCode.UNAVAILABLE
+    for route in sorted(routes, key=lambda route: _reach(routes[route], status), reverse=True):
+        if isinstance(answer := await _ask(client, route), HealthReport):
+            return answer
+        code = answer
+    if code is grpc.StatusCode.UNIMPLEMENTED:
+        raise Unimplemented("Health", code, "the nodes that answer run an earlier release, which has no health check")
+    raise Unavailable("Health", code, "no member has answered the health check")
+
+
+def _reach(answer: NodeStatus, status: ClusterStatus) -> tuple[bool, bool, int]:
+    """A node that is cut off would report that all others are down. The leader reaches a majority."""
+    return answer.node == status.leader, bool(answer.leader), sum(member.connected for member in answer.members)
+
+
+async def _widest_report(client: Client, addresses: Sequence[str]) -> HealthReport | None:
+    answers = await asyncio.gather(*(_ask(client, address) for address in addresses))
+    reports = [each for each in answers if isinstance(each, HealthReport)]
+    return max(reports, key=lambda report: len(report.answered), default=None)
+
+
+async def _ask(client: Client, address: str) -> HealthReport | grpc.StatusCode:
+    """Returns the node's report, or the status if another node may do better."""
+    method = client.channel(address).unary_unary(HEALTH, HealthRequest.SerializeToString, HealthReport.FromString)
+    try:
+        report: HealthReport = await method(HealthRequest(), timeout=TIMEOUT_S, metadata=await client.metadata())
+    except grpc.aio.AioRpcError as error:
+        if error.code() not in (*_SILENT, grpc.StatusCode.UNIMPLEMENTED):
+            raise from_status("Health", error.code(), error.details() or "") from None
+        return error.code()
+    return report
