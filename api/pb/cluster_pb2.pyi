@@ -84,32 +84,40 @@ class RemoveMemberRequest(_message.Message):
     def __init__(self, node: _Optional[str] = ...) -> None: ...
 
 class RebalanceRequest(_message.Message):
-    __slots__ = ("action", "table_version")
+    __slots__ = ("action", "table_version", "replicas")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         SHOW: _ClassVar[RebalanceRequest.Action]
         START: _ClassVar[RebalanceRequest.Action]
         STOP: _ClassVar[RebalanceRequest.Action]
+        SET_REPLICAS: _ClassVar[RebalanceRequest.Action]
     SHOW: RebalanceRequest.Action
     START: RebalanceRequest.Action
     STOP: RebalanceRequest.Action
+    SET_REPLICAS: RebalanceRequest.Action
     ACTION_FIELD_NUMBER: _ClassVar[int]
     TABLE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
     action: RebalanceRequest.Action
     table_version: int
-    def __init__(self, action: _Optional[_Union[RebalanceRequest.Action, str]] = ..., table_version: _Optional[int] = ...) -> None: ...
+    replicas: int
+    def __init__(self, action: _Optional[_Union[RebalanceRequest.Action, str]] = ..., table_version: _Optional[int] = ..., replicas: _Optional[int] = ...) -> None: ...
 
 class RebalancePlan(_message.Message):
-    __slots__ = ("table_version", "rebalancing", "moves", "nodes")
+    __slots__ = ("table_version", "rebalancing", "moves", "nodes", "replicas", "required_moves")
     TABLE_VERSION_FIELD_NUMBER: _ClassVar[int]
     REBALANCING_FIELD_NUMBER: _ClassVar[int]
     MOVES_FIELD_NUMBER: _ClassVar[int]
     NODES_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    REQUIRED_MOVES_FIELD_NUMBER: _ClassVar[int]
     table_version: int
     rebalancing: bool
     moves: _containers.RepeatedCompositeFieldContainer[ReplicaMove]
     nodes: _containers.RepeatedCompositeFieldContainer[NodeLoad]
-    def __init__(self, table_version: _Optional[int] = ..., rebalancing: bool = ..., moves: _Optional[_Iterable[_Union[ReplicaMove, _Mapping]]] = ..., nodes: _Optional[_Iterable[_Union[NodeLoad, _Mapping]]] = ...) -> None: ...
+    replicas: int
+    required_moves: int
+    def __init__(self, table_version: _Optional[int] = ..., rebalancing: bool = ..., moves: _Optional[_Iterable[_Union[ReplicaMove, _Mapping]]] = ..., nodes: _Optional[_Iterable[_Union[NodeLoad, _Mapping]]] = ..., replicas: _Optional[int] = ..., required_moves: _Optional[int] = ...) -> None: ...
 
 class ReplicaMove(_message.Message):
     __slots__ = ("partition", "leaving", "joining", "phase")
@@ -132,16 +140,18 @@ class ReplicaMove(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., leaving: _Optional[str] = ..., joining: _Optional[str] = ..., phase: _Optional[_Union[ReplicaMove.Phase, str]] = ...) -> None: ...
 
 class NodeLoad(_message.Message):
-    __slots__ = ("node", "zone", "replicas", "draining")
+    __slots__ = ("node", "zone", "replicas", "draining", "dead")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ZONE_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     DRAINING_FIELD_NUMBER: _ClassVar[int]
+    DEAD_FIELD_NUMBER: _ClassVar[int]
     node: str
     zone: str
     replicas: int
     draining: bool
-    def __init__(self, node: _Optional[str] = ..., zone: _Optional[str] = ..., replicas: _Optional[int] = ..., draining: bool = ...) -> None: ...
+    dead: bool
+    def __init__(self, node: _Optional[str] = ..., zone: _Optional[str] = ..., replicas: _Optional[int] = ..., draining: bool = ..., dead: bool = ...) -> None: ...
 
 class ChangeOfMembers(_message.Message):
     __slots__ = ("done",)
