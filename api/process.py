@@ -26,6 +26,7 @@ from konik.cluster.gateway.router import Router
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.operations.monitoring import Monitoring
 from konik.cluster.partitions.placement import founding
+from konik.cluster.peers import removal
 from konik.cluster.peers.bootstrap import ClusterDiscovery
 from konik.statemachine.topology.routing import DEFINITIONS
 
@@ -38,7 +39,9 @@ log = structlog.get_logger()
 
 
 def run(config: Config, *, bootstrap_or_join: bool = False) -> None:
-    """Runs the node until SIGTERM or SIGINT. With `bootstrap_or_join`, a node without data founds or joins a cluster.
+    """Runs the node until SIGTERM, SIGINT or its removal from the cluster.
+
+    With `bootstrap_or_join`, a node without data founds or joins a cluster.
 
     Raises:
         ConfigurationError: Python would not check the invariants.
@@ -92,6 +95,7 @@ async def _serve(config: Config, stop: asyncio.Event) -> None:
         else:
             running.push_async_callback(hosted.close)
             await hosted.start()
+        running.callback(asyncio.create_task(removal.stop_when_removed(config, stop)).cancel)
         running.push_async_callback(supervisor.stop)
         await supervisor.start()
         await runtime.first_of(supervisor.run(), _serve_clients(config, partitions, server, running, stop))

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Protocol, cast
 
 from konik.cluster.consensus.network import Frame, Hello, LinkHello
+from konik.cluster.peers import frames
 from konik.cluster.peers.admission import Admission
 from konik.cluster.peers.tls import certified_names
 from konik.cluster.peers.wire import Splitter, Wire, WireError
@@ -78,6 +79,8 @@ class PeerConnection(asyncio.Protocol):
         """The peer's admission, once it is accepted. It can change with the membership."""
         self.closed = asyncio.Event()
         """Set when the connection is closed."""
+        self.removal: tuple[bytes, int] | None = None
+        """The fields of `frames.removed`, if the other side has sent that. It counts only from a dialled node."""
         self._owner, self._wire, self._hello = owner, wire, hello
         self._splitter = Splitter()
         self._has_switched = False
@@ -94,6 +97,11 @@ class PeerConnection(asyncio.Protocol):
         self._transport.write(self._wire.encode(frame))
         if self._transport.get_write_buffer_size() > WRITE_BYTES_MAX:
             self.close(f"more than {WRITE_BYTES_MAX} bytes are waiting for the peer to read them")
+
+    def send_last(self, frame: Frame) -> None:
+        """Send a frame, and close the connection once it is written."""
+        self.send(frame)
+        self._transport.close()
 
     def close(self, reason: str) -> None:
         """Close the connection at once. What was not sent yet is dropped."""
@@ -161,6 +169,10 @@ class PeerConnection(asyncio.Protocol):
             if self.peer is not None or self.dialled is not None:
                 raise WireError("unexpected LinkHello: it must be the first frame of an incoming connection")
             self._owner.on_link_hello(self, frame)
+            return
+        if frame[0] == frames.REMOVED:
+            self.removal = cast(tuple[bytes, int], frame[1:])
+            self.close("this node was removed from the cluster")
             return
         if isinstance(frame, Hello) is not (self.peer is None):
             raise WireError(f"unexpected {type(frame).__name__}: the first frame, and no other, must be a Hello")

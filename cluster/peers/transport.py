@@ -19,6 +19,7 @@ from pysyncobj.node import Node
 
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Frame, Hello, LinkHello
+from konik.cluster.peers import frames
 from konik.cluster.peers.admission import (
     FORMAT_PROBE,
     Admission,
@@ -71,6 +72,14 @@ class Refused(Exception):
     """A peer's Hello is incompatible with this node. The message says why, and what to do."""
 
 
+class _Removed(NotAMember):
+    """The peer was removed from the cluster for ever, by the entry `index`."""
+
+    def __init__(self, index: int) -> None:
+        super().__init__("it was removed from the cluster")
+        self.index = index
+
+
 class _Probation(NamedTuple):
     """A peer that has not answered the format probe yet. Its frames are held back until it does."""
 
@@ -105,6 +114,10 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         """Called with the Hello of each node of this cluster that is refused because it is not a member."""
         self.on_lost: Callable[[Hello], None] = lambda hello: None
         """Called with the Hello of each accepted peer whose connection is lost."""
+        self.removed_at: Callable[[Hello], int | None] = lambda hello: None
+        """See `Members.removed_at`."""
+        self.on_removed: Callable[[str, bytes, int], None] = lambda peer, directory, index: None
+        """Called when a dialled peer answers with `frames.removed`."""
         self.on_link: Callable[[LinkHello, frozenset[str] | None], asyncio.Protocol | str | None] | None = None
         """Gets a LinkHello and the names in its sender's certificate. Returns the protocol that takes the connection
         over, the reason for refusing it, or None while this process cannot check links yet."""
@@ -313,6 +326,9 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         """Sets the connection's admission, or closes it and returns False."""
         try:
             connection.admission = self._check(connection, hello)
+        except _Removed as removed:
+            connection.send_last(frames.removed(hello.directory, removed.index))
+            return False
         except (Refused, NotAMember) as refusal:
             report = (
                 self.connection_errors.on_refusal if isinstance(refusal, NotAMember) else self.connection_errors.warn
@@ -368,6 +384,8 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             self._onNodeDisconnected(self.nodes[connection.peer])
             if connection.peer not in self._membership.names and connection.peer not in self._dialling:
                 del self.nodes[connection.peer]
+        elif connection.dialled is not None and connection.removal is not None:
+            self.on_removed(connection.dialled, *connection.removal)
         elif connection.peer is None and connection.dialled is not None:
             message = f"{connection.dialled} does not accept this node: {reason}; its log says why"
             self.connection_errors.on_refusal(connection.dialled, message)
@@ -399,6 +417,8 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             )
         if names is not None and peer not in names:
             raise Refused(f"{peer}'s certificate is for {', '.join(sorted(names))}; it must name the node's id, {peer}")
+        if (index := self.removed_at(hello)) is not None:
+            raise _Removed(index)
         try:
             return self._admission(hello)
         except NotAMember:
