@@ -24,6 +24,7 @@ from konik.cluster.data_directory import BootstrapMode, has_data_directory
 from konik.cluster.format0.directory import migrate_directory
 from konik.cluster.gateway.router import Router
 from konik.cluster.links.partitions import ClusterPartitions
+from konik.cluster.operations.health.presence import announce_stop
 from konik.cluster.operations.monitoring import Monitoring
 from konik.cluster.partitions.placement import founding
 from konik.cluster.peers import removal
@@ -100,9 +101,10 @@ async def _serve(config: Config, stop: asyncio.Event) -> None:
         await supervisor.start()
         await runtime.first_of(supervisor.run(), _serve_clients(config, partitions, server, running, stop))
         log.info("stopping", node=config.node)
+        announced = asyncio.create_task(announce_stop(partitions, config.node))
         if router.direct is None:
             await router.drain()  # The replicas must still run while the workers' tickets are withdrawn.
-        await asyncio.gather(supervisor.stop(), *([] if hosted is None else [hosted.stop()]))
+        await asyncio.gather(announced, supervisor.stop(), *([] if hosted is None else [hosted.stop()]))
     log.info("stopped", node=config.node)
 
 
@@ -124,7 +126,8 @@ async def _serve_clients(
         if stop.is_set():
             return
     monitoring = Monitoring(partitions, config)
-    running.callback(asyncio.create_task(monitoring.until_caught_up()).cancel)
+    announcing = asyncio.create_task(monitoring.run(is_own_process=partitions.local is None))
+    running.callback(announcing.cancel)
     metrics = endpoints.measured(monitoring)
     http = None
     if config.http is not None:
@@ -143,3 +146,4 @@ async def _serve_clients(
         running.callback(exporting.cancel)
     runtime.tune_garbage_collector()
     await stop.wait()
+    announcing.cancel()  # A node that is stopping must not announce that it is ready.

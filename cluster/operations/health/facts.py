@@ -7,6 +7,7 @@ import asyncio
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Final
 
 from konik.api.pb.health_pb2 import NodeFacts, ReplicaFacts
@@ -60,7 +61,10 @@ class Surveyor:
 
     def __init__(self, partitions: Partitions, config: Config) -> None:
         self._partitions, self._config = partitions, config
-        self._expiry = Expiry(config)
+
+    @cached_property
+    def _expiry(self) -> Expiry:
+        return Expiry(self._config)
 
     async def answer(self, _: bytes) -> Result:
         """The operation with which another node asks for this node's facts."""

@@ -46,7 +46,8 @@ async def test_every_figure_of_a_node_is_described_and_none_that_it_does_not_hav
     await node.start()
     try:
         labelled = {**node.metrics.labelled(), **Expiry(config).figures()}
-        assert node.metrics().keys() | labelled.keys() | {"partitions", "replica_up"} == FIGURES.keys()
+        of_the_gateway = {"partitions", "replica_up", "problem", "health_nodes_answered"}
+    assert node.metrics().keys() | labelled.keys() | of_the_gateway == FIGURES.keys()
     finally:
         await node.close()
 
