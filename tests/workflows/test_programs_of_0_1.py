@@ -16,6 +16,7 @@ import pydantic
 import pytest
 
 from konik.sdk import Event, Failure, TaskException, WorkflowSyntaxError, sleep, task, undo, workflow
+from konik.sdk.errors import InvalidArgument
 from konik.testing import Cluster
 from tests.workflows.python import outcome_of, same_as_python
 
@@ -288,14 +289,17 @@ def receives(note: Note, form: Form) -> str:
     return f"{note} {form} {submitted.wait('key')}"
 
 
-@pytest.mark.parametrize(
-    ("note", "form", "event"),
-    [(3, "a", "a"), (["a"], "a", "a"), ("a", None, "a"), ("a", "a", None), ("a", "a", 3)],
-)
-def test_values_from_clients_are_still_checked(note, form, event):
+@pytest.mark.parametrize(("note", "form"), [(3, "a"), (["a"], "a"), ("a", None)])
+def test_inputs_from_clients_are_still_checked(note, form):
+    with pytest.raises(InvalidArgument, match=r"\w+\.text: str is expected, not \w+"):
+        Cluster(receives).start(receives, Note(note), Form.model_construct(text=form))
+
+
+@pytest.mark.parametrize("event", [None, 3])
+def test_events_from_clients_are_still_checked(event):
     cluster = Cluster(receives)
     cluster.send(submitted, "key", Form.model_construct(text=event))
-    run = cluster.start(receives, Note(note), Form.model_construct(text=form))
+    run = cluster.start(receives, Note("a"), Form(text="a"))
     assert re.fullmatch(r"TypeError: \w+\.text: str is expected, not \w+", outcome_of(run))
 
 
