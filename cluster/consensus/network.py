@@ -39,6 +39,7 @@ class Hello(NamedTuple):
     members_since: int  # the index at which its membership took effect
     oldest_version: int = PROTOCOL_OLDEST  # the oldest protocol that it speaks
     zone: str = ""  # its availability zone; empty if it is not set, or if its release has no zones
+    generation: int = 0  # how often its partition had been recovered when its state was written
 
 
 class LinkHello(NamedTuple):

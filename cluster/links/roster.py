@@ -12,6 +12,7 @@ from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Hello
 from konik.cluster.peers import wire
 from konik.cluster.peers.admission import NotAMember, admit
+from konik.cluster.peers.fence import other_generation
 from konik.cluster.raft.membership import Membership, unpack
 from konik.cluster.replica.replica import Replica
 
@@ -49,6 +50,8 @@ class Roster(NamedTuple):
             return f"{other.node} belongs to cluster {other.cluster.hex()}, this node to {self.hello.cluster.hex()}"
         if names is not None and other.node not in names:
             return f"{other.node}'s certificate is for {', '.join(sorted(names))}; it must name the node's id"
+        if (reason := other_generation(self.hello, other)) is not None:
+            return reason
         try:
             admit(other, self.membership, self.hello.members_since, self.directories.get(other.node))
         except NotAMember as refusal:

@@ -29,7 +29,11 @@ class Admission(Enum):
 
 
 class NotAMember(Exception):
-    """The peer is refused because it is not a member; the message says what to do."""
+    """The peer is refused because it is not a member. The message adds what an operator of partition 0 can do."""
+
+    def __init__(self, reason: str, advice: str = "") -> None:
+        super().__init__(f"{reason}. {advice}" if advice else reason)
+        self.reason = reason
 
 
 def admit(hello: Hello, membership: Membership, since: int, recorded: bytes | None) -> Admission:
@@ -51,12 +55,12 @@ def admit(hello: Hello, membership: Membership, since: int, recorded: bytes | No
         return Admission.AHEAD
     if member is None or not hello.founder:
         raise NotAMember(
-            f"{hello.node} is not a member{'' if member is None else ' with its current data directory'}. Unless "
-            f"admit_nodes is set, add it with `konik member add {hello.node}`"
+            f"{hello.node} is not a member{'' if member is None else ' with its current data directory'}",
+            f"Unless admit_nodes is set, add it with `konik member add {hello.node}`",
         )
     raise NotAMember(
-        f"{hello.node} has another data directory than before, so it has lost its votes and its part of the log. Start "
-        f"it with --join on an empty one, then add it with `konik member add {hello.node}`"
+        f"{hello.node} has another data directory than before, so it has lost its votes and its part of the log",
+        f"Start it with --join on an empty one, then add it with `konik member add {hello.node}`",
     )
 
 

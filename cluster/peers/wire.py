@@ -153,13 +153,13 @@ _HELLO_BEFORE_ZONES = (
     *(number, identifier, node, identifier, identifier, number),
     *(address, number, address, flag, number, number),
 )
-_HELLO = (*_HELLO_BEFORE_ZONES, name)
+_HELLO = (*_HELLO_BEFORE_ZONES, name, number)
 
 
 def hello(raw: Any) -> Hello:
     """A Hello. Fields that a later release adds are ignored, and those that an earlier one lacks have defaults."""
-    if type(raw) is tuple and len(raw) == len(_HELLO_BEFORE_ZONES):
-        return Hello(*record(*_HELLO_BEFORE_ZONES)(raw))
+    if type(raw) is tuple and len(_HELLO_BEFORE_ZONES) <= len(raw) < len(_HELLO):
+        return Hello(*record(*_HELLO[: len(raw)])(raw))
     return Hello(*record(*_HELLO)(raw[: len(_HELLO)] if type(raw) is tuple else raw))
 
 
