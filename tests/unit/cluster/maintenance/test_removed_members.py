@@ -1,0 +1,58 @@
+"""Which nodes are told that they were removed, which notices a node believes, and who may return."""
+
+import pytest
+
+from konik.api.pb.routing_pb2 import RetiredMembers, RetireMember
+from konik.cluster.raft.membership import Member
+from konik.statemachine.topology import removals
+from tests.unit.cluster.maintenance.test_members import Bench, hello
+
+OLD = b"o" * 16
+
+
+@pytest.fixture
+def bench(clock):
+    """The removal of "c" is announced."""
+    bench = Bench(clock)
+    bench.core.membership = bench.core.membership.including(Member("c", directory=OLD.hex()))
+    bench.members.on_membership("abc")
+    retired = RetiredMembers(members=[RetireMember(node="c", directory=OLD.hex())])
+    bench.state[removals.KEY] = retired.SerializeToString()
+    return bench
+
+
+def remove(bench):
+    bench.members.remove("c")
+    bench.members.on_membership("ab")
+
+
+def test_a_node_is_told_only_once_its_removal_is_committed(bench):
+    assert bench.members.removed_at(hello("c", OLD)) is None
+    remove(bench)
+    assert bench.members.removed_at(hello("c", OLD)) is None
+    bench.commit()
+    assert bench.members.removed_at(hello("c", OLD)) == bench.core.commit
+
+
+def test_a_lagging_replica_tells_no_node_that_it_has_not_heard_of(bench):
+    remove(bench)
+    bench.commit()
+    assert bench.members.removed_at(hello("c")) is None
+    assert bench.members.removed_at(hello("d", OLD)) is None
+
+
+def test_a_member_ignores_a_notice_that_its_own_log_disproves(bench):
+    assert bench.members.is_member_at(bench.core.commit)
+    assert not bench.members.is_member_at(bench.core.commit + 1)
+
+
+def test_a_removed_node_returns_only_with_a_new_directory_and_need_not_wait(bench):
+    remove(bench)
+    bench.commit()
+    bench.members.on_applicant(hello("c", OLD))
+    bench.members.admit()
+    assert "on an empty data directory" in bench.refusal("add", "c")
+    assert bench.core.membership.names == ("a", "b")
+    bench.members.on_applicant(hello("c"))
+    bench.members.admit()
+    assert bench.core.membership.names == ("a", "b", "c")
