@@ -2,12 +2,14 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 
 import grpc
 import grpc.aio
 
 from konik.api.pb.cluster_pb2 import AddMemberRequest, ChangeOfMembers, RemoveMemberRequest
 from konik.sdk.admin.leadership import route_to_leader, transfer_leadership
+from konik.sdk.admin.partitions import REPLICAS_BEFORE_SETTING, plan_rebalance
 from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
@@ -44,6 +46,18 @@ async def add_member(
     return await _until(client, ask, lambda found: _votes(found, node), what, timeout_s, progress)
 
 
+async def replicas_without(client: Client, node: str) -> tuple[int, int]:
+    """Returns how many replicas the cluster has nodes for now, and without `node`, up to the wanted number."""
+    found = await cluster_status(client)
+    nodes, wanted = {member.node for member in found.members}, REPLICAS_BEFORE_SETTING
+    if found.leader and node in nodes:
+        with suppress(KonikError):  # Earlier releases lack the call, and the removal reports any other cause itself.
+            plan = await plan_rebalance(client)
+            nodes -= {each.node for each in plan.nodes if each.draining and each.node != node}
+            wanted = plan.replicas or wanted
+    return min(wanted, len(nodes)), min(wanted, len(nodes - {node}))
+
+
 async def remove_member(
     client: Client, node: str, timeout_s: float = TIMEOUT_S, progress: OnProgress = lambda _: None
 ) -> ClusterStatus:
@@ -55,6 +69,8 @@ async def remove_member(
     what, waiting_for = f"remove {node}", "the change is not committed yet"
 
     async def ask(found: ClusterStatus) -> tuple[bool, str]:
+        # The node stops when it is removed, and may be the only one whose address the client was given.
+        client.servers.add(member.route for member in found.members if member.route)
         if found.leader == node and len(found.members) > 1:
             found = await transfer_leadership(client)
         return await _ask(client, found, REMOVE, request, waiting_for)

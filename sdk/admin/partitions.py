@@ -18,6 +18,8 @@ POLL_S = 0.25
 REBALANCE = "/konik.v1.Cluster/Rebalance"
 ASK_EVERY_S = 0.5
 CALL_S = 10.0
+REPLICAS_BEFORE_SETTING = 3
+"""The number of replicas in releases that do not report it."""
 LEADER_S = 30.0
 """How long a call is repeated while partition 0 has no leader."""
 
@@ -70,13 +72,26 @@ async def stop_rebalance(client: Client) -> RebalancePlan:
     return (await _ask(client, RebalanceRequest(action=RebalanceRequest.STOP)))[0]
 
 
+async def set_replicas(client: Client, replicas: int) -> RebalancePlan:
+    """Sets the number of replicas of each partition but 0. The cluster then makes the plan's required moves."""
+    plan, _ = await _ask(client, RebalanceRequest(action=RebalanceRequest.SET_REPLICAS, replicas=replicas))
+    if not plan.replicas:
+        raise KonikError("the number of replicas can change only when every node has been upgraded")
+    return plan
+
+
 async def follow_rebalance(client: Client) -> AsyncIterator[tuple[RebalancePlan, ClusterStatus]]:
     """Yields the remaining moves and the cluster's status periodically, the last time when the rebalance has ended."""
-    while True:
-        plan, status = await _ask(client, RebalanceRequest(action=RebalanceRequest.SHOW))
+    async for plan, status in follow_moves(client):
         yield plan, status
         if not plan.rebalancing:
             return
+
+
+async def follow_moves(client: Client) -> AsyncIterator[tuple[RebalancePlan, ClusterStatus]]:
+    """Yields the remaining moves and the cluster's status periodically, without end."""
+    while True:
+        yield await _ask(client, RebalanceRequest(action=RebalanceRequest.SHOW))
         await client.clock.sleep(ASK_EVERY_S)
 
 

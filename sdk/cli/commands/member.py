@@ -1,5 +1,6 @@
 """`konik member` lists, adds and removes the members of a cluster, and `konik leader` chooses the one that leads."""
 
+import sys
 from collections.abc import Callable
 from typing import Annotated
 
@@ -9,8 +10,7 @@ from rich.table import Table
 from konik.sdk.admin import membership
 from konik.sdk.admin.leadership import transfer_leadership
 from konik.sdk.admin.status import cluster_status
-from konik.sdk.cli.arguments import duration
-from konik.sdk.cli.commands.status import ROLES, UNREACHABLE
+from konik.sdk.cli.arguments import Yes, confirmed, duration
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.output import console
 from konik.sdk.client.async_client import Client
@@ -31,9 +31,12 @@ def list_members(server: Server = None, certificates: Certificates = None) -> No
     found = ask(server, certificates, cluster_status)
     table = Table("node", "address", "vote", "role")
     for member in found.members:
-        role = UNREACHABLE if member.role is None else ROLES[member.role]
-        table.add_row(member.node, member.address, "yes" if member.votes else "not yet, it is catching up", role)
+        table.add_row(
+            member.node, member.address, "yes" if member.votes else "not yet, it is catching up", member.state
+        )
     console().print(table)
+    for stranger in found.ignored:
+        typer.echo(f"ignored: {stranger}", err=True)
 
 
 @app.command()
@@ -58,14 +61,28 @@ def remove(
     server: Server = None,
     certificates: Certificates = None,
     timeout: Timeout = membership.TIMEOUT_S,
+    yes: Yes = False,
 ) -> None:
     """Remove a member from the cluster.
 
     A leader first transfers its leadership. With several partitions, the node's replicas first move to other nodes.
-    Stop the node afterwards, since the others ignore it. The removal is refused if the remaining members would lack a
-    quorum. The exit code is 1 if the member is not removed in time. Its replicas then keep moving: run the command
-    again to finish, or `konik member add` to cancel.
+    The node then stops, and cannot rejoin with its data directory. If too few nodes remain for the number of replicas,
+    the command warns, and asks for confirmation on a terminal.
+
+    The removal is refused if the remaining members would lack a quorum. The exit code is 1 if the member is not removed
+    in time. Its replicas then keep moving: run the command again to finish, or `konik member add` to cancel.
     """
+    now, then = ask(server, certificates, lambda client: membership.replicas_without(client, node))
+    if 0 < then < now:
+        survived = ("no failure", "one failure", "two failures")[(then - 1) // 2]
+        typer.echo(
+            f"warning: without {node}, the number of replicas falls from {now} to {then}, and the cluster survives "
+            f"{survived}. Add a node first to avoid that",
+            err=True,
+        )
+        # Scripts that were written before there was a question have no --yes.
+        if sys.stdin.isatty() and sys.stdout.isatty() and not (yes or confirmed(f"Remove {node}?")):
+            raise typer.Exit(1)
 
     async def remove_and_describe(client: Client) -> str:
         before = await cluster_status(client)

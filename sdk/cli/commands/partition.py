@@ -1,4 +1,4 @@
-"""`konik partition` splits a partition, and `konik rebalance` spreads the replicas over the nodes and zones."""
+"""`konik partition` splits a partition or sets the number of replicas, and `konik rebalance` spreads them evenly."""
 
 from collections import Counter
 from typing import Annotated
@@ -9,10 +9,13 @@ from rich.table import Table
 from konik.api.pb.cluster_pb2 import RebalancePlan, ReplicaMove
 from konik.api.pb.splits_pb2 import Split
 from konik.sdk.admin.partitions import (
+    REPLICAS_BEFORE_SETTING,
+    follow_moves,
     follow_rebalance,
     follow_split,
     latest_split,
     plan_rebalance,
+    set_replicas,
     start_rebalance,
     start_split,
     stop_rebalance,
@@ -24,7 +27,7 @@ from konik.sdk.cli.output import console
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound
 
-app = typer.Typer(no_args_is_help=True, add_completion=False, help="Split a partition.")
+app = typer.Typer(no_args_is_help=True, add_completion=False, help="Split a partition, or set the number of replicas.")
 
 LINE_EVERY_S = 5.0
 """How often the progress within one phase is printed."""
@@ -87,6 +90,56 @@ def _describe_split(found: Split) -> str:
     return f"both partitions serve; deleting each other's data: {found.keys_read:,} keys read"
 
 
+@app.command()
+def replicas(
+    count: Annotated[int | None, typer.Argument(help="3, 5 or 7. Without it, the current number is shown.")] = None,
+    server: Server = None,
+    certificates: Certificates = None,
+    wait: Annotated[bool, typer.Option(help="Show the progress until every partition has them.")] = True,
+    yes: Yes = False,
+) -> None:
+    """Show or set the number of replicas of each partition, while the cluster serves.
+
+    Three replicas survive one failure, five survive two, and seven survive three. Partition 0 is on every node. The
+    cluster adds or removes one replica at a time, and continues if this command is interrupted. The command asks for
+    confirmation before it lowers the number.
+    """
+    if count not in (None, 3, 5, 7):
+        raise typer.BadParameter(f"a partition can have 3, 5 or 7 replicas, but not {count}")
+    plan = ask(server, certificates, plan_rebalance)
+    if count is not None:
+        question = f"Lower the replicas from {plan.replicas} to {count}? Partitions will survive fewer failures."
+        if count < plan.replicas and not (yes or confirmed(question)):
+            raise typer.Exit(1)
+        plan = ask(server, certificates, lambda client: set_replicas(client, count))
+        if wait:
+            plan = ask(server, certificates, _follow_required)
+    typer.echo(_describe_replicas(plan))
+
+
+async def _follow_required(client: Client) -> RebalancePlan:
+    said = ""
+    async for plan, status in follow_moves(client):
+        if not plan.required_moves:
+            break
+        line = f"{_step(plan.moves[0], status)}; moves left: {plan.required_moves}"
+        if plan.moves[0].phase != ReplicaMove.PLANNED and line != said:
+            typer.echo(said := line, err=True)
+    return plan
+
+
+def _describe_replicas(plan: RebalancePlan) -> str:
+    wanted = plan.replicas or REPLICAS_BEFORE_SETTING
+    nodes = sum(not (node.draining or node.dead) for node in plan.nodes)
+    if not plan.nodes:
+        return f"{wanted} replicas for each partition, from the first split on; the only partition is on every node"
+    if plan.required_moves:
+        return f"{wanted} replicas for each partition; moves left: {plan.required_moves}"
+    if nodes < wanted:
+        return f"{wanted} replicas for each partition, but the cluster has only {nodes} live nodes to hold them"
+    return f"{wanted} replicas for each partition"
+
+
 def rebalance(
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show the plan.")] = False,
     yes: Yes = False,
@@ -134,7 +187,7 @@ def _show(plan: RebalancePlan) -> None:
             change[move.leaving] -= 1
     table = Table("node", "zone", "replicas now", "afterwards", caption="Every node also holds partition 0.")
     for node in plan.nodes:
-        name = f"{node.node} (being removed)" if node.draining else node.node
+        name = node.node + (" (being removed)" if node.draining else " (dead)" if node.dead else "")
         table.add_row(name, node.zone or "unknown", str(node.replicas), str(node.replicas + change[node.node]))
     console().print(table)
 

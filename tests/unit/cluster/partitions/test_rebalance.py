@@ -15,7 +15,8 @@ from konik.testing.engine import MemoryView
 async def test_the_plan_is_not_computed_on_the_event_loop_of_a_replica(monkeypatch):
     threads = []
     monkeypatch.setattr(planner, "plan", lambda table, rebalance: threads.append(threading.current_thread()) or ())
-    local = SimpleNamespace(frontend=AsyncMock(), routing=routing.Routing(routing.even([[], ["a"]])))
+    table = routing.Routing(routing.even([[], ["a"]]))
+    local = SimpleNamespace(frontend=AsyncMock(), routing=table, replica=SimpleNamespace(store=MemoryView()))
     await operations.rebalance(local, RebalanceRequest())
     assert threads and threading.current_thread() not in threads
 
