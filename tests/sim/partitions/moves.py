@@ -139,17 +139,26 @@ class Moving(Partitioned):
 
     group_class = MovingGroup
     operation = "MOVE"
+    names = NODES
     groups: list[MovingGroup]  # type: ignore[assignment]
 
     def __init__(self, seed: int, directory: Path, left_out: Container[Cause] = ()) -> None:
         with patch.object(cluster, "COUNTS", (2, 2, 3)):
             super().__init__(seed, directory, left_out)
-        self.configs = {name: _settings(name, directory, len(self.groups)) for name in NODES}
-        self.routing = Routing(founding.first_table(self.configs[NODES[0]], {}))
+        self.configs = {name: self._settings(name) for name in self.names}
+        self.routing = Routing(founding.first_table(self.configs[self.names[0]], {}))
         self.committed = [0] * len(self.groups)
         """The highest commit index that a replica of each partition has had."""
         for group in self.groups[1:]:
             group.found_on(list(self.routing.table.placements[group.number].nodes))
+
+    def _settings(self, name: str) -> Config:
+        members = {
+            each: {"peer": f"127.0.0.1:{1 + at}", "client": f"127.0.0.1:{1001 + at}"}
+            for at, each in enumerate(self.names)
+        }
+        count = len(self.groups)
+        return load(cluster_id="simulated", node=name, data_dir=self.directory, members=members, partitions=count)
 
     def simulate(self, seconds: float) -> None:
         with patch.object(duties, "STEADY_SECONDS", 0.5), patch.object(duties, "ANSWER_SECONDS_MAX", 1.0):
@@ -198,7 +207,7 @@ class Moving(Partitioned):
             self._ask(DrainNode(node=table.draining[0], draining=False))
             self._ask(SetRebalancing(rebalancing=world.chance(0.5)))
         else:
-            self._ask(DrainNode(node=world.random.choice(NODES), draining=True))
+            self._ask(DrainNode(node=world.random.choice(self.names), draining=True))
         world.after(world.between(0, 3.0), self._operate)
 
     def _ask(self, request: Message) -> None:
@@ -253,15 +262,6 @@ class Moving(Partitioned):
         table = self._latest().table
         for group in self.groups[1:]:
             names = [node.name for node in group.nodes]
-            wanted = min(routing.replicas_of(table), len(NODES) - len(table.draining))
-            if len(names) != wanted or {*names} & {
-                *table.draining
-            }:
+            wanted = min(routing.replicas_of(table), len(self.names) - len(table.draining))
+            if len(names) != wanted or {*names} & {*table.draining}:
                 raise Violation(f"partition {group.number} is on {names}, and {table.draining} are draining")
-
-
-def _settings(name: str, data: Path, partitions: int) -> Config:
-    members = {
-        each: {"peer": f"127.0.0.1:{1 + at}", "client": f"127.0.0.1:{1001 + at}"} for at, each in enumerate(NODES)
-    }
-    return load(cluster_id="simulated", node=name, data_dir=data, members=members, partitions=partitions)

@@ -1,0 +1,165 @@
+"""The number of replicas changes online, and a dead node's replicas are replaced."""
+
+from collections import Counter
+from collections.abc import Iterator
+from itertools import combinations
+from pathlib import Path
+
+import pytest
+
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.routing_pb2 import SetReplicas
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine.entry import Result
+from konik.statemachine.rejection import Code
+from konik.statemachine.topology import routing
+from tests.sim import workload
+from tests.sim.partitions.cluster import run
+from tests.sim.partitions.replicas import REPLACE_SECONDS, Replicating
+
+SECONDS = 10.0
+
+
+@pytest.mark.seeds(quick=0, thorough=12)
+def test_nothing_is_lost_or_applied_twice_while_replicas_are_added_and_replaced(seed: int, tmp_path: Path) -> None:
+    run(seed, SECONDS, tmp_path, kind=Replicating)
+
+
+@pytest.mark.thorough
+def test_the_simulation_changes_the_count_and_replaces_replicas(tmp_path: Path) -> None:
+    counts = Counter[str]()
+    for seed in range(100, 103):
+        counts += run(seed, SECONDS, tmp_path / str(seed), kind=Replicating).counts
+    assert counts["changes of the replica count"] and counts["replacements seen"], counts
+
+
+class Scripted(Replicating):
+    """The cluster without random faults."""
+
+    @property
+    def placements(self) -> list[list[str]]:
+        return [list(each.nodes) for each in self._latest().table.placements[1:]]
+
+    @property
+    def dead(self) -> set[str]:
+        return routing.dead_nodes(self._latest().table)
+
+    def wait(self, seconds: float) -> None:
+        self.world.run(self.world.now + seconds)
+
+    def settle(self) -> None:
+        self._until(lambda: self._is_placed(self._latest().table), "the replicas are not in place")
+
+    def set_replicas(self, count: int) -> None:
+        def is_set() -> bool:
+            self._ask(SetReplicas(replicas=count))
+            return self._latest().table.replicas == count
+
+        self._until(is_set, "the number was not set")
+        self.settle()
+
+    def kill(self, *names: str) -> None:
+        for name in names:
+            self.gateways[name].crash()
+            for group in self.groups:
+                group.node(name).crash()
+
+    def start(self, *names: str) -> None:
+        for name in names:
+            for group in self.groups:
+                group.node(name).start()
+
+    def start_runs(self, prefix: str) -> list[str]:
+        """Starts one run in each partition, and returns their ids once each start has succeeded."""
+        ids = list({self.home(id): id for id in (f"{prefix}-{number}" for number in range(50))}.values())
+        assert len(ids) == len(self.groups)
+        inputs = {"n": VariableValue(int=0)}
+        requests = [RunWfRequest(wf_spec_name=workload.WAITING, id=id, variables=inputs) for id in ids]
+        results: list[Result] = []
+        for request in requests:
+            self.call("RunWf", request, results.append)
+        self._until(lambda: len(results) == len(ids), "a start was not answered")
+        assert {result.code for result in results} == {Code.OK}
+        return ids
+
+    def require_runs(self, ids: list[str]) -> None:
+        results: list[Result] = []
+        for id in ids:
+            self.read("GetWfRun", WfRunId(id=id), lambda _, result: results.append(result))
+        self._until(lambda: len(results) == len(ids), "a read was not answered")
+        assert {result.code for result in results} == {Code.OK}
+
+
+@pytest.fixture
+def cluster(tmp_path: Path) -> Iterator[Scripted]:
+    cluster = Scripted(1, tmp_path)
+    cluster._founds_with_faults = False
+    with cluster.running():
+        cluster._supervise()
+        cluster._found()
+        cluster.settle()
+        yield cluster
+
+
+@pytest.mark.thorough
+def test_with_five_replicas_no_pair_of_lost_nodes_loses_a_call(cluster: Scripted) -> None:
+    cluster.set_replicas(5)
+    for pair in combinations(cluster.names, 2):
+        before = cluster.start_runs(f"before-{''.join(pair)}")
+        cluster.kill(*pair)
+        cluster.require_runs(before + cluster.start_runs(f"after-{''.join(pair)}"))
+        cluster.start(*pair)
+        cluster.wait(1.0)
+        cluster.settle()
+
+
+def test_a_dead_nodes_replicas_are_replaced_so_that_a_second_failure_is_survived(cluster: Scripted) -> None:
+    runs, (first, second, _) = cluster.start_runs("early"), cluster.placements[0]
+    cluster.kill(first)
+
+    def is_replaced() -> bool:
+        return all(first not in routing.holders(each) for each in cluster._latest().table.placements)
+
+    cluster._until(is_replaced, "the replicas were not replaced")
+    assert cluster.dead == {first} and {len(nodes) for nodes in cluster.placements} == {3}
+    cluster.kill(second)
+    cluster.require_runs(runs + cluster.start_runs("late"))
+
+    cluster.start(first, second)
+    cluster.settle()
+    assert all(group.node(first) not in group.nodes for group in cluster.groups[1:])
+
+
+@pytest.mark.thorough
+def test_a_rolling_restart_moves_no_replica(cluster: Scripted) -> None:
+    version = cluster._latest().version
+    for name in cluster.names * 2:
+        cluster.kill(name)
+        cluster.wait(REPLACE_SECONDS / 2)
+        cluster.start(name)
+        cluster.wait(REPLACE_SECONDS)
+    assert cluster._latest().version == version
+
+
+@pytest.mark.thorough
+def test_a_leader_that_is_cut_off_declares_nobody_dead(cluster: Scripted) -> None:
+    [leader], seen = cluster.groups[0].leaders(), set[str]()
+    others = [name for name in cluster.names if name != leader.name]
+    crossing = [pair for other in others for pair in ((leader.name, other), (other, leader.name))]
+    cluster.groups[0].network.block(crossing, 4 * REPLACE_SECONDS)
+    for _ in range(80):
+        cluster.wait(REPLACE_SECONDS / 10)
+        seen |= cluster.dead
+    assert seen == {leader.name} and not cluster.dead
+
+
+@pytest.mark.thorough
+def test_the_count_is_lowered_at_the_expense_of_dead_nodes(cluster: Scripted) -> None:
+    cluster.set_replicas(5)
+    cluster.kill("A", "B")
+    cluster._until(lambda: cluster.dead == {"A", "B"}, "the nodes were not declared dead")
+    assert {len(nodes) for nodes in cluster.placements} == {5}
+    cluster._ask(SetReplicas(replicas=3))
+    cluster._until(lambda: all(nodes == ["C", "D", "E"] for nodes in cluster.placements), "other replicas were kept")
+    cluster.start_runs("late")
