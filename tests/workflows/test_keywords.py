@@ -1,5 +1,6 @@
 """`Item(**row)`, and the keyword-only parameters of tasks."""
 
+import re
 from random import Random
 
 import pytest
@@ -134,3 +135,9 @@ def test_keyword_only_parameters_take_defaults_and_reach_compensations_and_repla
 def test_a_keyword_only_parameter_cannot_be_passed_by_position():
     flow = flow_of(f"from {__name__} import charge", "", "return charge(1, 'EUR')")
     assert_refused(flow, "charge(1, 'EUR')", "too many positional arguments")
+
+
+def test_a_traceback_starts_in_the_task(caplog):
+    flow = flow_of("@task(retries=0)\ndef crash(*, n: int) -> None:\n    raise ValueError(n)", "", "crash(n=1)")
+    Cluster(flow).start(flow)
+    assert re.findall(r", in (\w+)", caplog.text) == ["crash"]
