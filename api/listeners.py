@@ -10,7 +10,7 @@ from starlette.routing import Route
 from konik.api.auth.callers import Identify, Listener, as_anonymous, by_certificate
 from konik.api.auth.certificates import KEY_ADVICE, Certificates, key_problem
 from konik.api.auth.token_gate import TokenInterceptor
-from konik.api.grpc.admin import STATUS_PATH, AdminService
+from konik.api.grpc.admin import AdminService
 from konik.api.grpc.methods import RPCS
 from konik.api.grpc.server import Handlers, Port, handlers
 from konik.api.grpc.unary import Unary
@@ -34,9 +34,9 @@ log = structlog.get_logger()
 
 
 def followed(serving: Router, admin: AdminService, listener: Listener) -> Mapping[str, Follow]:
-    """Returns the methods that support live updates: every query, and this node's status."""
+    """Returns the methods that support live updates: every query, the status and the health."""
     queries = [rpc for rpc in RPCS.values() if rpc.kind is Kind.QUERY]
-    return {rpc.path: Unary(rpc, serving, listener).follow for rpc in queries} | {STATUS_PATH: admin.follow_status}
+    return {rpc.path: Unary(rpc, serving, listener).follow for rpc in queries} | admin.follows
 
 
 class Server:
@@ -45,6 +45,7 @@ class Server:
     def __init__(self, router: Router, config: Config) -> None:
         """Raises OSError if a certificate or key cannot be used."""
         self._serving, self._administration = router, Administration(router.partitions, config)
+        self.health = self._administration.health
         plain = config.plain_listener
         self._connections_max = client_budget() // (len(config.listeners) + (plain is not None))
         self._ports: list[Port | Http] = []

@@ -14,6 +14,9 @@ from konik.cluster.config import Config
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
 from konik.cluster.operations import replica as operations
+from konik.cluster.operations.health.facts import Surveyor
+from konik.cluster.operations.health.presence import Announcements
+from konik.cluster.operations.requests import NODE_FACTS
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import duties, founding
@@ -39,9 +42,13 @@ class HostedReplica:
         self._links = LinkServer(self.local, self.partitions)
         self._tasks: list[asyncio.Task[None]] = []
         operations.register(self.local)
+        self.local.operations[NODE_FACTS] = Surveyor(self.partitions, config).answer
         serve_tickets(self.local)
         if number == DEFINITIONS:
             Buffer().serve(self.local)
+            announcements = Announcements(config.node)
+            self.local.operations.update(announcements.operations)
+            self.replica.transport.on_lost = announcements.on_disconnected
         self._forker = Forker(self.replica, config, number, runtime.fatal)
         self.replica.services.courier.connect(self._send)
 

@@ -26,6 +26,7 @@ from konik.sdk.cli.commands.control import abort, delete, fail, pause, rescue, r
 from konik.sdk.cli.commands.deploy import deploy, graph, rollback, undeploy
 from konik.sdk.cli.commands.export import app as export
 from konik.sdk.cli.commands.find import call, count, get, search
+from konik.sdk.cli.commands.health import health
 from konik.sdk.cli.commands.incidents import app as incidents
 from konik.sdk.cli.commands.incidents import steps
 from konik.sdk.cli.commands.limit import app as limit
@@ -124,6 +125,7 @@ app = typer.Typer(
     "Start a local cluster with `konik dev --nodes 3`, and inspect it with `konik status`.",
 )
 app.command()(status)
+app.command()(health)
 app.command()(new)
 app.command()(graph)
 app.command()(deploy)
