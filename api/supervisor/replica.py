@@ -13,6 +13,7 @@ from konik.cluster.clock import SystemClock
 from konik.cluster.config import Config
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
+from konik.cluster.operations import removal
 from konik.cluster.operations import replica as operations
 from konik.cluster.operations.health.facts import Surveyor
 from konik.cluster.operations.health.presence import Announcements
@@ -49,12 +50,13 @@ class HostedReplica:
             announcements = Announcements(config.node)
             self.local.operations.update(announcements.operations)
             self.replica.transport.on_lost = announcements.on_disconnected
+            removal.register(self.replica)
         self._forker = Forker(self.replica, config, number, runtime.fatal)
         self.replica.services.courier.connect(self._send)
 
     async def start(self) -> None:
         """Starts taking part in the partition. Raises OSError if its peer address is in use."""
-        is_founder = self.local.number == DEFINITIONS and founding.is_founding(self._config)
+        is_founder = self.local.number == DEFINITIONS and founding.is_founder(self._config)
         founder = founding.Founder(self.local) if is_founder else None
         self._links.attach()
         await self.replica.start()
