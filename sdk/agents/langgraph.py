@@ -55,7 +55,7 @@ async def run(
         if answers:
             unanswered = [each.id for each in (await graph.aget_state(config)).interrupts if each.id in answers]
             given = Command(resume={id: answers[id] for id in unanswered}) if unanswered else None
-        elif saver.has_replayed:
+        elif saver.has_input:
             given = None
         with calls.intercepted():  # In the mode `messages`, models stream their answers.
             fixed = {"stream_mode": "custom" if stream is None else "messages", "subgraphs": True, "durability": "sync"}

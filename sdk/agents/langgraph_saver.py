@@ -37,9 +37,11 @@ class Saver(BaseCheckpointSaver[int]):
             self._apply(change)
         self._ids = [journal.identify(scope)]
         """The last is the id of the next change. LangGraph copies a saver, so the copies share the list."""
-        self.has_replayed = self._ids[-1] in journal.unmatched
+        self.has_input = False
+        """Whether an earlier attempt has stored a graph checkpoint. A node's writes can be stored before that."""
         while (record := journal.unmatched.pop(self._ids[-1], None)) is not None:
             self._apply(record["data"])
+            self.has_input |= "checkpoint" in record["data"]
             calls.on_node_replayed(record["data"].get("calls"))
             self._ids.append(journal.identify(scope))
 

@@ -80,20 +80,20 @@ def test_a_crash_after_any_checkpoint_repeats_nothing_and_changes_nothing(framew
         monkeypatch.setattr(worker._Checkpoints, "put", put_and_crash)
         server.requests.clear()
         cluster = cluster_with(framework(shop := Shop()), stream=stream)
-        run = cluster.start(support, ["lookup 1, lookup 2; refund 3, lookup 4"])
+        run = cluster.start(support, ["hello", "lookup 1, lookup 2; refund 3, lookup 4"])
         cluster.skip(MINUTE)
         cluster.answer(ToolApproval(True), user="ada")
         cluster.skip(MINUTE)
         return len(cluster.calls), (run.result, sorted(shop.calls), server.requests[:], "".join(run.stream(tokens)))
 
     _, expected = outcome(crash_after=None)
-    assert expected[1] == ["lookup 1", "lookup 2", "lookup 4", "refund 3"] and len(expected[2]) == 3
+    assert expected[1] == ["lookup 1", "lookup 2", "lookup 4", "refund 3"] and len(expected[2]) == 4
     for number in itertools.count(1):
         attempts, found = outcome(crash_after=number)
         assert found == expected, number
-        if attempts == 2:
+        if attempts == 3:
             break
-    assert number > 7
+    assert number > 8
 
 
 def test_only_the_model_call_that_failed_is_repeated(framework, shop, server):
