@@ -12,7 +12,6 @@ Only the first row of an ordering key is ever due, so nothing overtakes it. The 
 """
 
 import asyncio
-import logging
 import time
 from dataclasses import replace
 from typing import Any, Final
@@ -41,10 +40,11 @@ from konik.sdk.errors import (
     Unauthenticated,
     abridged,
 )
+from konik.sdk.logs import logger
 from konik.sdk.outbox.rows import Change, Row, Store
 from konik.sdk.values.envelopes import objects_in
 
-log = logging.getLogger("konik.sdk.outbox")
+log = logger("konik.sdk.outbox")
 
 PAGE_ROWS: Final = 100
 CLAIM_S = 15.0

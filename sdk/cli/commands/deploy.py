@@ -281,9 +281,9 @@ def _runs(count: int) -> str:
 
 def _show_lines(lines: Sequence[str]) -> None:
     for line in lines:
-        typer.secho(line.rstrip(), fg=_COLOURS.get(line[:1]))
+        typer.secho(printable(line.rstrip()), fg=_COLOURS.get(line[:1]))
 
 
 def _show_notes(notes: Iterable[str]) -> None:
     for note in notes:
-        typer.echo(f"  * {note}")
+        typer.echo(printable(f"  * {note}"))

@@ -1,7 +1,6 @@
 """`konik worker` runs the tasks of the modules that it is given, and relays their outbox."""
 
 import asyncio
-import logging
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -16,6 +15,7 @@ from konik.sdk.cli import django_project, loader
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.tasks import is_stub
 from konik.sdk.language.interceptors import Interceptor
@@ -126,7 +126,7 @@ def _work(options: _Options) -> None:
     if not tasks and options.of_worker["port"]:
         raise UsageError("--port reports on tasks, and this worker only relays an outbox; leave it out")
     interceptors = [*_django_interceptors(), *map(_interceptor, options.interceptors)]
-    logging.basicConfig(level=options.log_level.name, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+    log_to_stderr(options.log_level.name)
 
     async def serve(client: Client) -> None:
         worker = Worker(client, tasks, interceptors=interceptors, **options.of_worker) if tasks else None
