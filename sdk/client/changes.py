@@ -148,13 +148,13 @@ async def subscribe(client: ApiClient, name: str, kinds: Iterable[Kind] | None, 
     if max_bytes is not None and (type(max_bytes) is not int or not 0 < max_bytes < 2**64):
         raise WorkflowError(f"max_bytes is a positive number of bytes or None, not {max_bytes!r}")
     request = pb.PutSubscriptionRequest(
-        name=name, kinds=None if kinds is None else _numbers(kinds), max_bytes=max_bytes
+        name=name, kinds=None if kinds is None else kind_numbers(kinds), max_bytes=max_bytes
     )
     await require_feed(client)
     await client.call("PutSubscription", request, pb.Subscription)
 
 
-def _numbers(kinds: Iterable[Kind]) -> list[pb.ChangeKind]:
+def kind_numbers(kinds: Iterable[Kind]) -> list[pb.ChangeKind]:
     if isinstance(kinds, str):
         raise WorkflowError(f"kinds is a list; write kinds=[{kinds!r}]")
     chosen, choices = [kind for kind in kinds if kind != "gap"], [kind for kind in _NUMBERS if kind != "gap"]

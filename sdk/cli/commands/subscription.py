@@ -14,6 +14,7 @@ from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, as_dict, print_all
 from konik.sdk.cli.values import moment
 from konik.sdk.client import changes
+from konik.sdk.errors import WorkflowError
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="Manage subscriptions to the change feed.")
 
@@ -38,7 +39,12 @@ def set_(
         size = None if max_bytes is None else parse_bytes(max_bytes)
     except ValueError as error:
         raise UsageError(f"--max-bytes: {error}") from None
-    kinds = cast("list[changes.Kind] | None", kind or None)  # `subscribe` checks them.
+    kinds = cast("list[changes.Kind] | None", kind or None)
+    try:
+        if kinds is not None:
+            changes.kind_numbers(kinds)
+    except WorkflowError as error:
+        raise UsageError(f"--kind: {error}") from None
     ask_cluster(server, certificates, lambda client: client.subscribe(name, kinds, max_bytes=size))
 
 

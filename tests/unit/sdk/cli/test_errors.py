@@ -51,6 +51,7 @@ RIGHT = {
     "nodes": "a",
     "hosts": "b",
     "where": A_PROGRAM,
+    "places": "a_task.py",
     "kind": "taskRun",
     "method": "Whoami",
     "id": "run/guid",
@@ -69,10 +70,12 @@ ANY_TEXT = {
     "--id",
     "--name",
     "--principal",
+    "--queue",
     "--reason",
     "--time-input",
     "--to",
     "--user",
+    "--version",
     "--wf-run",
     "--workflow",
 }
@@ -149,6 +152,7 @@ def said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setenv("KONIK_WEBHOOK_SECRET", "whsec_" + "A" * 32)
     Path(A_FILE).write_text(CONFIGURATION.format(directory=tmp_path))
     Path(A_PROGRAM).write_text("from konik.sdk import workflow\n\n\n@workflow\ndef rests() -> None: ...\n")
+    Path(RIGHT["places"]).write_text("from konik.sdk import task\n\n\n@task\ndef one() -> int:\n    return 1\n")
 
     def run(*arguments: str) -> tuple[int, str]:
         result = CliRunner().invoke(app, list(arguments))
