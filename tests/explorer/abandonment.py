@@ -9,7 +9,9 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.api.pb.task_requests_pb2 import ScheduledTask
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.wf_run_pb2 import INTERRUPT, WfRun
+from konik.testing.engine import Refused
 
 MARKER = "~"
 """It is in the scope of each abandoned call."""
@@ -29,7 +31,22 @@ class Abandonment:
         self._ranges += [(ledger.repairs.target, inf)] * self.is_pending
         threads = cluster.get("ListThreadRuns", ListThreadRunsRequest(wf_run_id=self.root), ThreadRunList).results
         self._threads = {each.number: each for each in threads}
-        self._children = [each.run_child_wf.child_wf_run_id for each in nodes if self.has(each.id)]
+        starts = [each for each in nodes if each.run_child_wf.HasField("child_wf_run_id") and self.has(each.id)]
+        self._children = [each.run_child_wf.child_wf_run_id for each in starts if not self._is_replaced(each)]
+        self._has_replaced = len(self._children) < len(starts)
+
+    def _is_replaced(self, start):
+        """Whether a later child has the chosen id of the one that this NodeRun has started."""
+        child = self.cluster.get("GetWfRun", start.run_child_wf.child_wf_run_id, WfRun)
+        return child.parent_trigger.triggering_node_run != start.id
+
+    def _has_task(self, scheduled):
+        if self._has_replaced:
+            try:
+                self.cluster.get("GetTaskRun", scheduled.task_run_id, TaskRun)
+            except Refused:
+                return True  # It was deleted with its child.
+        return self.has(getattr(scheduled.source, scheduled.source.WhichOneof("task_run_source")).node_run_id)
 
     def has(self, id):
         """Whether a NodeRun of the root run or of a descendant is abandoned. Those of handlers never are."""
@@ -48,8 +65,7 @@ class Abandonment:
 
     def renamed(self, attempts):
         """Yields the attempts. A rescued call has several NodeRuns, and is abandoned if the last of them is."""
-        sources = ((each.key, ScheduledTask.FromString(each.scheduled).source) for each in attempts)
-        keys = {key for key, each in sources if self.has(getattr(each, each.WhichOneof("task_run_source")).node_run_id)}
+        keys = {each.key for each in attempts if self._has_task(ScheduledTask.FromString(each.scheduled))}
         for each in attempts:
             scope, _, site = each.call.partition("/")
             is_new = each.key in keys and MARKER not in scope

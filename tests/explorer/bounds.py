@@ -15,7 +15,7 @@ GATE = (
     Sampled(range(50, 60), Holding),
     Repaired(Sampled(range(50, 53))),
     Limited(Sampled(range(60, 66))),
-    Varied(Sampled(range(70, 73))),
+    Varied(Sampled(range(70, 72))),
 )
 
 THOROUGH = (

@@ -55,6 +55,13 @@ MUTANTS = (
         SCRIPT + "[small-batches]",
     ),
     Mutant(
+        "a wait that begins during a broadcast does not get its event",
+        "konik.statemachine.runs.events.broadcasts",
+        "waiter.missed_broadcast = queue.broadcast.id",
+        "pass",
+        SCRIPT + "[late-waiter]",
+    ),
+    Mutant(
         "a stuck run is an incident",
         "konik.statemachine.engines.python.scheduler",
         "stalls.watch(run)",

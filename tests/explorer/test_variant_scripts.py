@@ -1,0 +1,41 @@
+"""Scripts in which the constructs of `variants.py` meet repairs, holds and partitions."""
+
+import pytest
+
+from tests.explorer import scripts
+
+SCRIPTS = {
+    "rewound-child": (
+        "[Repairable(), NamedChild([Task()]), Wait()], [Start(), Succeed(0), Rewind(0, False), Succeed(0), Send('a')]"
+    ),
+    "rewind-in-a-child": "[Repairable(), NamedChild([Wait()])], [Start(), Rewind(0, False), Send('a')]",
+    "replaced-parent": "[NamedChild([Task()]), Wait()], [Start(), Succeed(0), Replace(), Succeed(0), Send('a')]",
+    "rescued-group": (
+        "[Tasks([Task(), Count()], [Count(), Wait()])], [Start(), Fail(0), Rescue(), Succeed(0), Send('a')]"
+    ),
+    "migrated-group": (
+        "[Repairable(), Tasks([Task(), Count(), Emit()], [Wait(), Count()])], "
+        "[Start(), Succeed(0), Migrate(), Send('a')]"
+    ),
+    "migrated-race": "[Repairable(), FirstOfItems([Wait()], [Sleep()])], [Start(), Migrate(), Send('a')]",
+    "aborted-send": (
+        "[Wait('own'), Emit(), Task()], [Start(), Disconnect(), Send('own'), Abort(), Reconnect()], TwoPartitions"
+    ),
+    "migrated-send": (
+        "[Repairable(), Wait('own'), Emit()], [Start(), Disconnect(), Send('own'), Migrate(), Reconnect()], "
+        "TwoPartitions"
+    ),
+    "rewound-send": (
+        "[Repairable(), Wait('own'), Emit()], [Start(), Disconnect(), Send('own'), Rewind(0, False), Reconnect(), "
+        "Send('own')], TwoPartitions"
+    ),
+}
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_the_laws_hold_in_a_script(name):
+    script = scripts.parse(f"Script({SCRIPTS[name]})")
+    history, found = script.replay()
+    assert not found, script.described()
+    assert [each.stimulus for each in history[1:]][: len(script.stimuli)] == script.stimuli
