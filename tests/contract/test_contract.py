@@ -33,6 +33,7 @@ ADDITIONS = {
     "courier_pb2",
     "feed_pb2",
     "forks_pb2",
+    "health_pb2",
     "incidents_pb2",
     "internal_pb2",
     "limits_pb2",
