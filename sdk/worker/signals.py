@@ -64,11 +64,15 @@ class Signals:
         for worker in self._workers:
             worker.stop()
 
-    def _restore(self) -> None:
+    def restore_handlers(self) -> None:
+        """Also called in a forked child, which has no workers, and must die when `multiprocessing` terminates it."""
         for number, previous in self._previous.items():
             if signal.getsignal(number) in (self._on_signal, signal.SIG_DFL):
                 signal.signal(number, previous)
         self._previous.clear()
+
+    def _restore(self) -> None:
+        self.restore_handlers()
         received, self._received = self._received, None
         if received is None:
             return
@@ -82,6 +86,8 @@ class Signals:
 
 SIGNALS = Signals()
 """The one instance for this process."""
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=SIGNALS.restore_handlers)
 
 
 def _is_default_handler(handler: Any) -> bool:

@@ -51,12 +51,13 @@ if __name__ == "__main__":
 """
 
 FORKING = """
-import multiprocessing
+import multiprocessing, signal
 from konik.sdk import task, workflow
 
 @task(retries=0)
 def total() -> int:
     with multiprocessing.get_context("fork").Pool(2) as pool:
+        assert pool.apply(signal.getsignal, [signal.SIGTERM]) == signal.SIG_DFL
         return sum(pool.map(abs, [-1, -2]))
 
 @workflow
