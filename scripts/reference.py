@@ -10,6 +10,7 @@ import re
 import textwrap
 import typing
 from collections.abc import Iterator
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -51,9 +52,29 @@ GROUPS: dict[str, tuple[str, ...]] = {
     "Clients": ("Client", "SyncClient", "Run", "SyncRun", "WithOptions", "Published", "from_environment"),
     "Schedules": ("Repeated", "SCHEDULED_TIME", "Schedule", "SyncSchedule", "ScheduleStatus", "Firing"),
     "Values": ("convert", "struct", "to_value", "from_value", "wf_run_id", "wf_run_id_text", "task_run_id_text"),
+    "Limits": ("Limit", "Rate", "Permit", "RetryAfter", "LimitStatus", "LimitKeyStatus"),
+    "Streams, interceptors and completion": (
+        "Stream",
+        "StreamReader",
+        "SyncStreamReader",
+        "Interceptor",
+        "CompleteLater",
+    ),
+    "Large and secret values": ("Stored", "Sealed", "configure_values", "collect_objects"),
+    "The change feed": ("Change", "SyncChange", "SubscriptionStatus"),
     "The builder": ("Workflow", "ThreadBuilder"),
 }
 """The sections of the SDK's page. Errors and all other names get sections of their own."""
+
+INTEGRATIONS = (
+    "konik.sdk.agents",
+    "konik.sdk.agents.pydantic_ai",
+    "konik.sdk.agents.openai_agents",
+    "konik.sdk.agents.langgraph",
+    "konik.sdk.outbox.sqlalchemy",
+    "konik.sdk.outbox.django",
+)
+"""The public modules that `konik.sdk` does not import."""
 
 
 def sdk() -> str:
@@ -65,9 +86,13 @@ def sdk() -> str:
         "Errors": tuple(errors),
         "The API's own types": tuple(n for n in konik.sdk.__all__ if n not in named),
     }
-    text = f"{HEAD}# The SDK\n\nAll of this is in `konik.sdk`.\n"
+    text = f"{HEAD}# The SDK\n\nAll of this is in `konik.sdk`, unless its section names another module.\n"
     for title, names in groups.items():
         text += f"\n## {title}\n" + "".join(_described(name, getattr(konik.sdk, name)) for name in names)
+    for module in map(import_module, INTEGRATIONS):
+        text += f"\n## {module.__name__}\n" + "".join(
+            _described(name, getattr(module, name)) for name in module.__all__
+        )
     text += "\n## Tests: konik.testing\n"
     return text + "".join(_described(name, getattr(konik.testing, name)) for name in konik.testing.__all__)
 

@@ -4,7 +4,8 @@
         await Workflow("greet", greet).register(client)
         await client.run_wf("greet", {"name": "Obi-Wan"})
 
-The names in `__all__` are the public API. The submodules are internal, except `konik.sdk.builder`.
+The names in `__all__` are the public API. The submodules are internal, except `konik.sdk.builder`, and the names in
+`__all__` of `konik.sdk.agents`, its adapters, and those of `konik.sdk.outbox`.
 """
 
 from importlib import import_module

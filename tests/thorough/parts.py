@@ -65,6 +65,13 @@ THOROUGH = (
     # Playwright's event loop conflicts with asyncio tests, so the console needs its own pytest process.
     Part("console", "the console in a browser", Lane.WAITING, _thorough(), ("tests/console",)),
     Part("dependencies", "`make dependencies`", Lane.WAITING, _make("dependencies")),
+    Part(
+        "integrations",
+        "frameworks, PostgreSQL, Kafka and S3",
+        Lane.WAITING,
+        _thorough("-rs", *BY_FILE),
+        ("tests/integrations",),
+    ),
     Part("other", "the slow tests that no other part has", Lane.WAITING, _thorough(*BY_FILE), ("tests",)),
     Part("explorer", "the laws of a run in every small history", Lane.COMPUTING, _thorough(), ("tests/explorer",)),
     Part("migrations", "20,000 migrations of random workflows", Lane.COMPUTING, _thorough(), ("tests/migrations",)),
