@@ -45,13 +45,23 @@ class ChannelPool:
     def __init__(self, credentials: grpc.ChannelCredentials | None) -> None:
         self._credentials = credentials
         self._channels: dict[asyncio.AbstractEventLoop, dict[str, grpc.aio.Channel]] = {}
-        self._calls: set[object] = set()
+        self._callers: set[asyncio.Task[Any] | None] = set()
+        """The tasks that are inside `in_use`."""
         self._borrowers: WeakSet[asyncio.Task[Any]] = WeakSet()
         with _PROCESS.lock:
             _PROCESS.pools.add(self)
 
+    def for_task(self, address: str) -> grpc.aio.Channel:
+        """Returns the running loop's channel to a server, and opens it if necessary.
+
+        Outside `in_use`, as for a stream, the channels count as in use until the current task has ended.
+        """
+        with _PROCESS.lock:
+            if (task := asyncio.current_task()) is not None and task not in self._callers:
+                self._borrowers.add(task)
+            return self.get(address)
+
     def get(self, address: str) -> grpc.aio.Channel:
-        """Returns the running loop's channel to a server, and opens it if necessary. Call it inside `in_use`."""
         with _PROCESS.lock:
             if _PROCESS.has_lost_poller:
                 raise KonikError(FORKED_WHILE_IN_USE)
@@ -69,18 +79,13 @@ class ChannelPool:
     def in_use(self) -> Generator[None]:
         """Keeps a fork from closing the channels during the block."""
         with _PROCESS.lock:
-            self._calls.add(call := object())
+            is_outermost = (task := asyncio.current_task()) not in self._callers
+            self._callers.add(task)
         try:
             yield
         finally:
-            self._calls.discard(call)
-
-    def for_task(self, address: str) -> grpc.aio.Channel:
-        """Like `get`, for a stream. The channels count as in use until the current task has ended."""
-        with _PROCESS.lock:
-            if (task := asyncio.current_task()) is not None:
-                self._borrowers.add(task)
-            return self.get(address)
+            if is_outermost:  # A token source may make a call within a call.
+                self._callers.discard(task)
 
     async def close(self) -> None:
         """Closes the running loop's channels."""
@@ -103,7 +108,7 @@ class ChannelPool:
 
     @property
     def is_in_use(self) -> bool:
-        return bool(self._channels) and (bool(self._calls) or any(not task.done() for task in self._borrowers))
+        return bool(self._channels) and (bool(self._callers) or any(not task.done() for task in self._borrowers))
 
 
 class _Process:
