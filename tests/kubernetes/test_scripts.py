@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from konik.cluster.data_directory import has_data_directory
+from konik.cluster.peers import removal
 from tests.processes.server_processes import Cluster
 from tests.releases.history import RELEASES, release
 from tests.unit.cluster.recovery.backup_making import backup_of, state
@@ -36,6 +37,18 @@ def restore(volume, name=BACKUP, **variables):
 def volume(tmp_path):
     (tmp_path / "volume" / "data").mkdir(parents=True)
     return tmp_path / "volume"
+
+
+@pytest.mark.parametrize(("removed_from", "rejoins"), [(None, False), ("earlier", False), ("new", True), ("", True)])
+def test_a_new_pod_gives_up_only_a_directory_that_was_removed_from_this_cluster(volume, removed_from, rejoins):
+    for name in ("log.lmdb", "state.lmdb", "audit.lmdb"):
+        (volume / "data" / name).mkdir()
+    if removed_from is not None:
+        (volume / "data" / removal.MARKER).write_text(removed_from)
+    settings = {"PATH": os.environ["PATH"], "KONIK_CLUSTER_ID": "new", "KONIK_DATA_DIR": str(volume / "data")}
+    subprocess.run(["sh", "-ec", (FILES / "rejoin.sh").read_text()], env=settings, check=True)
+    [kept] = volume.iterdir()
+    assert (kept.name != "data", len(list(kept.glob("*.lmdb")))) == (rejoins, 1 if rejoins else 3)
 
 
 def test_a_restore_over_other_data_fails_and_changes_nothing(volume):

@@ -5,8 +5,11 @@ replicaCount: 3
 
 # The number of partitions of a new cluster. Raising it later adds none: see "Partitions" in README.md.
 partitions: 1
+# The replicas of each partition of a new cluster: 3 survive one failure, and 5 survive two if replicaCount is 5.
+# Changing it later has no effect: see "Partitions" in README.md.
+partitionReplicas: 3
 # The label of a node's pod that names its zone, such as topology.kubernetes.io/zone where Kubernetes copies that to pods.
-# With five nodes, the three replicas of a partition are then placed in different zones.
+# With five nodes, three replicas of a partition are then placed in different zones.
 zoneLabel: ""
 
 image:

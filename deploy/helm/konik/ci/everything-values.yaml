@@ -1,6 +1,7 @@
 # Every value that has an empty default.
 replicaCount: 5
 partitions: 4
+partitionReplicas: 3
 zoneLabel: topology.kubernetes.io/zone
 fullnameOverride: orders
 clusterId: orders

@@ -5,9 +5,12 @@ metadata:
   name: {{ include "konik.fullname" . }}-members
   labels: {{- include "konik.labels" . | nindent 4 }}
 data:
-  {{- /* Images of earlier releases do not know this setting. */}}
+  {{- /* Images of earlier releases do not know these settings. */}}
   {{- if gt (int .Values.partitions) 1 }}
   KONIK_PARTITIONS: {{ .Values.partitions | quote }}
+  {{- end }}
+  {{- if gt (int .Values.partitionReplicas) 3 }}
+  KONIK_REPLICAS: {{ .Values.partitionReplicas | quote }}
   {{- end }}
   KONIK_MEMBERS: |-
     {{- $members := dict }}

@@ -65,8 +65,8 @@ spec:
             matchLabels: {{- include "konik.selector" $ | nindent 14 }}
         {{- end }}
         {{- end }}
-      {{- if .Values.restore.name }}
       initContainers:
+      {{- if .Values.restore.name }}
         - name: restore
           image: {{ include "konik.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -97,6 +97,20 @@ spec:
             - {name: backups, mountPath: /backups, readOnly: true}
             {{- end }}
       {{- end }}
+        - name: rejoin
+          image: {{ include "konik.image" . }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command:
+            - sh
+            - -ec
+            - | {{- .Files.Get "files/rejoin.sh" | nindent 14 }}
+          securityContext: {{- include "konik.containerSecurity" . | nindent 12 }}
+          env:
+            {{- include "konik.settings" . | nindent 12 }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            {{- include "konik.nodeMounts" . | nindent 12 }}
       containers:
         - name: konik
           image: {{ include "konik.image" . }}

@@ -54,7 +54,7 @@
 
 {{- /* The gateway, partition 0, and the node's share of the other partitions' replicas. */}}
 {{- $nodes := int .Values.replicaCount }}
-{{- $processes := divf (mul (sub $partitions 1) (min 3 $nodes)) $nodes | ceil | add 2 }}
+{{- $processes := divf (mul (sub $partitions 1) (min (.Values.partitionReplicas | default 3) $nodes)) $nodes | ceil | add 2 }}
 {{- $limit := dig "limits" "memory" "" (.Values.resources | default dict) | toString }}
 {{- if regexMatch "^[0-9.]+[MG]i$" $limit }}
 {{- if lt (mulf (regexFind "[0-9.]+" $limit) (hasSuffix "Gi" $limit | ternary 1024 1)) (mulf $processes 384) }}
