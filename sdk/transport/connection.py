@@ -210,7 +210,7 @@ class Connection:
     async def _try(
         self, server: str, name: str, payload: bytes, identity: Metadata, timeout_s: float
     ) -> "_Success | FailedTry":
-        method = self._channels.get(server).unary_unary(OWN_PATHS.get(name, SERVICE + name), None, None)
+        method = self.channel(server).unary_unary(OWN_PATHS.get(name, SERVICE + name), None, None)
         started_at, started_wall = self._clock.monotonic(), time.time()
         try:
             async with asyncio.timeout(timeout_s):
