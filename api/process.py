@@ -125,7 +125,8 @@ async def _serve_clients(
             await runtime.first_of(stop.wait(), _until_started(config, partitions))
         if stop.is_set():
             return
-    monitoring = Monitoring(partitions, config)
+    monitoring = Monitoring(partitions, config, server.health)
+    running.callback(server.health.close)
     announcing = asyncio.create_task(monitoring.run(is_own_process=partitions.local is None))
     running.callback(announcing.cancel)
     metrics = endpoints.measured(monitoring)

@@ -73,7 +73,6 @@ class AdminService:
             HEALTH_PATH: partial(self._follow, "Health", self._check, HEALTH_SECONDS),
         }
         """The methods that support live updates, by path."""
-        self.follow_status = self.follows[STATUS_PATH]
 
     async def backup(self, request: bytes, context: RpcContext) -> None:
         """Streams a backup to the caller."""
