@@ -21,7 +21,7 @@ from konik.cluster.partitions import streams
 from konik.cluster.partitions.interface import ReplicaStatus
 from konik.cluster.partitions.streams import Message, Stream
 from konik.cluster.peers import wire
-from konik.cluster.peers.connection_errors import ConnectionErrors
+from konik.cluster.peers.connection_errors import QUIET_SECONDS, ConnectionErrors
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import DONE, Result, refused
 from konik.statemachine.rejection import Code
@@ -35,10 +35,6 @@ SILENT_TICKS_MAX: Final = 3
 
 UNUSED_SECONDS_MAX: Final = 2.0
 """A spare link is closed when it has carried no request for this long. Its heartbeats would cost both ends CPU time."""
-
-QUIET_SECONDS: Final = 10.0
-"""How long attempts must keep failing before a warning is logged. They fail briefly in a healthy cluster: while the
-other process starts or stops, or waits for the fork of a split."""
 
 log = structlog.get_logger()
 

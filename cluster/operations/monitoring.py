@@ -83,7 +83,7 @@ class Monitoring:
             return Readiness(False, reasons)
         unserved = {number for number in self._partitions.routing.partitions if not self._partitions.is_serving(number)}
         reasons += [
-            f"partition {number}: no replica with a leader can be reached" for number in unserved - set(answers)
+            f"partition {number}: no replica with a leader can be reached" for number in sorted(unserved - set(answers))
         ]
         if unserved and (better := await self._better_node(unserved)):
             return Readiness(False, [*reasons, f"this node is cut off from partitions that {better} reaches"])

@@ -179,8 +179,8 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             try:
                 connection.admission = self._admission(self.hellos[name])
                 self._remember(self.hellos[name], connection.admission)
-            except NotAMember as refusal:
-                connection.close(str(refusal))
+            except NotAMember:
+                connection.close("it has left the membership")
         for name in [name for name in self.nodes if name not in peers and name not in self._connections]:
             del self.nodes[name]
         for name, address in peers.items():
@@ -271,6 +271,10 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         loop = asyncio.get_running_loop()
         try:
             context = self._tls.client_context() if self._tls else None
+        except OSError as error:
+            self.connection_errors.warn(peer, f"TLS with {peer} is not possible with this node's files: {error}")
+            return None
+        try:
             async with asyncio.timeout(DIAL_SECONDS_MAX):
                 _, connection = await loop.create_connection(
                     lambda: PeerConnection(self, self._wire, self._hello, peer),
@@ -283,10 +287,21 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             if peer not in self._connections:
                 self._onNodeDisconnected(self.nodes[peer])  # the port is closed, so the peer's process has died
         except ssl.SSLError as error:
-            self.connection_errors.warn(peer, f"TLS with {peer} at {address} failed: {error}")
+            self._on_tls_error(peer, f"{peer} at {address}", error)
         except OSError as error:
-            self.connection_errors.warn(peer, f"{peer} at {address} cannot be reached: {str(error) or 'no answer'}")
+            reason = str(error) or "no answer"
+            self.connection_errors.on_failure(peer, f"{peer} at {address} cannot be reached: {reason}")
         return None
+
+    def _on_tls_error(self, peer: str, whom: str, error: ssl.SSLError) -> None:
+        errors = self.connection_errors
+        if isinstance(error, ssl.SSLCertVerificationError):
+            errors.warn(peer, f"TLS with {whom} failed: {error}")
+        elif error.reason == "WRONG_VERSION_NUMBER":
+            causes = "it still waits for the fork of a split, or another program has its port"
+            errors.on_failure(peer, f"{whom} answers without TLS: {causes}")
+        else:  # The peer is stopping, or has limited the rate of handshakes.
+            errors.on_failure(peer, f"TLS with {whom} failed: {error}")
 
     # connection.Owner
 
@@ -316,7 +331,8 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             log.debug("a link was refused, because this process is starting or stopping", peer=hello.hello.node)
             connection.close("this node accepts no links now")
         elif isinstance(taker, str):
-            self.connection_errors.warn(hello.hello.node if hello.hello.node in self.nodes else "a link", taker)
+            # This process may not have heard of a new node yet.
+            self.connection_errors.on_failure(hello.hello.node if hello.hello.node in self.nodes else "a link", taker)
             connection.close("this node has refused it")
         else:
             del self._greeting[connection]

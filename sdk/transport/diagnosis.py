@@ -35,8 +35,13 @@ def _cause(address: str, encrypted: bool) -> str:
         return "the host name does not resolve; check the spelling"
     except OSError as error:
         return f"the host cannot be reached: {error.strerror or 'timed out'}; check the host and any firewall"
-    with connection:
-        speaks_tls = _speaks_tls(connection)
+    try:
+        with connection:
+            speaks_tls = _speaks_tls(connection)
+    except TimeoutError:
+        return "it accepts connections but says nothing; the node may be frozen or overloaded"
+    except OSError:
+        return "it closes connections without an answer; check the port, and that a node runs behind any load balancer"
     if encrypted and speaks_tls:
         return "the TLS handshake fails; check the certificates and the CA that signed them"
     if encrypted:
@@ -47,11 +52,14 @@ def _cause(address: str, encrypted: bool) -> str:
 
 
 def _speaks_tls(connection: socket.socket) -> bool:
+    """Raises OSError if the server sends nothing, which shows neither."""
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.set_alpn_protocols(["h2"])
     try:
         context.wrap_socket(connection).close()
-    except OSError:
-        return False
+    except (ssl.SSLEOFError, ssl.SSLZeroReturnError):
+        raise
+    except ssl.SSLError as error:
+        return "ALERT" in (error.reason or "")  # Only TLS can refuse a handshake with an alert.
     return True

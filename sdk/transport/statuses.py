@@ -37,6 +37,9 @@ BY_STATUS: dict[grpc.StatusCode, type[RequestError]] = {
     grpc.StatusCode.CANCELLED: Unavailable,
 }
 
+_UNKNOWN_METHOD = ("Method not found!", "is not implemented by this server yet")
+"""What a node of an earlier release says, and what a new one says while it has such a node in its cluster."""
+
 
 def from_status(request: str, code: grpc.StatusCode, message: str, retry_after_s: float | None = None) -> RequestError:
     """Returns the exception for a status. A status without its own class becomes a plain `RequestError`.
@@ -45,6 +48,8 @@ def from_status(request: str, code: grpc.StatusCode, message: str, retry_after_s
     """
     if code is grpc.StatusCode.RESOURCE_EXHAUSTED and retry_after_s is not None:
         return Throttled(request, code, message)
+    if code is grpc.StatusCode.UNIMPLEMENTED and message.endswith(_UNKNOWN_METHOD):
+        message = f"the cluster does not support {request} yet; it can be used once every node has been upgraded"
     return BY_STATUS.get(code, RequestError)(request, code, message)
 
 

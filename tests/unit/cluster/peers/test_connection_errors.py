@@ -2,7 +2,7 @@
 
 from structlog.testing import capture_logs
 
-from konik.cluster.peers.connection_errors import ADMISSION_SECONDS, ConnectionErrors
+from konik.cluster.peers.connection_errors import ADMISSION_SECONDS, QUIET_SECONDS, ConnectionErrors
 
 
 def warnings_after_refusals_at(times, *, expects_new_nodes):
@@ -22,6 +22,18 @@ def test_with_automatic_admission_only_a_lasting_refusal_is_logged():
     assert warnings_after_refusals_at([0, 1, ADMISSION_SECONDS - 1], expects_new_nodes=True) == 0
     assert warnings_after_refusals_at([0, 1, ADMISSION_SECONDS, ADMISSION_SECONDS + 1], expects_new_nodes=True) == 1
     assert warnings_after_refusals_at([0, 3 * ADMISSION_SECONDS], expects_new_nodes=True) == 0
+
+
+def test_only_a_lasting_failure_is_logged():
+    def warnings(*times):
+        errors = ConnectionErrors(iter(times).__next__)
+        with capture_logs() as logs:
+            for _ in times:
+                errors.on_failure("b", "b cannot be reached")
+        return len(logs)
+
+    assert warnings(0, 1, QUIET_SECONDS - 1) == warnings(0, 3 * QUIET_SECONDS) == 0
+    assert warnings(0, 1, QUIET_SECONDS, QUIET_SECONDS + 1) == 1
 
 
 def test_alternating_complaints_are_logged_once_until_the_peer_has_been_connected():

@@ -1,5 +1,6 @@
 """Why a server gives no answer is found out, whatever keeps it from one."""
 
+import asyncio
 import socket
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
@@ -9,6 +10,7 @@ import pytest
 import pytest_asyncio
 import trustme
 
+from konik.sdk.transport import diagnosis
 from konik.sdk.transport.diagnosis import no_answer
 from tests.unit.sdk.conftest import GRPC
 
@@ -54,10 +56,24 @@ async def test_tls_with_certificates_that_do_not_fit(with_tls: str) -> None:
     assert "check the certificates" in await no_answer([with_tls], encrypted=True)
 
 
-async def test_something_else_behind_the_port() -> None:
-    with socket.create_server(("127.0.0.1", 0)) as mute:
-        address = f"127.0.0.1:{mute.getsockname()[1]}"
-        assert "did not answer as a Konik node" in await no_answer([address], encrypted=False)
+async def test_something_else_behind_the_port(nodes: Any) -> None:
+    assert "did not answer as a Konik node" in await no_answer([nodes[0].address], encrypted=False)
+
+
+@pytest.mark.parametrize("encrypted", [False, True])
+async def test_a_frozen_node_is_not_taken_for_another_protocol(
+    monkeypatch: pytest.MonkeyPatch, encrypted: bool
+) -> None:
+    monkeypatch.setattr(diagnosis, "STEP_MAX_S", 0.05)
+    with socket.create_server(("127.0.0.1", 0)) as frozen:
+        found = await no_answer([f"127.0.0.1:{frozen.getsockname()[1]}"], encrypted=encrypted)
+    assert "accepts connections but says nothing" in found and "TLS" not in found
+
+
+async def test_a_load_balancer_without_a_node_is_not_taken_for_a_port_without_tls() -> None:
+    async with await asyncio.start_server(lambda _, writer: writer.close(), "127.0.0.1", 0) as balancer:
+        found = await no_answer([f"127.0.0.1:{balancer.sockets[0].getsockname()[1]}"], encrypted=True)
+    assert "closes connections without an answer" in found
 
 
 async def test_a_proxy(monkeypatch: pytest.MonkeyPatch, closed: str) -> None:
