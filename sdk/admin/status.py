@@ -142,6 +142,15 @@ class ClusterStatus:
     def _latest(self) -> NodeStatus:
         return max(self.reachable, key=lambda answer: answer.applied_index, default=NodeStatus())
 
+    def awaited_by(self, split: Split) -> str:
+        """Says for which nodes a split that is preparing waits. No node is ready before it has reached all others."""
+        if split.phase != Split.PREPARING or not split.copying:
+            return ""
+        replicas = self.partition(split.partition if split.partition < len(self.partitions) else 0).members
+        if silent := [each.node for each in replicas if each.role is None and each.node in split.copying]:
+            return f", waiting for {' and '.join(silent)}, which {'does' if len(silent) == 1 else 'do'} not answer"
+        return f", waiting for the copy and the new process on {', '.join(split.copying)}"
+
     def partition(self, number: int) -> "ClusterStatus":
         """Returns the status of one partition, whose members are its replicas. Raises NoSuchPartition."""
         if number == 0:

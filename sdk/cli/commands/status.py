@@ -11,7 +11,7 @@ from rich.filesize import decimal
 from rich.table import Table
 from rich.text import Text
 
-from konik.api.pb.cluster_pb2 import CANDIDATE, FOLLOWER, LEADER, HealthReport, PartitionStatus, Role
+from konik.api.pb.cluster_pb2 import HealthReport, PartitionStatus
 from konik.api.pb.splits_pb2 import Split
 from konik.sdk.admin import tolerance
 from konik.sdk.admin.health import PARTITION_UNAVAILABLE, health_of
@@ -23,8 +23,6 @@ from konik.sdk.cli.output import Format, Output, Watch, print_one, watch
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import Unavailable, Unimplemented
 
-ROLES: "dict[Role, str]" = {LEADER: "leader", FOLLOWER: "follower", CANDIDATE: "candidate"}
-UNREACHABLE = "unreachable"
 COLUMNS = {
     "node": "node",
     "address": "address",
@@ -42,7 +40,7 @@ COLOURS = {
     "candidate": "yellow",
     "learner": "yellow",
     "empty": "red",
-    UNREACHABLE: "red",
+    "unreachable": "red",
 }
 
 
@@ -159,7 +157,7 @@ def _tables(found: ClusterStatus, report: HealthReport | None = None) -> Rendera
     if found.partitions:
         parts.append(_partitions_table(found))
     if found.split is not None:
-        parts.append(Text(_describe_split(found.split)))
+        parts.append(Text(_describe_split(found.split, found)))
     parts += [Text(f"Ignored: {each}.", "yellow") for each in found.ignored]
     parts.append(Text(tolerance.describe(found)))
     if report is not None:
@@ -167,10 +165,10 @@ def _tables(found: ClusterStatus, report: HealthReport | None = None) -> Rendera
     return Group(*parts)
 
 
-def _describe_split(split: Split) -> str:
+def _describe_split(split: Split, found: ClusterStatus) -> str:
     if split.phase == Split.ROLLED_BACK:
         return f"The latest split, of partition {split.partition}, was rolled back, because {split.reason}."
-    phase = Split.Phase.Name(split.phase).lower()
+    phase = Split.Phase.Name(split.phase).lower() + found.awaited_by(split)
     return f"Partition {split.new_partition} is being split off from partition {split.partition}: {phase}."
 
 

@@ -1,0 +1,101 @@
+"""Only problems that last are reported, a restart is excused for a while, and readiness follows the list."""
+
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+
+from konik.api.pb.health_pb2 import Announcement, Presence
+from konik.cluster.operations import requests
+from konik.cluster.operations.health.checker import LASTING_SECONDS_MIN, Checker
+from konik.cluster.operations.health.presence import RESTART_SECONDS_MAX, Announcements
+from konik.cluster.operations.monitoring import Monitoring
+from tests.unit.cluster.operations.replicas import FakeNode
+from tests.unit.cluster.operations.surveys import Sketch
+from tests.unit.sdk.conftest import FakeClock
+
+pytestmark = pytest.mark.asyncio
+
+CONFIG = SimpleNamespace(min_election_timeout_s=0.3, max_election_timeout_s=0.6)
+
+
+def checker_of(*sketches):
+    """Each survey shows the next sketch, and the last one stays. Also returns the clock and the surveys' times."""
+    clock, times = FakeClock(), []
+
+    async def survey():
+        times.append(clock.now)
+        return sketches[min(len(times), len(sketches)) - 1].survey()
+
+    return Checker(survey, CONFIG, clock.monotonic, clock.sleep), clock, times
+
+
+def leaderless():
+    sketch = Sketch()
+    sketch.lose_leader(1)
+    return sketch
+
+
+async def test_concurrent_callers_of_a_healthy_cluster_share_one_survey():
+    checker, _, times = checker_of(Sketch())
+    reports = [*await asyncio.gather(checker.check(), checker.check()), await checker.check()]
+    assert len(times) == 1 and not any(each.problems for each in reports)
+
+
+async def test_elections_are_not_reported():
+    checker, _, _ = checker_of(leaderless(), leaderless(), Sketch(), leaderless())
+    assert not (await checker.check()).problems
+
+
+async def test_a_problem_is_confirmed_once_and_ends_at_once():
+    checker, clock, times = checker_of(*[leaderless()] * 5, Sketch())
+    assert (await checker.check()).problems and times[-1] - times[0] >= LASTING_SECONDS_MIN
+    for surveys, has_problems in ((5, True), (6, False)):
+        clock.now += 30
+        assert bool((await checker.check()).problems) == has_problems and len(times) == surveys
+
+
+async def test_a_restart_is_excused_until_the_node_is_ready_or_overdue():
+    clock = FakeClock()
+    told = Announcements("a", clock.monotonic)
+
+    async def after(**fields):
+        if fields:
+            await told.operations[requests.ANNOUNCE](Announcement(**fields).SerializeToString())
+        return Presence.FromString((await told.operations[requests.PRESENCE](b"")).body)
+
+    assert await after(node="b", is_stopping=True) == Presence(restarting=["b"])
+    assert await after(node="b") == await after(node="a") == Presence()
+    old, new = (SimpleNamespace(node=name, process=b"p", machine_version=n) for name, n in (("old", 2), ("new", 3)))
+    for hello in (old, new):
+        told.on_disconnected(hello)
+    assert await after() == Presence(restarting=["old"])
+    clock.now += RESTART_SECONDS_MAX
+    told.on_disconnected(old)
+    assert await after() == Presence(gateway_is_silent=True)
+
+
+@pytest.mark.parametrize(
+    ("unserved", "is_ready"),
+    [
+        ({"n1": [1]}, False),
+        ({"n1": [1], **dict.fromkeys("bcde", [2])}, True),  # No node could take all of its calls.
+        ({"n1": [1, 2], **dict.fromkeys("bcde", [2])}, False),
+        (None, True),  # Partition 1 is down for everybody.
+    ],
+)
+async def test_a_gateway_that_is_cut_off_is_unready_only_if_another_does_better(tmp_path, unserved, is_ready):
+    sketch = Sketch(("n1", *"bcde"), ("bcd", "cde"))
+    if unserved is None:
+        sketch.lose_leader(1)
+    for name, numbers in (unserved or {}).items():
+        sketch.facts[name].unserved.extend(numbers)
+    node = FakeNode(tmp_path)
+    node.place(list("bcd"), list("cde"))
+    checker, _, _ = checker_of(sketch)
+    monitoring = Monitoring(node, node.config, checker)
+    assert await monitoring.readiness() == (True, [])
+    node.unserved = set(sketch.facts["n1"].unserved)
+    await checker.check()
+    ready, reasons = await monitoring.readiness()
+    assert ready == is_ready and reasons[0] == "partition 1: no replica with a leader can be reached"

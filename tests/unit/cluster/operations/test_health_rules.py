@@ -1,0 +1,143 @@
+"""Which problems follow from the facts of a cluster, and which states are healthy."""
+
+import pytest
+
+from konik.api.pb.splits_pb2 import Split
+from tests.unit.cluster.operations.surveys import DAY_MS, NOW_MS, Sketch
+
+
+@pytest.fixture
+def cluster():
+    sketch = Sketch()
+    assert sketch.problems() == {}
+    return sketch
+
+
+def test_a_dead_node_leaves_only_its_own_partitions_under_replicated(cluster):
+    cluster.kill("b")
+    problems = cluster.problems()
+    assert list(problems) == ["node-down b", "under-replicated 0", "under-replicated 1"]
+    assert problems["under-replicated 1"].message == "partition 1 has 2 of 3 working replicas: b does not answer"
+
+
+def test_a_frozen_node_is_down_although_it_is_connected(cluster):
+    del cluster.facts["b"]
+    for member in cluster.listings("b", by="a"):
+        member.silent = True
+    assert "node-down b" in cluster.problems()
+
+
+def test_a_node_that_only_the_checking_node_cannot_reach_is_not_down(cluster):
+    del cluster.facts["d"]
+    for member in cluster.listings("d", by="a"):
+        member.connected = False
+    assert list(cluster.problems()) == ["link-down a d"]
+
+
+def test_a_lost_majority_names_its_causes_and_the_runbook_for_one_partition(cluster):
+    cluster.kill("d", "e")
+    cluster.lose_leader(2)
+    first, *others = cluster.problems().values()
+    assert (first.kind, first.partition, first.runbook) == ("partition-unavailable", 2, "lost-partition")
+    assert first.message.endswith("d does not answer; e does not answer")
+    assert {each.kind for each in others} == {"node-down", "under-replicated"}
+
+
+def test_replicas_that_only_lack_a_connection_are_not_sent_to_a_recovery(cluster):
+    cluster.lose_leader(2)
+    for node in "cde":
+        for member in cluster.listings(node, [2]):
+            member.connected = False
+    problems = cluster.problems()
+    assert problems["partition-unavailable 2"].runbook == "unreachable-link"
+    assert problems["link-down c d"].message == "c and d have no connection for partition 2"
+
+
+def test_an_empty_replica_has_no_vote_although_the_others_list_its_predecessor(cluster):
+    empty = cluster.facts["b"].replicas[1]
+    empty.is_current = False
+    empty.status.commit_index = empty.status.applied_index = 0
+    del empty.status.members[1]
+    for member in cluster.listings("b", [1]):
+        member.connected = False
+    problems = cluster.problems()
+    assert list(problems) == ["under-replicated 1", "replica-without-vote 1 b"]
+    assert "is empty" in problems["replica-without-vote 1 b"].message
+
+
+def test_a_dead_process_and_a_lagging_replica_are_named(cluster):
+    del cluster.facts["d"].replicas[2]
+    cluster.facts["b"].replicas[1].is_current = False
+    assert {"replica-down 2 d", "replica-behind 1 b"} < cluster.problems().keys()
+
+
+def test_a_gateway_is_cut_off_only_from_a_partition_that_others_reach(cluster):
+    cluster.facts["e"].unserved.append(1)
+    cluster.facts["e"].broken_links.add(partition=1, node="b")
+    assert list(cluster.problems()) == ["gateway-cut-off 1 e", "link-down b e"]
+    cluster.lose_leader(1)
+    assert "gateway-cut-off 1 e" not in cluster.problems()
+
+
+def test_a_planned_restart_is_no_problem_unless_it_costs_a_majority(cluster):
+    cluster.facts["a"].presence.restarting.append("d")
+    cluster.kill("d")
+    assert cluster.problems() == {}
+    cluster.kill("e")
+    cluster.lose_leader(2)
+    assert list(cluster.problems()) == ["partition-unavailable 2", "node-down e", "under-replicated 0"]
+
+
+def test_a_move_is_no_problem(cluster):
+    cluster.table.placements[1].joining, cluster.table.placements[1].leaving = "d", "b"
+    for replica in cluster.replicas(1):
+        replica.status.members.add(node="d")
+    assert cluster.problems() == {}
+
+
+def test_a_new_node_may_take_some_time_to_get_its_vote(cluster):
+    for member in cluster.listings("e", [0]):
+        member.votes = False
+    assert "replica-without-vote 0 e" in cluster.problems()
+    cluster.status("e").uptime_s = 60
+    assert cluster.problems() == {}
+
+
+def test_the_new_partition_of_a_split_may_take_some_time_to_start(cluster):
+    cluster.status("a").split.CopyFrom(Split(new_partition=2, phase=Split.STARTING))
+    cluster.lose_leader(2)
+    assert list(cluster.problems()) == ["partition-unavailable 2"]
+    for replica in cluster.replicas(2):
+        replica.status.uptime_s = 5
+    assert cluster.problems() == {}
+
+
+def test_disks_clocks_links_and_certificates(cluster):
+    cluster.facts["b"].replicas[1].disk_trouble = "the disk is full"
+    cluster.status("c").disk_free_bytes = 9
+    cluster.status("d", 2).recent_sync_ms = 300
+    cluster.listings("e", [0], by="a")[0].round_trip_ms = 150
+    cluster.offsets["a"] = -2_000
+    cluster.facts["e"].certificate, cluster.facts["e"].certificate_expires_ms = "e.pem", NOW_MS + 13 * DAY_MS
+    cluster.facts["d"].certificate, cluster.facts["d"].certificate_expires_ms = "d.pem", NOW_MS + 15 * DAY_MS
+    expected = "disk-full b, under-replicated 1, disk-low c, disk-slow d, link-slow a e, clock-wrong a"
+    assert ", ".join(cluster.problems()) == f"{expected}, certificate-expires e"
+
+
+@pytest.mark.parametrize(
+    ("last_ms", "uptime_s", "is_old"),
+    [(NOW_MS - DAY_MS, 1, False), (NOW_MS - 3 * DAY_MS, 1, True), (0, 3_600, False), (0, 300_000, True)],
+)
+def test_the_latest_backup_of_any_node_counts(cluster, last_ms, uptime_s, is_old):
+    for node in cluster.nodes:
+        cluster.status(node).last_backup_ms, cluster.status(node).uptime_s = last_ms * (node == "c"), uptime_s
+    assert ("backup-old" in cluster.problems()) == is_old
+    cluster.status("c").ClearField("last_backup_ms")  # An earlier release does not report it.
+    assert cluster.problems() == {}
+
+
+def test_mixed_versions_are_a_problem_only_once_the_upgrade_has_stalled(cluster):
+    cluster.status("b").version, cluster.status("b").uptime_s, cluster.facts["b"].is_complete = "0", 0, False
+    assert "0 (machine version 0) on b; 1 " in cluster.problems()["mixed-versions"].message
+    cluster.status("c").uptime_s = 600
+    assert cluster.problems() == {}

@@ -1,0 +1,76 @@
+"""`konik health`, and the problems in `konik status`."""
+
+import json
+
+import grpc
+import pytest
+
+from konik.api.pb.cluster_pb2 import LEADER, HealthReport, Problem
+from tests.unit.sdk.cli.commands.test_strangers import answer, konik, members, serve
+
+pytestmark = pytest.mark.asyncio
+
+OLD_BACKUP = Problem(kind="backup-old", message="the last backup [red] is old", runbook="backup")
+UNAVAILABLE = Problem(
+    kind="partition-unavailable", severity=Problem.CRITICAL, message="down", partition=0, runbook="lost-partition"
+)
+EARLIER_RELEASE = grpc.StatusCode.UNIMPLEMENTED, "Method not found!"
+
+
+@pytest.fixture
+def pair(nodes):
+    """A follower and its leader."""
+    follower, leader, _ = nodes
+    listed = members({"a": follower, "b": leader})
+    serve(follower, answer("a", listed))
+    serve(leader, answer("b", listed, LEADER))
+    return follower, leader
+
+
+async def test_the_leader_is_asked_and_each_problem_has_its_runbook(pair):
+    serve(pair[1], HealthReport(node="b", problems=[UNAVAILABLE, OLD_BACKUP]), "Health")
+    table = await konik("health", servers=pair[:1])
+    assert table.exit_code == 1 and not pair[0].named("Health")
+    assert all(each in table.stdout for each in ("2 problems, as b sees it", "lost-partition", OLD_BACKUP.message))
+    found = json.loads((await konik("health", "-o", "json", "--ignore", "backup-old", servers=pair)).stdout)
+    problem = {"kind": "partition-unavailable", "severity": "critical", "message": "down", "nodes": [], "partition": 0}
+    problems = [problem | {"runbook": "lost-partition"}]
+    assert found == {"healthy": False, "checked_by": "b", "problems": problems, "restarting": []}
+
+
+async def test_a_restart_fails_only_the_strict_check(pair):
+    serve(pair[1], HealthReport(node="b", restarting=["a"]), "Health")
+    result = await konik("health", servers=pair)
+    assert result.exit_code == 0 and "No problems.\nRestarting: a." in result.stdout
+    assert (await konik("health", "--strict", servers=pair)).exit_code == 1
+
+
+@pytest.mark.parametrize(("problem", "code"), [(OLD_BACKUP, 0), (UNAVAILABLE, 1)])
+async def test_status_shows_every_problem_and_fails_if_a_partition_is_unavailable(pair, problem, code):
+    serve(pair[1], HealthReport(node="b", problems=[problem]), "Health")
+    result = await konik("status", servers=pair)
+    assert result.exit_code == code and problem.kind in result.stdout
+
+
+async def test_during_an_upgrade_a_node_of_the_new_release_is_asked(pair):
+    serve(pair[1], EARLIER_RELEASE, "Health")
+    serve(pair[0], HealthReport(node="a", problems=[OLD_BACKUP]), "Health")
+    assert "as a sees it" in (await konik("health", servers=pair)).stdout
+
+
+async def test_an_earlier_release_is_never_called_healthy_but_has_a_status(pair):
+    for node in pair:
+        serve(node, EARLIER_RELEASE, "Health")
+    result = await konik("health", servers=pair)
+    assert result.exit_code == 1 and "earlier release" in result.output
+    result = await konik("status", "-o", "json", servers=pair)
+    assert result.exit_code == 0 and json.loads(result.stdout)["problems"] is None
+    await pair[1].stop()
+    assert (await konik("status", servers=pair)).exit_code == 1
+
+
+async def test_a_cluster_that_does_not_answer_is_a_problem_too(nodes):
+    await nodes[0].stop()
+    result = await konik("health", "-o", "json", servers=nodes[:1])
+    [problem] = json.loads(result.stdout)["problems"]
+    assert (result.exit_code, problem["kind"]) == (1, "cluster-unreachable") and "nothing listens" in problem["message"]
