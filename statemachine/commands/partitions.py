@@ -217,7 +217,7 @@ def set_replicas(context: Context, request: SetReplicas) -> Empty:
 
 @internal("konik.RetireMember", RetireMember, since=version.REPLICA_PLACEMENT)
 def retire_member(context: Context, member: RetireMember) -> Empty:
-    removals.retire(context, member)
+    removals.retire(context.txn, member)
     return Empty()
 
 

@@ -7,9 +7,8 @@ membership is therefore gone for ever, and a replica can say so however far it l
 from typing import Final
 
 from konik.api.pb.routing_pb2 import RetiredMembers, RetireMember
-from konik.statemachine.context import Context
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.transaction import Readable
+from konik.statemachine.storage.transaction import Readable, Transaction
 
 KEY: Final = keys.META + b"retired members"
 
@@ -27,10 +26,10 @@ def has_retired(state: Readable, node: str) -> bool:
     return any(each.node == node for each in _stored(state))
 
 
-def retire(context: Context, member: RetireMember) -> None:
-    if member not in (stored := _stored(context.txn)):
+def retire(txn: Transaction, member: RetireMember) -> None:
+    if member not in (stored := _stored(txn)):
         latest = RetiredMembers(members=[*stored, member][-RETIRED_MAX:])
-        context.txn.put(KEY, latest.SerializeToString(deterministic=True))
+        txn.put(KEY, latest.SerializeToString(deterministic=True))
 
 
 def _stored(state: Readable) -> list[RetireMember]:

@@ -108,7 +108,7 @@ MUTANTS = (
         "konik.cluster.partitions.placement.liveness",
         "self._silent_s = {name:",
         "self._silent_s |= {name:",
-        SIMULATED + "test_a_rolling_restart_moves_no_replica",
+        LIVENESS + "test_silences_do_not_add_up",
     ),
     Mutant(
         "a dead node is one that was silent while a majority answered",
