@@ -59,10 +59,6 @@ class ChannelPool:
         with _PROCESS.lock:
             if (task := asyncio.current_task()) is not None and task not in self._callers:
                 self._borrowers.add(task)
-            return self.get(address)
-
-    def get(self, address: str) -> grpc.aio.Channel:
-        with _PROCESS.lock:
             if _PROCESS.has_lost_poller:
                 raise KonikError(FORKED_WHILE_IN_USE)
             loop = asyncio.get_running_loop()

@@ -137,9 +137,9 @@ def _work(options: _Options) -> None:
         elif options.registers:
             for workflow in workflows:
                 await workflow.register(client)
-        doing = [f"working on {', '.join(x.name for x in tasks)}"] * bool(tasks) + ["relaying the outbox"] * bool(
-            outboxes
-        )
+        doing = [f"working on {', '.join(x.name for x in tasks)}"] if tasks else []
+        if outboxes:
+            doing.append("relaying the outbox")
         if declared:
             doing.append(f"leaving {', '.join(declared)} (only declared) to other workers")
         typer.echo(f"{'; '.join(doing)}; stop it with Ctrl-C")
