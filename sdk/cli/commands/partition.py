@@ -20,12 +20,12 @@ from konik.sdk.admin.partitions import (
     start_split,
     stop_rebalance,
 )
-from konik.sdk.admin.status import ClusterStatus
+from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.cli.arguments import Yes, confirmed
 from konik.sdk.cli.connection import Certificates, Server, ask, ask_cluster
 from konik.sdk.cli.output import console
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import NotFound
+from konik.sdk.errors import NotFound, Unavailable
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="Split a partition, or set the number of replicas.")
 
@@ -77,13 +77,16 @@ async def _split(client: Client, partition: int, running: Split | None, wait: bo
         async for found in follow_split(client, started):
             if found.phase != phase or client.clock.monotonic() - printed_at >= LINE_EVERY_S:
                 phase, printed_at = found.phase, client.clock.monotonic()
-                typer.echo(_describe_split(found), err=True)
+                typer.echo(await _describe_split(client, found), err=True)
     return started
 
 
-def _describe_split(found: Split) -> str:
+async def _describe_split(client: Client, found: Split) -> str:
     if found.phase == Split.PREPARING:
-        waiting = f", waiting for the copy and the new process on {', '.join(found.copying)}" if found.copying else ""
+        try:
+            waiting = (await cluster_status(client)).awaited_by(found)
+        except Unavailable:
+            waiting = ""
         return f"preparing: {found.keys_read:,} keys read{waiting}"
     if found.phase == Split.STARTING:
         return f"starting partition {found.new_partition}"
