@@ -42,6 +42,8 @@ class LocalPartition:
         """What `operate` runs, by name. An operation does its own authorisation."""
         self.streams: dict[str, Handler] = {}
         """What `open` starts, by name. A handler does its own authorisation."""
+        self.is_fenced = False
+        """Whether the partition may have been recovered without this replica, so that it must not serve."""
         self._services, self._state = replica.services, replica.store
         self._unrestricted: tuple[Call, int] | None = None
         """The last submitted call that is allowed whatever its request, and the applied index at which it was."""
@@ -60,14 +62,28 @@ class LocalPartition:
         return ReplicaStatus(services.now_ms, is_serving, services.is_leader, services.draining)
 
     def _is_ready(self) -> bool:
-        """Whether the state has the cluster's principals, which decide who may call."""
-        return self.number == routing.DEFINITIONS or definitions.is_ready(self._state, self.number)
+        """Whether the replica is not fenced, and has the cluster's principals, which decide who may call."""
+        has_principals = self.number == routing.DEFINITIONS or definitions.is_ready(self._state, self.number)
+        return has_principals and not self.is_fenced
+
+    def _not_ready(self) -> Result:
+        """Only a replica with a leader is starting. An empty one without a leader could wait for ever."""
+        is_starting = self._services.leader is not None and not self.is_fenced
+        message = f"partition {self.number} is starting; try again" if is_starting else self._no_leader
+        return refused(Code.UNAVAILABLE, message)
+
+    @property
+    def _no_leader(self) -> str:
+        return (
+            f"no leader of partition {self.number} could be reached; try again. If this lasts, most of its replicas "
+            "are down or have lost their data, and `konik health` says what to do"
+        )
 
     def _refusal(self, call: Call, request: bytes | None) -> Result | None:
         if self._services.draining and not traits_of(call.method).served_while_draining:
             return DRAINING
         if not self._is_ready():
-            return refused(Code.UNAVAILABLE, f"partition {self.number} is starting; try again")
+            return self._not_ready()
         return self._services.callers.reader.authorise(call.method, call.tenant, call.principal, request)
 
     def _named(self, result: Result) -> Result:
@@ -76,7 +92,7 @@ class LocalPartition:
             return result
         if self.number == routing.DEFINITIONS and len(self.routing.partitions) == 1:
             return result
-        return result._replace(message=f"no leader of partition {self.number} could be reached; try again")
+        return result._replace(message=self._no_leader)
 
     async def admit(self, call: Call, request: bytes | None = None) -> Result | None:
         tries = int(START_SECONDS_MAX / START_POLL_SECONDS)
@@ -120,7 +136,7 @@ class LocalPartition:
         An empty request names no subject, so only a permission that covers all of them allows it.
         """
         now = call, self._services.applier.applied
-        if now != self._unrestricted:
+        if now != self._unrestricted or self.is_fenced:
             if self._refusal(call, b"") is not None:
                 return False
             self._unrestricted = now
@@ -133,7 +149,10 @@ class LocalPartition:
             done(refusal)
 
     def submit_internal(self, method: str, request: bytes, done: Done) -> None:
-        self._services.callers.proposer.submit_own(method, request, done)
+        if self.is_fenced:
+            asyncio.get_running_loop().call_soon(done, self._not_ready())
+        else:
+            self._services.callers.proposer.submit_own(method, request, done)
 
     async def operate(self, name: str, request: bytes) -> Result:
         operation = self.operations.get(name)

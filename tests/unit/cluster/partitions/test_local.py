@@ -11,13 +11,18 @@ from konik.statemachine.entry import refused
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing
 
+NO_LEADER_OF_0 = (
+    "no leader of partition 0 could be reached; try again. If this lasts, most of its replicas are down or have lost "
+    "their data, and `konik health` says what to do"
+)
+
 
 @pytest.mark.asyncio
 @pytest.mark.parametrize(
     ("table", "message"),
     [
         (routing.SINGLE, NO_LEADER.message),
-        (routing.Routing(routing.even([[], ["a"]])), "no leader of partition 0 could be reached; try again"),
+        (routing.Routing(routing.even([[], ["a"]])), NO_LEADER_OF_0),
     ],
 )
 async def test_a_missing_leader_is_reported_with_its_partition_if_there_are_several(monkeypatch, table, message):
@@ -41,3 +46,18 @@ async def test_a_replica_catches_up_before_it_refuses_a_call_because_of_its_stat
     node.services.draining, current = False, refusal if is_still_refused else None
     node.services.callers.reader.authorise.side_effect = [refusal, current]
     assert await local.LocalPartition(node).admit(Call("TerminateWfRun", "t", "ada"), b"") == current
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize(
+    ("leader", "is_fenced", "message"),
+    [("a", False, "partition 1 is starting"), (None, False, "no leader of partition 1"), ("a", True, "no leader of")],
+)
+async def test_an_empty_replica_is_starting_only_while_it_has_a_leader(monkeypatch, leader, is_fenced, message):
+    node = Mock(store={})
+    monkeypatch.setattr(local, "Frontend", Mock())
+    monkeypatch.setattr(local, "START_SECONDS_MAX", 0.0)
+    node.services.leader, node.services.draining = leader, False
+    replica = local.LocalPartition(node, 1)
+    replica.is_fenced = is_fenced
+    assert (await replica.admit(Call("GetWfRun", "t", "ada"))).message.startswith(message)
