@@ -29,6 +29,8 @@ READ = "konik-read"
 ORDER = "konik-order"
 TIME = "konik-time"
 LEADER = "konik-leader"
+PARTITIONS = "konik-partitions"
+RUN_ID = "konik-run-id"
 TIMING = "server-timing"
 
 REQUEST_ID_LENGTH_MAX = 128
@@ -130,11 +132,22 @@ async def caller(context: RpcContext, listener: Listener) -> Caller:
     Raises Rejection: UNAUTHENTICATED without valid credentials, and INVALID_ARGUMENT for an invalid header.
     """
     principal = await listener.identify(context)
-    metadata = context.invocation_metadata() or ()
-    given = {key.lower(): value for key, value in metadata if isinstance(value, str)}
-    tenant = given.get(TENANT, DEFAULT_TENANT).strip()
+    given = _headers(context)
     stale, last_first = _is_set(given, READ, "stale"), _is_set(given, ORDER, "last-first")
-    return Caller(tenant, principal, _client_id(given), stale, last_first)
+    return Caller(_tenant(given), principal, _client_id(given), stale, last_first)
+
+
+def tenant_of(context: RpcContext) -> str:
+    """Returns the tenant that a call names, without authenticating it."""
+    return _tenant(_headers(context))
+
+
+def _headers(context: RpcContext) -> dict[str, str]:
+    return {key.lower(): value for key, value in context.invocation_metadata() or () if isinstance(value, str)}
+
+
+def _tenant(given: dict[str, str]) -> str:
+    return given.get(TENANT, DEFAULT_TENANT).strip()
 
 
 def _is_set(given: dict[str, str], header: str, option: str) -> bool:

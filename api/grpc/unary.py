@@ -10,10 +10,11 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import Final
 
-from konik.api.auth.callers import LEADER, TIME, TIMING, Caller, Listener, caller
+from konik.api.auth.callers import LEADER, PARTITIONS, RUN_ID, TIME, TIMING, Caller, Listener, caller, tenant_of
 from konik.api.grpc.methods import Rpc
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerResponse
 from konik.api.responses import RpcContext, abort, timed
+from konik.cluster.gateway import starts
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
 from konik.statemachine import admission
@@ -22,6 +23,7 @@ from konik.statemachine.registry import Kind
 from konik.statemachine.rejection import Code, Rejection
 
 REGISTRATION: Final = "RegisterTaskWorker"
+SERVER_VERSION: Final = "GetServerVersion"
 
 
 class Unary:
@@ -36,11 +38,13 @@ class Unary:
         trailers = self._trailers(seconds)
         if result.code is not Code.OK:
             await abort(context, result, trailers)
+        if self._rpc.name == SERVER_VERSION and starts.is_degraded(partitions := self._serving.partitions):
+            trailers = (*trailers, (RUN_ID, starts.serving_run_id(partitions, tenant_of(context))))
         context.set_trailing_metadata(trailers)
         return result.body
 
     def _trailers(self, seconds: float) -> tuple[tuple[str, str], ...]:
-        """Returns the cluster's time, the leader's address, and a query's duration.
+        """Returns the cluster's time, the leader's address, how many partitions serve, and a query's duration.
 
         A command has no duration here, because it spends most of its time on other nodes.
         """
@@ -49,6 +53,8 @@ class Unary:
             leader = self._listener.address_of(leader)
         time = ((TIME, str(now_ms)),) if now_ms else ()  # a node that has just joined does not know it yet
         trailers = time if leader is None else (*time, (LEADER, leader))
+        if self._serving.direct is None and (count := len(self._serving.partitions.routing.partitions)) > 1:
+            trailers = (*trailers, (PARTITIONS, f"{len(self._serving.partitions.serving)}/{count}"))
         if self._rpc.kind is Kind.QUERY:
             trailers = (*trailers, (TIMING, f"total;dur={seconds * 1000:.3f}"))
         return trailers

@@ -40,6 +40,7 @@ class ClusterPartitions:
         self._time = ClusterTime(SystemClock())
         self._now_ms, self._now_until = 0, 0.0
         """`now_ms`, and the monotonic time until which it is reused. Every response needs it."""
+        self._serving, self._serving_until = frozenset[int](), 0.0
         self._subscribers: list[Callable[[Routing], None]] = []
         self._changed = asyncio.Event()
         self._poller: asyncio.TimerHandle | None = None
@@ -163,6 +164,14 @@ class ClusterPartitions:
 
     def is_serving(self, number: int) -> bool:
         return self[number].is_serving
+
+    @property
+    def serving(self) -> frozenset[int]:
+        """The partitions for which `is_serving` held within the last POLL_SECONDS. Every response needs them."""
+        if monotonic() >= self._serving_until:
+            self._serving = frozenset(filter(self.is_serving, self._routing.partitions))
+            self._serving_until = monotonic() + POLL_SECONDS
+        return self._serving
 
     def is_linked(self, number: int, node: str) -> bool:
         return self.replica(number, node).status is not None
