@@ -52,7 +52,7 @@ _LEADING_TO_A_TABLE = ("konik.InitialisePartition", "konik.BeginSplit")
 
 
 class Replayed(NamedTuple):
-    """The state after a replica's last entry, in which a split that has forked is past its start."""
+    """The state after a replica's last entry."""
 
     changes: Mapping[bytes, bytes | None]
     """The differences from the checkpoint on disk."""
@@ -66,8 +66,8 @@ class Replayed(NamedTuple):
     """The sequence number of the latest definition update."""
 
 
-def replay(state: Path, tail: Iterable[Entry]) -> Replayed:
-    """Applies the entries that follow the checkpoint in `state`. Nothing is written. Raises StoreError."""
+def replay(state: Path, tail: Iterable[Entry], finish: Callable[[Store, Machine], None]) -> Replayed:
+    """Applies the entries after the checkpoint in `state`, then `finish`. Nothing is written. Raises StoreError."""
     with closing(Image(state, MAP_BYTES)) as image:
         store = Store(image)
         machine, accepted = Machine(store, lambda index, command, error: None, (StoreError,)), []
@@ -77,7 +77,7 @@ def replay(state: Path, tail: Iterable[Entry]) -> Replayed:
             elif not is_membership(entry.data):
                 for output in machine.apply(entry.index, entries.unpack(entry.data)):
                     accepted += [effect for effect in output.effects if isinstance(effect, Accepted)]
-        _finish_starting(store)
+        finish(store, machine)
         fold = store.begin_checksum()
         for _ in fold:
             pass
@@ -92,7 +92,14 @@ def replay(state: Path, tail: Iterable[Entry]) -> Replayed:
         )
 
 
-def _finish_starting(store: Store) -> None:
+def write_state(state: Path, checkpoint: Checkpoint, changes: Mapping[bytes, bytes | None]) -> None:
+    """Writes the changes and their checkpoint in one synced transaction. Raises lmdb.Error or OSError."""
+    with closing(Image(state, MAP_BYTES)) as image:
+        image.reserve(2 * sum(len(value or b"") + PAGE_BYTES for value in changes.values()) + 16 * PAGE_BYTES)
+        image.write(checkpoint, changes)
+
+
+def _finish_starting(store: Store, machine: Machine) -> None:
     """Lets the parent of a split start cleaning. That is safe, because a recovery needs the child's replica too.
 
     Partition 0 would tell the parent to, but its longer log may have recorded the end of the split already.
@@ -153,15 +160,15 @@ class Survivor:
         self._config, self._journal = config, journal
         self._state = config.data_dir / STATE_DIRECTORY
         identity, stored = journal.identity, journal.load()
-        self._checkpoint, time_ms, self.may_have_table = _read_state(self._state, identity, config)
+        self.checkpoint, time_ms, self.may_have_table = _read_state(self._state, identity, config)
         """`may_have_table` is False if neither the state nor the log has a routing table or a split."""
-        found = self._checkpoint
+        found = self.checkpoint
         self._log, self._replaced = recover(stored.entries, found.index, found.term)
         self._term = max(stored.hard_state.term, self._log[-1].term)
         listed = found.meta.get(MEMBERS)
         members = journal.founders if listed is None else unpack(listed)
-        self._tail = self._log[found.index + 1 - self._log[0].index :]
-        for entry in self._tail:
+        self.tail = self._log[found.index + 1 - self._log[0].index :]
+        for entry in self.tail:
             if is_membership(entry.data):
                 members = unpack(entry.data)
             elif entry.data:
@@ -177,9 +184,9 @@ class Survivor:
 
     @cached_property
     def final(self) -> Replayed:
-        """The state after the last entry of the log. Raises RecoveryRefused if it is damaged."""
+        """The state after the last entry, with a split that has forked past its start. Raises RecoveryRefused."""
         with _damage_refused(self._config.data_dir):
-            return replay(self._state, self._tail)
+            return replay(self._state, self.tail, _finish_starting)
 
     def check_name(self) -> None:
         """Raises ConfigurationError if the configuration names the old cluster instead of a new one."""
@@ -227,16 +234,14 @@ class Survivor:
         them would not get that table. It gets a snapshot instead.
         """
         config = self._config
-        checkpoint = replace(self._checkpoint, cluster=config.cluster_bytes, node=config.node)
+        checkpoint = replace(self.checkpoint, cluster=config.cluster_bytes, node=config.node)
         changes: dict[bytes, bytes | None] = {}
         if table is not None:
             changes = {**self.final.changes, routing.TABLE_KEY: table.SerializeToString(deterministic=True)}
             checkpoint = self._at_end_of_log(checkpoint, table)
             with closing(Archive(config.data_dir / AUDIT_DIRECTORY, config.audit_bytes)) as archive:
                 archive.write(filter(None, map(archived, self.final.accepted)))
-        with closing(Image(self._state, MAP_BYTES)) as image:
-            image.reserve(2 * sum(len(value or b"") + PAGE_BYTES for value in changes.values()) + 16 * PAGE_BYTES)
-            image.write(checkpoint, changes)
+        write_state(self._state, checkpoint, changes)
         if table is not None:
             self._journal.reset(Entry(checkpoint.index, checkpoint.term, b""))
 

@@ -1,0 +1,60 @@
+"""Plans and starts the recovery of one partition. Any node serves it, also while partition 0 has no leader."""
+
+import grpc
+import grpc.aio
+
+from konik.api.pb.recovery_pb2 import RecoverPartitionRequest, RecoveryPlan
+from konik.sdk.client.async_client import Client
+from konik.sdk.errors import DeadlineExceeded, KonikError, Unavailable
+from konik.sdk.transport.statuses import from_status
+
+METHOD = "RecoverPartition"
+PATH = f"/konik.v1.Cluster/{METHOD}"
+CALL_S = 40.0
+ASK_EVERY_S = 0.5
+
+
+async def plan_recovery(client: Client, partition: int) -> RecoveryPlan:
+    """Returns what is left of the partition. It changes nothing."""
+    return await _ask(client, RecoverPartitionRequest(partition=partition))
+
+
+async def start_recovery(client: Client, partition: int, plan: RecoveryPlan) -> None:
+    """Starts the recovery. Raises FailedPrecondition if the replicas have changed since the plan was made."""
+    await _ask(client, RecoverPartitionRequest(partition=partition, accepted=plan.fingerprint))
+
+
+async def wait_for_leader(client: Client, partition: int, timeout_s: float) -> str:
+    """Returns the recovered partition's leader. Raises KonikError on timeout."""
+    until = client.clock.monotonic() + timeout_s
+    while client.clock.monotonic() < until:
+        await client.clock.sleep(ASK_EVERY_S)
+        try:
+            if leader := (await plan_recovery(client, partition)).leader:
+                return leader
+        except (Unavailable, DeadlineExceeded):
+            continue
+    raise KonikError(
+        f"partition {partition} has no leader after {timeout_s:g} s. The recovery continues; see the survivor's log, "
+        "and `konik health`"
+    )
+
+
+async def _ask(client: Client, request: RecoverPartitionRequest) -> RecoveryPlan:
+    """Tries each server in turn. A repeated start does nothing, because the first has outdated its plan."""
+    failure: KonikError | None = None
+    for address in client.servers.order():
+        call = client.channel(address).unary_unary(PATH, None, RecoveryPlan.FromString)
+        try:
+            plan: RecoveryPlan = await call(
+                request.SerializeToString(), timeout=CALL_S, metadata=await client.metadata()
+            )
+        except grpc.aio.AioRpcError as error:
+            failure = from_status(METHOD, error.code(), error.details() or "")
+            if error.code() is not grpc.StatusCode.UNAVAILABLE:
+                break
+        else:
+            client.servers.answered(address)
+            return plan
+    assert failure is not None, "a client has at least one server"
+    raise failure
