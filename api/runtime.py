@@ -12,6 +12,7 @@ from typing import Any, Final
 import lmdb
 import structlog
 
+from konik.cluster.background import EssentialWorkFailed
 from konik.cluster.store.errors import StoreError
 
 EXIT_CODE = 70
@@ -27,7 +28,7 @@ threshold of 100,000 they all paused together for 0.2 to 0.4 s, which is long en
 SWITCH_SECONDS = 0.002
 """How long the log's sync thread waits for the GIL while the loop is busy. The default 5 ms would delay commits."""
 
-_FATAL = (AssertionError, MemoryError, StoreError, lmdb.Error)
+_FATAL = (AssertionError, EssentialWorkFailed, MemoryError, StoreError, lmdb.Error)
 
 RESERVED_DESCRIPTORS: Final = 512
 """Descriptors that clients cannot use: for the log, the state, snapshots, peer connections and probes."""
@@ -62,7 +63,7 @@ async def first_of(*waited_for: Coroutine[Any, Any, object]) -> None:
 
 
 def _on_unhandled_exception(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-    """Logs an uncaught exception. A storage error or a broken invariant ends the process."""
+    """Logs an uncaught exception. A storage error, a broken invariant or failed essential work ends the process."""
     error = context.get("exception")
     if isinstance(error, _FATAL):
         fatal(error)

@@ -7,7 +7,10 @@ given, so that a simulation can run a day in a second.
 import asyncio
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import NamedTuple, Protocol
+
+from konik.cluster.background import essential
 
 MARGIN_MS = 5_000
 """How far an estimate of the cluster time stays behind a clock. It covers the difference between nodes' clocks."""
@@ -48,14 +51,17 @@ class SystemClock:
 
 
 class LoopScheduler:
-    """A `Scheduler` on an asyncio loop. It uses `clock`, because uvloop's time is frozen within an iteration."""
+    """A `Scheduler` on an asyncio loop. It uses `clock`, because uvloop's time is frozen within an iteration.
+
+    Work that raises ends the process, because the replica would continue without its next timer or batch.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, clock: Clock) -> None:
         self._loop, self._clock = loop, clock
-        self.call_soon = loop.call_soon
+        self.call_soon = partial(loop.call_soon, essential)
 
     def call_at(self, when: float, work: Callable[[], None]) -> Timer:
-        return self._loop.call_later(max(0.0, when - self._clock.monotonic()), work)
+        return self._loop.call_later(max(0.0, when - self._clock.monotonic()), essential, work)
 
 
 class TimeReading(NamedTuple):

@@ -18,6 +18,7 @@ from typing import Final
 import structlog
 
 from konik.api.supervisor import watchdog
+from konik.cluster import background
 from konik.cluster.config import Config
 
 COMMAND: Final = (sys.executable, "-P", "-m", "konik.api.supervisor.partition")
@@ -46,7 +47,7 @@ class Child:
         self._number, self._settings, self._on_exit, self._command = number, settings, on_exit, command
         self._process: subprocess.Popen[bytes] | None = None
         self._stopping = asyncio.Event()
-        self._task = asyncio.create_task(self._keep_running())
+        self._task = background.keep_running(self._keep_running, f"supervision of partition {number}")
 
     async def stop(self) -> None:
         """Lets the process transfer its leadership, and returns when it has exited."""
@@ -88,12 +89,17 @@ class Child:
                 # uvloop's subprocesses run the fork handlers, which gRPC's threads do not survive. Popen uses vfork.
                 arguments = [*self._command, config.node, str(self._number)]
                 self._process = process = subprocess.Popen(arguments, stdin=theirs.fileno(), env=_environment())
-            ours.setblocking(False)
-            with suppress(ConnectionError):
-                await loop.sock_sendall(ours, encode_settings(config))
-                if await watchdog.hangs(ours, process.pid):
-                    log.error("killing a partition's process that hangs", partition=self._number, pid=process.pid)
-                    process.kill()
+            try:
+                ours.setblocking(False)
+                with suppress(ConnectionError):
+                    await loop.sock_sendall(ours, encode_settings(config))
+                    if await watchdog.hangs(ours, process.pid):
+                        log.error("killing a partition's process that hangs", partition=self._number, pid=process.pid)
+                        process.kill()
+            except Exception:
+                process.kill()  # Its successor needs the replica's lock and port.
+                await asyncio.to_thread(process.wait)
+                raise
             return await asyncio.to_thread(process.wait)
 
 
@@ -104,8 +110,10 @@ def restart_delay(last_delay: float, ran_seconds: float) -> float:
 
 
 def exit_reason(code: int) -> str:
-    """Describes the `returncode` of a process."""
-    return f"signal {signal.Signals(-code).name}" if code < 0 else f"exit code {code}"
+    """Describes the `returncode` of a process. Most real-time signals have no name."""
+    if code >= 0:
+        return f"exit code {code}"
+    return f"signal {next((each.name for each in signal.Signals if each == -code), -code)}"
 
 
 def encode_settings(config: Config) -> bytes:

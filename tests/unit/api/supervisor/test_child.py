@@ -1,11 +1,14 @@
 import asyncio
 import json
+import os
+import signal
 import sys
 
 import pytest
 
-from konik.api.supervisor import child
-from konik.api.supervisor.child import RESTART_SECONDS_MAX, Child, encode_settings, restart_delay
+from konik.api.supervisor import child, watchdog
+from konik.api.supervisor.child import RESTART_SECONDS_MAX, Child, encode_settings, exit_reason, restart_delay
+from konik.cluster import background
 from konik.cluster.config import load
 
 MEMBERS = {"a": {"peer": "[::1]:3000", "client": "localhost:2000"}}
@@ -41,3 +44,43 @@ async def test_a_child_is_restarted_with_the_current_settings_until_it_is_stoppe
     running = Child(1, settings.__next__, codes.put_nowait, command)
     assert [await codes.get(), await codes.get()] == [1, 2]
     await running.stop()
+
+
+async def exit_codes(tmp_path, program, on_exit=lambda code: None):
+    """Returns the exit codes of a child's first two processes."""
+    config, codes = load(cluster_id="c", node="a", data_dir=tmp_path, members=MEMBERS), asyncio.Queue()
+    command = (sys.executable, "-S", "-c", program)
+    running = Child(1, lambda: config, lambda code: (codes.put_nowait(code), on_exit(code)), command)
+    try:
+        async with asyncio.timeout(10):
+            return [await codes.get(), await codes.get()]
+    finally:
+        await running.stop()
+
+
+@pytest.mark.asyncio
+@pytest.mark.skipif(not hasattr(signal, "SIGRTMIN"), reason="needs real-time signals")
+async def test_a_child_that_a_signal_without_a_name_has_killed_is_restarted(tmp_path):
+    number = signal.SIGRTMIN + 1
+    assert await exit_codes(tmp_path, f"import os; os.kill(os.getpid(), {number})") == [-number, -number]
+    assert exit_reason(-number) == f"signal {number}" and exit_reason(-9) == "signal SIGKILL"
+
+
+@pytest.mark.asyncio
+async def test_an_error_in_the_supervision_is_reported_and_ends_only_that_process(tmp_path, monkeypatch):
+    reported, pids, hangs = [], [], watchdog.hangs
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: reported.append(context["exception"]))
+    monkeypatch.setattr(background, "RESTART_SECONDS", 0)
+
+    async def fails_once(ours, pid):
+        pids.append(pid)
+        if len(pids) == 1:
+            raise KeyError("a bug")
+        os.kill(pid, signal.SIGKILL)
+        return await hangs(ours, pid)
+
+    monkeypatch.setattr(watchdog, "hangs", fails_once)
+    assert await exit_codes(tmp_path, "import time; time.sleep(60)") == [-9, -9]
+    assert [type(error) for error in reported] == [KeyError]
+    with pytest.raises(ProcessLookupError):
+        os.kill(pids[0], 0)
