@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple, Protocol
 
 from konik.api.pb.streams_pb2 import StreamPieces
 from konik.api.pb.worker_pb2 import StreamChunk
+from konik.cluster.background import keep_running
 from konik.cluster.links.failover import ReplicaHandle
 from konik.cluster.partitions.streams import Stream
 from konik.cluster.streams import buffer
@@ -164,7 +165,7 @@ class _Round:
         for node in self._exchange.nodes.nodes(DEFINITIONS):
             if node not in self._following:
                 self._waiting[node] = deque()
-                self._following[node] = asyncio.create_task(self._follow(node))
+                self._following[node] = keep_running(partial(self._follow, node), f"streams of {node}")
                 if node not in self._exchange.failed_at:
                     self._silent.add(node)
 
