@@ -17,8 +17,7 @@ from tests.sim.nodes import NAMES
 from tests.sim.partitions.moves import Moving, MovingGroup
 from tests.sim.world import Violation
 
-REPLACE_SECONDS = 1.0
-OUTAGE_SECONDS_MAX = 4.0
+OUTAGE_SECONDS = 2.0, 5.0
 
 
 class ReplicatingGroup(MovingGroup):
@@ -33,10 +32,12 @@ class ReplicatingGroup(MovingGroup):
 class Replicating(Moving):
     group_class = ReplicatingGroup
     names = NAMES
+    replace_after_s = 0.1
+    """So short that replacements start during the faults, also of nodes that are only slow."""
     _last_table = RoutingTable()
 
     def _settings(self, name: str) -> Config:
-        return super()._settings(name).model_copy(update={"replace_after_s": REPLACE_SECONDS})
+        return super()._settings(name).model_copy(update={"replace_after_s": self.replace_after_s})
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -46,15 +47,17 @@ class Replicating(Moving):
     def _operate(self) -> None:
         if not self.is_faulty:
             return
-        world = self.world
-        if world.chance(0.6):
-            self._ask(SetReplicas(replicas=5 if routing.replicas_of(self._latest().table) == 3 else 3))
+        world, table = self.world, self._latest().table
+        if routing.replicas_of(table) == 5:
+            self._ask(SetReplicas(replicas=3))
+        elif world.chance(0.4):
+            self._ask(SetReplicas(replicas=5))
         else:
-            name, seconds = world.random.choice(self.names), world.between(REPLACE_SECONDS, OUTAGE_SECONDS_MAX)
+            name, seconds = world.random.choice(table.placements[1].nodes), world.between(*OUTAGE_SECONDS)
             for group in self.groups:
                 if (node := group.node(name)) in group.nodes:
                     group.crash(node, seconds)
-        world.after(world.between(0, 4.0), self._operate)
+        world.after(world.between(1.0, 4.0), self._operate)
 
     def _supervise(self) -> None:
         super()._supervise()

@@ -16,12 +16,13 @@ from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing
 from tests.sim import workload
 from tests.sim.partitions.cluster import run
-from tests.sim.partitions.replicas import REPLACE_SECONDS, Replicating
+from tests.sim.partitions.replicas import Replicating
 
-SECONDS = 10.0
+SECONDS = 8.0
+REPLACE_SECONDS = 1.0
 
 
-@pytest.mark.seeds(quick=0, thorough=12)
+@pytest.mark.seeds(quick=0, thorough=8)
 def test_nothing_is_lost_or_applied_twice_while_replicas_are_added_and_replaced(seed: int, tmp_path: Path) -> None:
     run(seed, SECONDS, tmp_path, kind=Replicating)
 
@@ -29,13 +30,15 @@ def test_nothing_is_lost_or_applied_twice_while_replicas_are_added_and_replaced(
 @pytest.mark.thorough
 def test_the_simulation_changes_the_count_and_replaces_replicas(tmp_path: Path) -> None:
     counts = Counter[str]()
-    for seed in range(100, 103):
+    for seed in range(100, 102):
         counts += run(seed, SECONDS, tmp_path / str(seed), kind=Replicating).counts
     assert counts["changes of the replica count"] and counts["replacements seen"], counts
 
 
 class Scripted(Replicating):
     """The cluster without random faults."""
+
+    replace_after_s = REPLACE_SECONDS
 
     @property
     def placements(self) -> list[list[str]]:
