@@ -20,6 +20,7 @@ from tests.chaos.network import Network
 from tests.operations.clients import PROGRAM, Clients
 from tests.operations.event_table import Table
 from tests.operations.machines import Machines
+from tests.processes.server_processes import START_SECONDS_MAX
 from tests.processes.small_disks import NotPermitted
 
 FIRST, LATER = ("konik-1", "konik-2", "konik-3"), ("konik-4", "konik-5")
@@ -89,7 +90,7 @@ class Fleet:
         """from five nodes to three"""
         for name in reversed(LATER):
             self.machines.follow(f"konik member remove {name} --server konik-1.example.org:2023")
-            self.do(name, "stop")
+            assert self.machines.nodes[name].ended(START_SECONDS_MAX) == 0
             del self.machines.nodes[name]
         self.machines.whole(3)
 

@@ -146,10 +146,9 @@ def test_a_fourth_node_joins_and_the_leader_is_removed(tmp_path: Path) -> None:
             assert voters(fourth) == ["node-1", "node-2", "node-3", "node-4"]
             done(konik("member", "remove", gone.name, server=first))
             callers.wait_for_more(100)
-        assert gone.is_running
+        assert gone.ended(SECONDS_MAX) == 0 and gone.logged("this node was removed")
         listed = done(konik("member", "list", server=fourth))
         assert gone.name not in listed and all(node.name in listed for node in stay)
-        eventually(lambda: any(node.logged(f"{gone.name} is not a member") for node in stay), "it is not heard")
         # The list is found again at a restart, whatever the configurations say.
         cluster.kill()
         for node in stay:

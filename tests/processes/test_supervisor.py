@@ -156,7 +156,7 @@ def test_replicas_move_to_a_new_node_and_off_a_removed_one(tmp_path: Path) -> No
         assert konik(cluster, "audit", "-o", "json").count('"RunWf"') == RUNS
 
         konik(cluster, "member", "remove", "node-3")
-        cluster["node-3"].terminate()
+        assert cluster["node-3"].ended(START_SECONDS_MAX) == 0
         assert cluster.placements()[1] == ["node-1", "node-2", "node-4"]
         cluster["node-2"].terminate()  # Only replicas that have moved are left.
         assert_runs_complete(cluster["node-4"], runs)
@@ -189,7 +189,7 @@ def test_callers_get_no_error_while_leading_and_dead_nodes_are_removed(tmp_path:
         leader = cluster[eventually(lambda: cluster.leaders().get(1), "partition 1 has a leader")]
         dead, staying = (cluster[name] for name in cluster.placements()[1] if name != leader.name)
         asyncio.run(work_during(cluster, staying, "member", "remove", leader.name))
-        leader.terminate()
+        assert leader.ended(START_SECONDS_MAX) == 0
         assert len(cluster.placements()[1]) == 3
 
         dead.kill()
