@@ -9,10 +9,12 @@ A full disk or LMDB map delays a checkpoint, and nothing is lost. After any othe
 step may block the event loop for more than a few milliseconds.
 """
 
+import sys
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
+from operator import countOf
 
 import lmdb
 
@@ -36,6 +38,18 @@ BRAKE_MAX = 10.0
 
 PAGE_BYTES_PER_KEY_MAX = 2 * PAGE_BYTES
 """The bytes of pages that an isolated key dirties: a leaf of LMDB's tree, and the branch above it."""
+
+DISK_SHARE_MAX = 0.25
+DISK_BYTES_MIN = 1 << 20
+"""How much of the free disk space one checkpoint may write, and the least that it always may."""
+
+DELETION_SHARE_MAX = 1 / 32
+DELETION_PAGE_BYTES_MIN = 4 << 20
+"""How much of the state a checkpoint of deletions may change, and the least that it always may.
+
+LMDB writes each changed page to a new place, and reuses the old place two commits later. Deletions that are spread over
+the state therefore grow the file by the size of two checkpoints, before it has any free page.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,8 +123,11 @@ class Checkpointer:
         self._saved_until = clock.monotonic()
         """The time up to which all changes are durable in the state."""
         self._begin()
-        self._keys_max = self._keys_that_fit(PAGE_BYTES_PER_KEY_MAX)
-        """The number of changed keys at which the next checkpoint is due."""
+        self._disk_bytes = sys.maxsize
+        """How much one checkpoint may write to the disk."""
+        self._page_bytes_per_key = PAGE_BYTES_PER_KEY_MAX
+        """As measured at the last checkpoint. The larger the state, the fewer keys share a page."""
+        self._fit()
         self._is_writing = False
         self.trouble: str | None = None
         """Why the current checkpoint cannot be written, or None."""
@@ -121,13 +138,39 @@ class Checkpointer:
     def _begin(self) -> None:
         """Reset the counters. All changes so far are in the image, or in the checkpoint that is starting."""
         self._image, self._commands, self._last = self._store.image, 0, self._clock.monotonic()
+        self._counted_keys = 0
+        """The size of the live overlay when its deletions were last counted."""
 
-    def _keys_that_fit(self, page_bytes_per_key: int) -> int:
-        """How many keys a checkpoint may have. The larger the state, the fewer of them share a page."""
-        settings = self._settings
-        if self._store.image.usage().used_bytes <= settings.page_bytes_max or not page_bytes_per_key:
-            return settings.keys_max
-        return min(settings.keys_max, settings.page_bytes_max // min(page_bytes_per_key, PAGE_BYTES_PER_KEY_MAX))
+    def _fit(self) -> None:
+        """Compute the numbers of changed keys and bytes at which the next checkpoint is due."""
+        state_bytes = self._store.image.usage().used_bytes
+        self._keys_max = self._keys_that_fit(state_bytes)
+        self._bytes_max = min(self._settings.bytes_max, self._disk_bytes)
+        self._deletions_max = max(int(DELETION_SHARE_MAX * state_bytes), DELETION_PAGE_BYTES_MIN) // PAGE_BYTES
+
+    def _keys_that_fit(self, state_bytes: int) -> int:
+        keys_max, page_bytes_max = self._settings.keys_max, min(self._settings.page_bytes_max, self._disk_bytes)
+        if state_bytes <= page_bytes_max or not self._page_bytes_per_key:
+            return keys_max
+        return min(keys_max, page_bytes_max // self._page_bytes_per_key)
+
+    def limit_disk(self, free_bytes: int) -> None:
+        """Keep checkpoints small enough for a disk with that much free space."""
+        self._disk_bytes = max(int(DISK_SHARE_MAX * free_bytes), DISK_BYTES_MIN)
+        self._fit()
+
+    def limit_memory(self, bytes_max: int, page_bytes_max: int) -> None:
+        """Change these two settings."""
+        self._settings = replace(self._settings, bytes_max=bytes_max, page_bytes_max=page_bytes_max)
+        self._fit()
+
+    def _has_many_deletions(self) -> bool:
+        """Whether most changes are deletions, and too many. A steady load deletes at most as many keys as it adds."""
+        live = self._store.live
+        if len(live) < self._counted_keys + max(self._deletions_max, self._counted_keys // 4):
+            return False  # Counting takes time, so it is repeated only after further changes.
+        self._counted_keys = len(live)
+        return 3 * countOf(live.pairs.values(), None) > 2 * len(live)
 
     @property
     def behind_seconds(self) -> float:
@@ -143,8 +186,8 @@ class Checkpointer:
         """
         if not self._is_writing:
             return 0.0
-        live, settings = self._store.live, self._settings
-        filled = max(len(live) / self._keys_max, live.bytes / settings.bytes_max)
+        live = self._store.live
+        filled = max(len(live) / self._keys_max, live.bytes / self._bytes_max)
         return BRAKE_MAX * min(1.0, max(0.0, 2 * filled - 1))
 
     def due_after(self, commands: int) -> bool:
@@ -155,12 +198,14 @@ class Checkpointer:
         live, settings = self._store.live, self._settings
         if self._image is not self._store.image:
             self._begin()  # a snapshot was installed, which is as durable as a checkpoint
-            self._keys_max = self._keys_that_fit(PAGE_BYTES_PER_KEY_MAX)
+            self._page_bytes_per_key = PAGE_BYTES_PER_KEY_MAX
+            self._fit()
         self._commands += max(commands, 1)
         return self._store.frozen is None and (
             self._commands >= settings.commands_max
             or len(live) >= self._keys_max
-            or live.bytes >= settings.bytes_max
+            or live.bytes >= self._bytes_max
+            or self._has_many_deletions()
             or self._clock.monotonic() - self._last >= settings.seconds_max
         )
 
@@ -230,7 +275,8 @@ class Checkpointer:
 
     def _on_written(self, run: CheckpointRun, page_bytes: int) -> None:
         self._is_writing = False
-        self._keys_max = self._keys_that_fit(page_bytes // max(1, len(run.frozen)))
+        self._page_bytes_per_key = min(page_bytes // max(1, len(run.frozen)), PAGE_BYTES_PER_KEY_MAX)
+        self._fit()
         seconds = self._clock.monotonic() - run.began
         self.statistics = CheckpointStatistics(self.statistics.checkpoints + 1, seconds, len(run.frozen))
         self._saved_until = run.began

@@ -92,6 +92,10 @@ class Checkpoint:
     """Other data that must change atomically with the state, such as the membership at `index`."""
 
 
+Record = tuple[bytes, bytes]
+"""A key, and its sealed value."""
+
+
 class Usage(NamedTuple):
     """The size of an LMDB map, and of what is in it."""
 
@@ -105,17 +109,26 @@ class Image:
     def __init__(self, path: Path, map_bytes: int) -> None:
         """Open the directory `path`, which may be empty. Raises StoreError if LMDB cannot read it."""
         self.path, self.map_bytes = path, map_bytes
-        try:
-            self._environment = lmdb.open(str(path), map_size=_whole_pages(map_bytes), readahead=False, meminit=False)
-            self._begin_reading()
-        except lmdb.Error as error:
-            raise StoreError(f"{path} cannot be opened: {error}") from error
+        self._open()
         self._generation = 0
         """How often the read transaction was replaced. A scan fails if this changes while it runs."""
         self._empty_ranges: set[tuple[bytes, bytes]] = set()
         """Ranges known to be empty in the read transaction. Cleared when that transaction is replaced."""
         self._cached: dict[bytes, bytes] = {}
         """Values of the read transaction that were verified recently. Cleared like `_empty_ranges`, or when full."""
+
+    def _open(self) -> None:
+        try:
+            size = _whole_pages(self.map_bytes)
+            self._environment = lmdb.open(str(self.path), map_size=size, readahead=False, meminit=False)
+            self._begin_reading()
+        except lmdb.Error as error:
+            raise StoreError(f"{self.path} cannot be opened: {error}") from error
+
+    def reopen(self) -> None:
+        """Switch to a file with the same records that has replaced this one. No other thread may use the image."""
+        self.close()
+        self._open()
 
     def _begin_reading(self) -> None:
         self._read = self._environment.begin()
@@ -219,6 +232,29 @@ class Image:
             raise _corrupt(start, ValueError("keys are out of order"))
         return None if last is None else last + b"\0"
 
+    def records(self, start: bytes, count_max: int, bytes_max: int, pause: Callable[[], None]) -> list[Record]:
+        """The verified records from `start` on, until a limit is reached. Runs on the state thread, like `verify`."""
+        found: list[Record] = []
+        try:
+            with self._slow_read.cursor() as cursor:
+                for key, record in islice(cursor, count_max) if cursor.set_range(start) else ():
+                    bytes_max -= len(unseal(key, record))
+                    found.append((key, record))
+                    if bytes_max <= 0:
+                        break
+                    if len(found) % SLICE_KEYS == 0:
+                        pause()
+        except DAMAGE as error:
+            raise _corrupt(start, error) from error
+        if not found or found[-1][0] < start:
+            raise _corrupt(start, ValueError("keys are out of order"))
+        return found
+
+    def record(self, key: bytes) -> bytes | None:
+        """The sealed value under `key`, or None. Runs on the state thread."""
+        record: bytes | None = self._slow_read.get(key)
+        return record
+
     def checkpoint(self) -> Checkpoint | None:
         """The checkpoint record, or None if the image is empty. Raises CorruptState or StoreError."""
         record = self.get(HEAD)
@@ -277,6 +313,17 @@ class Image:
         """How large the map is, and how much of it was used."""
         info = self._environment.info()
         return Usage(info["map_size"], (info["last_pgno"] + 1) * PAGE_BYTES)
+
+    @property
+    def occupied_bytes(self) -> int:
+        """The size of the pages that hold records, which is also that of a `copy`. All others are free for reuse."""
+        pages = self._environment.stat()
+        return int(pages["branch_pages"] + pages["leaf_pages"] + pages["overflow_pages"]) * PAGE_BYTES
+
+    @property
+    def keys(self) -> int:
+        """How many records there are, including the checkpoint record."""
+        return int(self._environment.stat()["entries"])
 
     def copy(self, descriptor: int) -> Checkpoint:
         """Write a compacted copy of the last commit to a file, without verifying or syncing it.
