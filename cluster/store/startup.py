@@ -1,9 +1,10 @@
-"""Opens a replica's state. Removes any unfinished snapshot first, and refuses another node's state."""
+"""Opens a replica's state. Removes any unfinished snapshot or compaction first, and refuses another node's state."""
 
 from pathlib import Path
 from typing import Final
 
 from konik.cluster.files import sync_directory
+from konik.cluster.store.compaction import remove_unfinished
 from konik.cluster.store.errors import ForeignState, StoreError
 from konik.cluster.store.image import MAP_BYTES, Checkpoint, Image
 from konik.cluster.store.snapshot import remove_incoming
@@ -28,6 +29,7 @@ def open_store(
     Raises ForeignState if it belongs to another cluster or node, CorruptState or StoreError if it cannot be read.
     """
     remove_incoming(path)
+    remove_unfinished(path)
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
     image = Image(path, map_bytes)
     try:

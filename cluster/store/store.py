@@ -42,6 +42,8 @@ class Store:
     def __init__(self, image: Image) -> None:
         self.on_write: Callable[[Collection[bytes]], None] | None = None
         """An optional callback that receives the keys of each `write`."""
+        self.on_settled: Callable[[Collection[bytes]], None] | None = None
+        """An optional callback that receives the keys that each checkpoint has written to the image."""
         self._begin(image)
 
     def _begin(self, image: Image) -> None:
@@ -198,6 +200,8 @@ class Store:
         assert self._hash.counted_to_freeze(), "the checksum must be computed before old values are dropped"
         self.image.renew()
         self.frozen, self.checkpoint = None, checkpoint
+        if self.on_settled is not None:
+            self.on_settled(frozen.pairs.keys())
         return frozen
 
     # Lifecycle
