@@ -103,9 +103,14 @@ class Capacity:
 
     def __init__(self, size: int) -> None:
         """`size` is the total for all tenants."""
-        self._free = size
+        self._size = self._free = size
         self._taken: dict[str, int] = {}
         """The amount that each tenant holds. No value is 0."""
+
+    def resize(self, size: int) -> None:
+        """Changes the total. If more than that is taken, nothing is granted until enough has been given back."""
+        self._free += size - self._size
+        self._size = size
 
     def has(self, tenant: str, amount: int = 1) -> bool:
         """Whether the tenant may take `amount` more."""

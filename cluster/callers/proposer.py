@@ -209,6 +209,11 @@ class Proposer:
         """The clock that timestamps entries, or None if this replica is not the leader."""
         return self._leader_clock
 
+    def limit_memory(self, memory: Memory) -> None:
+        """Applies other limits to further commands."""
+        self._memory = memory
+        self._byte_capacity.resize(memory.calls)
+
     # -- incoming commands ------------------------------------------------------------------------------------------
 
     def submit(

@@ -26,10 +26,19 @@ class Memory:
     """Workers' reports that wait for their tenant's quota."""
     log: int = 256 << 20
     """Entries since the last checkpoint."""
-    log_for_copies: int = 128 << 20
-    """The part of those entries that is retained while a snapshot is being sent to another node."""
     changes: int = 64 << 20
-    """Changes of the state since the last checkpoint. The pages that a checkpoint writes may take as much again."""
+    """Changes of the state since the last checkpoint."""
+    pages: int = 64 << 20
+    """The pages that a checkpoint writes."""
+    stream_chunks: int = 32 << 20
+    """The streamed output that workers have sent to this node."""
+    stream_readers: int = 16 << 20
+    """Streamed output that waits for lagging readers."""
+
+    @property
+    def log_for_copies(self) -> int:
+        """The part of the log that is retained while a snapshot is being sent to another node."""
+        return self.log // 2
 
     @classmethod
     def within(cls, total: int) -> "Memory":
@@ -57,6 +66,11 @@ DEFAULT_SHARES = TenantShares()
 def process_share(total: int, processes: int) -> int:
     """Returns the limit of each process of a node that may use `total` bytes. It is never below MINIMUM_BYTES."""
     return max(MINIMUM_BYTES, total // processes)
+
+
+def replicas_within(total: int) -> int:
+    """Returns how many replicas fit into `total` bytes. A single one needs no separate process for the gateway."""
+    return max(1, total // MINIMUM_BYTES - 1)
 
 
 def shortfall(total: int, processes: int) -> str | None:

@@ -13,6 +13,7 @@ A driver reports its events in any order, and then calls `ready` once:
 """
 
 from collections.abc import Callable, Hashable
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from konik.cluster.raft.log import Log
@@ -262,6 +263,10 @@ class Core:
         if not isinstance(role, Leader):
             return role.deadline
         return min(role.heartbeat_due, role.transfer.deadline) if role.transfer else role.heartbeat_due
+
+    def limit_log(self, log_bytes: int, pin_bytes: int) -> None:
+        """Change these two settings. A log that exceeds the new limit takes no proposal until it is cut."""
+        self._state.settings = replace(self._state.settings, log_bytes=log_bytes, pin_bytes=pin_bytes)
 
     # status
 

@@ -94,6 +94,11 @@ class LogCompactor:
         self._fresh.poll()
         self._checkpoint_if_half_full()
 
+    def limit(self, log_bytes: int, checkpoint_index: int) -> None:
+        """Follow a new size limit of the log. The tail alone could fill a smaller log, so it is cut at once."""
+        self._tail_bytes, self._half = log_bytes // 4, log_bytes // 2
+        self.checkpointed(checkpoint_index)
+
     def _checkpoint_if_half_full(self) -> None:
         if self._driver.core.log.bytes >= self._half and not self._is_forcing:
             self._is_forcing = True
