@@ -59,7 +59,9 @@ FRAMES: dict[type[Any], st.SearchStrategy[Any]] = {
     Commit: st.builds(Commit, numbers, numbers),
     TimeoutNow: st.builds(TimeoutNow, numbers),
     Hello: st.builds(
-        Hello, numbers, ids, nodes, ids, ids, numbers, addresses, numbers, addresses, flags, numbers, numbers, nodes
+        Hello,
+        *(numbers, ids, nodes, ids, ids, numbers, addresses, numbers, addresses, flags),
+        *(numbers, numbers, nodes, numbers),
     ),
     SnapshotOffer: st.builds(SnapshotOffer, transfers, numbers, numbers, numbers, st.binary(max_size=64)),
     SnapshotChunk: st.builds(SnapshotChunk, transfers, numbers, st.binary(max_size=200)),
@@ -107,9 +109,10 @@ def test_what_a_later_release_says_of_itself_behind_what_is_known_is_not_looked_
     assert Wire().decode(msgpack.packb([NUMBERS[Hello], *hello, *more])) == hello
 
 
-def test_the_hello_of_a_release_without_zones_has_an_empty_zone() -> None:
-    hello = Hello(1, bytes(16), "a", bytes(16), bytes(16), 1, "", 1, "", True, 0, zone="west")
-    assert Wire().decode(msgpack.packb([NUMBERS[Hello], *hello[:-1]])) == hello._replace(zone="")
+def test_the_hello_of_an_earlier_release_has_no_zone_or_no_generation() -> None:
+    hello = Hello(1, bytes(16), "a", bytes(16), bytes(16), 1, "", 1, "", True, 0, zone="west", generation=2)
+    assert Wire().decode(msgpack.packb([NUMBERS[Hello], *hello[:-1]])) == hello._replace(generation=0)
+    assert Wire().decode(msgpack.packb([NUMBERS[Hello], *hello[:-2]])) == hello._replace(zone="", generation=0)
 
 
 @given(peer_frames)
