@@ -29,9 +29,9 @@ from konik.statemachine.topology import routing
 def enter(config: Config, recovery: PartitionRecovery, members: Membership, table: RoutingTable | None = None) -> None:
     """Gives the replica the generation and its `members`. `config` has the partition's settings.
 
-    The survivor applies its whole log first. Any other replica of partition 0 keeps its checkpoint, and ends just
-    before the survivor's first entry, so that a snapshot replaces its state. `table` is the newest routing table, and
-    is only for partition 0. Raises what `recover.survivor` raises, and lmdb.Error or OSError if the disk fails.
+    It applies its whole log first. A replica of partition 0 that is not the survivor ends just before the survivor's
+    first entry, so that a snapshot replaces its state. `table` is the newest routing table, and is only for
+    partition 0. Raises what `recover.survivor` raises, and lmdb.Error or OSError if the disk fails.
     """
     state = config.data_dir / STATE_DIRECTORY
     with survivor(config) as found:
@@ -41,7 +41,7 @@ def enter(config: Config, recovery: PartitionRecovery, members: Membership, tabl
             with closing(Archive(config.data_dir / AUDIT_DIRECTORY, config.audit_bytes)) as archive:
                 archive.write(filter(None, map(archived, final.accepted)))
         else:
-            index, final = recovery.index - 1, replay(state, (), partial(_mark, recovery))
+            index, final = recovery.index - 1, replay(state, found.tail, partial(_mark, recovery))
         listed = {MEMBERS: members.pack()}
         checkpoint = replace(found.checkpoint, index=index, term=recovery.term, hash=final.hash, meta=listed)
         write_state(state, checkpoint, final.changes)

@@ -4,8 +4,9 @@ import grpc
 import grpc.aio
 
 from konik.api.pb.recovery_pb2 import RecoverPartitionRequest, RecoveryPlan
+from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import DeadlineExceeded, KonikError, Unavailable
+from konik.sdk.errors import KonikError
 from konik.sdk.transport.statuses import from_status
 
 METHOD = "RecoverPartition"
@@ -30,10 +31,11 @@ async def wait_for_leader(client: Client, partition: int, timeout_s: float) -> s
     while client.clock.monotonic() < until:
         await client.clock.sleep(ASK_EVERY_S)
         try:
-            if leader := (await plan_recovery(client, partition)).leader:
-                return leader
-        except (Unavailable, DeadlineExceeded):
-            continue
+            status = await cluster_status(client)
+        except KonikError:
+            continue  # A node does not answer while its replica of partition 0 restarts.
+        if partition < len(status.partitions) and (leader := status.partition(partition).leader):
+            return leader
     raise KonikError(
         f"partition {partition} has no leader after {timeout_s:g} s. The recovery continues; see the survivor's log, "
         "and `konik health`"
