@@ -3,7 +3,6 @@
 Only the supervisor starts it; see `child.py`. The node's name is an argument so that `ps` shows it.
 """
 
-import asyncio
 import json
 import os
 import signal
@@ -20,6 +19,7 @@ from konik.api import runtime
 from konik.api.supervisor import watchdog
 from konik.api.supervisor.replica import HostedReplica
 from konik.api.telemetry import logs
+from konik.cluster import background
 from konik.cluster.config import Config, ConfigurationError, load
 from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.journal.records import CorruptLog
@@ -63,7 +63,7 @@ def _exit_with_supervisor() -> None:
 
 async def _serve_with_heartbeats(config: Config, number: int) -> int:
     with socket.socket(fileno=os.dup(sys.stdin.fileno())) as supervisor:
-        heartbeats = asyncio.create_task(watchdog.send_heartbeats(supervisor))
+        heartbeats = background.keep_running(lambda: watchdog.send_heartbeats(supervisor), "heartbeats")
         try:
             return await _serve(config, number)
         finally:

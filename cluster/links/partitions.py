@@ -6,6 +6,7 @@ from functools import partial
 from time import monotonic
 from typing import Final
 
+from konik.cluster.background import essential
 from konik.cluster.clock import SystemClock
 from konik.cluster.config import Config
 from konik.cluster.links.client import Endpoint, LinkedPartition
@@ -102,7 +103,7 @@ class ClusterPartitions:
         assert self.local is not None
         self.on_routing(self.local.routing)
         self._time.note(self.local.number, self._node, self.local.status)
-        self._poller = asyncio.get_running_loop().call_later(POLL_SECONDS, self._poll)
+        self._poller = asyncio.get_running_loop().call_later(POLL_SECONDS, essential, self._poll)
 
     def _wake_all(self) -> None:
         self._changed.set()
