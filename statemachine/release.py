@@ -119,6 +119,7 @@ _ADDED_IN_3: Final = {
     "Ticket": "queue",
     "AcknowledgeChangesRequest": "name id cursor",
     "DeleteSubscriptionRequest": "name",
+    "PartitionRecovery": "cluster_hash partition generation term node directory index",
     "FeedCursor": "first_slot end_slot position",
     "ClusterNode": "dead",
     "RetireMember": "node directory",

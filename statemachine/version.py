@@ -162,6 +162,8 @@ CHECKED_INPUTS: Final = Change(3)
 """A start or a schedule of a `@workflow` is refused if the run could not read one of its inputs."""
 REPLICA_PLACEMENT: Final = Change(3)
 """The cluster stores its number of replicas, which nodes are dead, and which members were removed."""
+PARTITION_RECOVERY: Final = Change(3)
+"""Partition 0 records the recovery of another partition, and a recovery makes all partitions review their permits."""
 
 # Language version 3. Code asks for these changes with the language version of a WfSpec, never with the active version.
 

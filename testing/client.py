@@ -169,6 +169,9 @@ class ApplicationClient(EngineClient):
     async def _new_request_id(self) -> str:
         return f"{uuid4().hex} {self._engine.now_ms}"
 
+    async def _serving_run_id(self) -> None:
+        return None
+
     async def _call_once(self, name: str, request: Message, answer: type[Response], request_id: str) -> Response:
         text, created_ms = request_id.split()
         with client_errors(name):

@@ -13,7 +13,7 @@ from konik.cluster.clock import SystemClock
 from konik.cluster.config import Config
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
-from konik.cluster.operations import removal
+from konik.cluster.operations import recovery, removal
 from konik.cluster.operations import replica as operations
 from konik.cluster.operations.health.facts import Surveyor
 from konik.cluster.operations.health.presence import Announcements
@@ -44,6 +44,7 @@ class HostedReplica:
         self._tasks: list[asyncio.Task[None]] = []
         operations.register(self.local)
         self.local.operations[NODE_FACTS] = Surveyor(self.partitions, config).answer
+        recovery.register(self.local)
         serve_tickets(self.local)
         if number == DEFINITIONS:
             Buffer().serve(self.local)

@@ -16,7 +16,7 @@ from typing import Final
 from konik.cluster.callers.fairness import Capacity
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, QUEUE_FULL, UNKNOWN_OUTCOME, Done
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
-from konik.cluster.gateway import merging
+from konik.cluster.gateway import merging, starts
 from konik.cluster.links.failover import INVITE_RETRY
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.maintenance.replica_time import LAG_MS_MAX
@@ -163,11 +163,16 @@ class Router:
         """Gives the call a request id, so that it can be sent again after a link is lost. Also returns its route.
 
         The id's date must suit the partition, whose time may be far from the others'. A new run's id and therefore its
-        partition are derived from the request id, so ids are drawn until the two agree.
+        partition are derived from the request id, so ids are drawn until the two agree, and that partition serves.
+        Nothing has been sent yet, and the id never changes afterwards.
         """
+        parsed = METHODS[call.method].request.FromString(request)
+        may_choose = routes.RULES[call.method](call.tenant, parsed) is None
         while True:
             identified = call._replace(client_id=ClientId(secrets.token_hex(16), created_ms))
-            route = _route(identified, request)
+            route = routes.route(call.method, call.tenant, call.principal, identified.client_id, parsed)
+            if may_choose and starts.is_avoided(self.partitions, route.slot):
+                continue
             time_ms = self.partitions.time_of(self._partition(route).number)
             if not time_ms or time_ms - LAG_MS_MAX <= created_ms <= time_ms:
                 return identified, route

@@ -69,12 +69,17 @@ async def for_start(client: "ApiClient", id: str | None, build: Callable[[], Run
 
     async def owner() -> Owner:
         if id is None:
-            generated.id = uuid4().hex
+            generated.id = await serving_id(client) or uuid4().hex
         return await owners.owner_of(client, generated.id if id is None else id)
 
     request = await owners.converted(client, build, owner)
     request.MergeFrom(generated)
     return request
+
+
+async def serving_id(client: "ApiClient") -> str | None:
+    """Returns a random run id in a partition that serves, or None if all partitions do."""
+    return await client._serving_run_id()  # pyright: ignore[reportPrivateUsage]
 
 
 async def start_run(client: "ApiClient", request: RunWfRequest) -> WfRun:
@@ -93,6 +98,8 @@ async def _start(client: "ApiClient", request: RunWfRequest) -> WfRun:
         await require_version(client, "if_exists")
     if request.HasField("event_def_id"):
         await require_version(client, "a start with an event")
+    if not (request.HasField("id") or request.HasField("parent_wf_run_id")) and (id := await serving_id(client)):
+        request.id = id
     with tracing.start_span(request.wf_spec_name) as context:
         if context is not None and request.HasField("id"):
             request.trace_parent = f"{tracing.VERSION}{context}"

@@ -7,6 +7,7 @@ because it may differ from the cluster's.
 """
 
 import asyncio
+import math
 import random
 import secrets
 import time
@@ -51,11 +52,16 @@ REQUEST_ID = "konik-request-id"
 REQUEST_TIME = "konik-request-time"
 CLUSTER_TIME = "konik-time"
 LEADER = "konik-leader"
+PARTITIONS = "konik-partitions"
+RUN_ID = "konik-run-id"
 STATUS_DETAILS = "grpc-status-details-bin"
 
 # The cluster remembers a request id for ten minutes of cluster time, and refuses an id from the future. The client
 # therefore never extrapolates the cluster time. It asks again when its last value is older than this.
 CLUSTER_TIME_MAX_AGE_S = 60.0
+
+# After this long without a response, a client no longer assumes that all partitions serve.
+PARTITIONS_MAX_AGE_S = 1.0
 
 # The prefixes of read-only methods, which need no request id.
 READS = ("Get", "List", "Search", "Count", "Await", "Whoami", "Validate")
@@ -90,6 +96,8 @@ class Connection:
         self._chance = chance or secrets.SystemRandom()
         self._channels = ChannelPool(credentials)
         self._cluster_time: _ClusterTime | None = None
+        self._all_serve_until = -math.inf
+        """Until when a start needs no advice on its id. It is infinite if the cluster has one partition."""
         self._token_source = token if callable(token) else None
         self._headers = _tenant_header(tenant) + (() if callable(token) else _token_header(token))
 
@@ -159,6 +167,15 @@ class Connection:
         identity = order if reads else await self._new_identity(limit_s)
         return await self._send(name, request, answer, identity, limit_s, first, repeatable=reads or bool(identity))
 
+    async def _serving_run_id(self) -> str | None:
+        """Returns a random run id in a partition that serves, or None if any id will do.
+
+        The id is chosen before the start is first sent. A start that may have reached one partition never changes it.
+        """
+        if self._clock.monotonic() < self._all_serve_until:
+            return None
+        return (await self._exchange("GetServerVersion", Empty(), (), self._timeout_s)).run_id
+
     async def _new_request_id(self) -> str:
         """Returns a request id for `_call_once`. A caller that stores it can repeat a command in another process."""
         self._cluster_time = None  # An id with an old time would expire early.
@@ -180,6 +197,19 @@ class Connection:
         *,
         repeatable: bool = True,
     ) -> Answer:
+        success = await self._exchange(name, request, identity, timeout_s, first, repeatable=repeatable)
+        return answer.FromString(success.body)
+
+    async def _exchange(
+        self,
+        name: str,
+        request: Message,
+        identity: Metadata,
+        timeout_s: float,
+        first: str | None = None,
+        *,
+        repeatable: bool = True,
+    ) -> "_Success":
         policy = attempts(
             name,
             self._servers.order(first),
@@ -205,7 +235,7 @@ class Connection:
             self._servers.answered(step.server)
             if outcome.leader is not None:
                 self._servers.leads(outcome.leader, self._clock.monotonic())
-            return answer.FromString(outcome.body)
+            return outcome
 
     async def _try(
         self, server: str, name: str, payload: bytes, identity: Metadata, timeout_s: float
@@ -239,8 +269,12 @@ class Connection:
             raise client_closed(name) from None
         trailers = by_key(await call.trailing_metadata())
         self._learn_time(trailers, started_at, started_wall)
-        leader = trailers.get(LEADER)
-        return _Success(answer, leader if isinstance(leader, str) else None)
+        serving, _, count = str(trailers.get(PARTITIONS, "")).partition("/")
+        if count:
+            self._all_serve_until = started_at + PARTITIONS_MAX_AGE_S if serving == count else -math.inf
+        else:
+            self._all_serve_until = math.inf
+        return _Success(answer, _text(trailers.get(LEADER)), _text(trailers.get(RUN_ID)))
 
     async def _new_identity(self, timeout_s: float) -> Metadata:
         """Returns the request id headers for one command. Empty if the servers send no time and so keep no ids."""
@@ -255,6 +289,10 @@ class Connection:
         time_ms, known = trailers.get(CLUSTER_TIME), self._cluster_time
         if isinstance(time_ms, str) and time_ms.isdecimal() and (known is None or known.asked_at <= asked_at):
             self._cluster_time = _ClusterTime(time_ms, asked_at, asked_wall)
+
+
+def _text(trailer: str | bytes | None) -> str | None:
+    return trailer if isinstance(trailer, str) else None
 
 
 def _tenant_header(tenant: str | None) -> Metadata:
@@ -286,10 +324,11 @@ class _ClusterTime(NamedTuple):
 
 
 class _Success(NamedTuple):
-    """A response, and the leader's address if the responding node named one."""
+    """A response, with the leader's address and a run id if the responding node named them."""
 
     body: bytes
     leader: str | None
+    run_id: str | None
 
 
 def is_cancelled() -> bool:
