@@ -170,7 +170,7 @@ class _Session(Connection):
             if self._partition.number == 0:
                 self.send((messages.ROSTER, roster.pack()))
         elif (objection := roster.objection(self._remote.hello, self._names)) is not None:
-            log.warning("a link was closed", peer=self._remote.hello.node, reason=objection)
+            log.info("a link was closed, because its node has left the membership", peer=self._remote.hello.node)
             self.close(objection)
 
     def preamble(self) -> bytes:

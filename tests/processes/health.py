@@ -45,7 +45,7 @@ def until_problems(addresses: Sequence[str], *expected: str) -> HealthReport:
 
 
 @contextmanager
-def staying_healthy(addresses: Sequence[str]) -> Iterator[list[HealthReport]]:
+def staying_healthy(addresses: Sequence[str], *, asserts: bool = True) -> Iterator[list[HealthReport]]:
     """Keeps asking during the block, and asserts that no answer has a problem. Yields the growing list of answers."""
     reports, errors, over = list[HealthReport](), list[Exception](), threading.Event()
 
@@ -66,4 +66,5 @@ def staying_healthy(addresses: Sequence[str]) -> Iterator[list[HealthReport]]:
         over.set()
         watcher.join()
     assert reports and not errors, errors
-    assert [each.message for report in reports for each in report.problems] == []
+    said = [each.message for report in reports for each in report.problems]
+    assert not (asserts and said), said
