@@ -20,8 +20,9 @@ export type MetricWindowType = "WORKFLOW_METRIC" | "TASK_METRIC" | "USER_TASK_ME
 export type MetricsWindowLength = "MINUTES_5" | "HOURS_2" | "DAYS_1";
 export type OutputTopicConfig_OutputTopicRecordingLevel = "ALL_ENTITY_EVENTS" | "NO_ENTITY_EVENTS";
 export type Overlap = "OVERLAP_ALLOW" | "OVERLAP_SKIP" | "OVERLAP_QUEUE" | "OVERLAP_REPLACE";
+export type Problem_Severity = "WARNING" | "CRITICAL";
 export type PutCheckpointResponse_FlowControlContinue = "CONTINUE_TASK" | "STOP_TASK";
-export type RebalanceRequest_Action = "SHOW" | "START" | "STOP";
+export type RebalanceRequest_Action = "SHOW" | "START" | "STOP" | "SET_REPLICAS";
 export type Repair_Kind = "RESCUE" | "SKIP" | "MIGRATION" | "RELEASE" | "ASSIGNMENT" | "REWIND";
 export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
 export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL" | "REPAIR";
@@ -676,6 +677,16 @@ export interface Header {
   value?: string;
 }
 
+export interface HealthReport {
+  node?: string;
+  problems?: Problem[];
+  restarting?: string[];
+  answered?: string[];
+}
+
+export interface HealthRequest {
+}
+
 export interface IdentifyingInput {
   path?: string;
   text?: string;
@@ -1061,6 +1072,9 @@ export interface Member {
   votes?: boolean;
   behind?: string;
   connected?: boolean;
+  directory?: string;
+  silent?: boolean;
+  roundTripMs?: number;
 }
 
 export interface MetadataOutputTopicRecord {
@@ -1161,6 +1175,7 @@ export interface NodeLoad {
   zone?: string;
   replicas?: number;
   draining?: boolean;
+  dead?: boolean;
 }
 
 export interface NodeMigration {
@@ -1255,6 +1270,11 @@ export interface NodeStatus {
   diskBytes?: string;
   partitions?: PartitionStatus[];
   split?: Split;
+  clusterId?: string;
+  directory?: string;
+  uptimeS?: number;
+  lastBackupMs?: string;
+  recentSyncMs?: number;
 }
 
 export interface NopNode {
@@ -1376,6 +1396,15 @@ export interface PrincipalId {
 export interface PrincipalIdList {
   results?: PrincipalId[];
   bookmark?: string;
+}
+
+export interface Problem {
+  kind?: string;
+  severity?: Problem_Severity;
+  message?: string;
+  nodes?: string[];
+  partition?: number;
+  runbook?: string;
 }
 
 export interface PutCheckpointRequest {
@@ -1547,11 +1576,14 @@ export interface RebalancePlan {
   rebalancing?: boolean;
   moves?: ReplicaMove[];
   nodes?: NodeLoad[];
+  replicas?: number;
+  requiredMoves?: number;
 }
 
 export interface RebalanceRequest {
   action?: RebalanceRequest_Action;
   tableVersion?: string;
+  replicas?: number;
 }
 
 export interface RecentRuns {
@@ -3186,6 +3218,7 @@ export interface Methods {
   "konik.v1.Streams/ReadStream": [ReadStreamRequest, StreamPieces];
   "konik.v1.Streams/GetStreamAddress": [GetStreamAddressRequest, StreamAddress];
   "konik.v1.Cluster/Status": [StatusRequest, NodeStatus];
+  "konik.v1.Cluster/Health": [HealthRequest, HealthReport];
   "konik.v1.Cluster/TransferLeadership": [TransferLeadershipRequest, TransferLeadershipResponse];
   "konik.v1.Cluster/AddMember": [AddMemberRequest, ChangeOfMembers];
   "konik.v1.Cluster/RemoveMember": [RemoveMemberRequest, ChangeOfMembers];

@@ -264,13 +264,13 @@ def test_what_does_not_fit_is_said_where_it_was_typed(page: Page) -> None:
 def test_the_page_goes_on_while_the_leader_dies(page: Page, cluster: Cluster, images: Path) -> None:
     page.goto("/#/cluster")
     leader = cluster.leader()
-    expect(page.get_by_text(f"{leader.name} leads, and")).to_be_visible()
+    expect(page.get_by_text("The cluster has no problems.")).to_be_visible()
     take(page, images / "cluster.png")
     leader.kill()
     try:
-        said = f"(?!{leader.name})node-. leads, but node-. cannot reach {leader.name}"
-        expect(page.get_by_text(re.compile(said))).to_be_visible()
-        expect(page.get_by_role("row").filter(has_text=leader.name)).to_contain_text("cannot be reached")
+        problem = page.get_by_role("row").filter(has_text="node-down")
+        expect(problem).to_contain_text(f"{leader.name} does not answerunreachable-node", timeout=30_000)
+        expect(page.get_by_role("row").filter(has_text="cannot be reached")).to_contain_text(leader.name)
         page.goto("/#/runs")
         expect(page.get_by_role("row").filter(has_text="buy").first).to_be_visible()
     finally:

@@ -20,7 +20,7 @@ from tests.console.browsing import PATHS, open_run
 
 pytestmark = pytest.mark.thorough
 
-READS = ("Get", "List", "Search", "Count", "Status", "Audit", "Who", "Preview")
+READS = ("Get", "List", "Search", "Count", "Status", "Health", "Audit", "Who", "Preview")
 CALLS = re.compile("/(littlehorse|konik)[.][A-Za-z0-9.]+/[A-Za-z]+$")
 MARK = "⚑"
 """Is in all that is put around texts, and shows that it has come to the page."""

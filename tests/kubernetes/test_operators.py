@@ -120,10 +120,13 @@ def test_prometheus_is_told_where_the_nodes_are_and_what_to_warn_of(release: Rel
     wait_until(lambda: f"/{NAME}/0" in configuration(), "the nodes are scraped")
     rules = json.loads(kubectl("get", "configmap", "prometheus-watch-rulefiles-0", "--output=json"))["data"]
     alerts = [
-        rule["alert"] for file in rules.values() for group in yaml.safe_load(file)["groups"] for rule in group["rules"]
+        rule.get("alert")
+        for file in rules.values()
+        for group in yaml.safe_load(file)["groups"]
+        for rule in group["rules"]
     ]
     assert alerts == [
-        rule["alert"] for group in yaml.safe_load(ALERTS.read_text())["groups"] for rule in group["rules"]
+        rule.get("alert") for group in yaml.safe_load(ALERTS.read_text())["groups"] for rule in group["rules"]
     ]
 
 

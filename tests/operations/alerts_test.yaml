@@ -47,14 +47,17 @@ tests:
       - {series: 'konik_role{job="konik", node="n2"}', values: '1x40'}
       - {series: 'konik_members{job="konik", node="n1"}', values: '3x40'}
       - {series: 'konik_members_in_reach{job="konik", node="n1"}', values: '2x40'}
+      - {series: 'konik_health_nodes_answered{job="konik", node="n1"}', values: '2x40'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="partition-unavailable", runbook="lost-majority"}', values: '1x40'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="node-down", subject="n3"}', values: '1x40'}
     alert_rule_test:
-      - {alertname: KonikNoLeader, eval_time: 5m, exp_alerts: [{exp_labels: {job: konik, severity: critical}, exp_annotations: {
+      - {alertname: KonikNoLeader, eval_time: 5m, exp_alerts: [{exp_labels: {job: konik, severity: critical, runbook: lost-majority}, exp_annotations: {
           summary: "The cluster has no leader, so it serves no calls.",
-          description: "A majority of the members must run and reach each other. `konik status` shows which ones do.", runbook: lost-majority}}]}
+          description: "A majority of the members must run and reach each other. `konik health` names the cause.", runbook: lost-majority}}]}
     promql_expr_test:
       - expr: ALERTS{alertname="KonikMemberMissing", alertstate="firing"}
         eval_time: 5m
-        exp_samples: [{labels: 'ALERTS{alertname="KonikMemberMissing", alertstate="firing", job="konik", severity="warning"}', value: 1}]
+        exp_samples: [{labels: 'ALERTS{alertname="KonikMemberMissing", alertstate="firing", job="konik", severity="warning", subject="n3"}', value: 1}]
       - expr: ALERTS{alertname="KonikNoMajority"}
         eval_time: 5m
         exp_samples: []
@@ -127,6 +130,11 @@ tests:
       - {series: 'konik_rpcs_total{job="konik", method="RunWf", status="RESOURCE_EXHAUSTED"}', values: '0+20x1600'}
       - {series: 'konik_machine_version_known{job="konik", node="n1"}', values: '2x1600'}
       - {series: 'konik_machine_version_known{job="konik", node="n2"}', values: '1x1600'}
+      - {series: 'konik_health_nodes_answered{job="konik", node="n1"}', values: '2x1600'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="disk-low", subject="n1"}', values: '1x1600'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="certificate-expires", subject="n1"}', values: '1x1600'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="backup-old"}', values: '1x1600'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="mixed-versions"}', values: '1x1600'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 26h
@@ -184,10 +192,13 @@ tests:
       - {series: 'konik_definition_updates_waiting{job="konik", node="n1", partition="0"}', values: '1x30'}
       - {series: 'konik_tasks_waiting{job="konik", node="n1", partition="0", tenant="t", task_def="pay"}', values: '600x30'}
       - {series: 'konik_tasks_waiting{job="konik", node="n1", partition="1", tenant="t", task_def="pay"}', values: '600x30'}
+      - {series: 'konik_health_nodes_answered{job="konik", node="n1"}', values: '2x30'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="partition-unavailable", partition="1", runbook="lost-partition"}', values: '1x30'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="replica-down", partition="2", subject="n1"}', values: '1x30'}
     alert_rule_test:
-      - {alertname: KonikNoLeader, eval_time: 5m, exp_alerts: [{exp_labels: {job: konik, partition: "1", severity: critical},
+      - {alertname: KonikNoLeader, eval_time: 5m, exp_alerts: [{exp_labels: {job: konik, partition: "1", severity: critical, runbook: lost-partition},
           exp_annotations: {summary: "Partition 1 has no leader, so it serves no calls.",
-          description: "A majority of the members must run and reach each other. `konik status` shows which ones do.", runbook: lost-majority}}]}
+          description: "A majority of the members must run and reach each other. `konik health` names the cause.", runbook: lost-partition}}]}
     promql_expr_test:
       - expr: count by (alertname, partition) (ALERTS{alertstate="firing"})
         eval_time: 30m
@@ -198,3 +209,22 @@ tests:
           - {labels: '{alertname="KonikMessagesWait", partition="0"}', value: 1}
           - {labels: '{alertname="KonikDefinitionsWait"}', value: 1}
           - {labels: '{alertname="KonikTasksWait"}', value: 1}
+
+  - name: a gateway is cut off from a partition, and an isolated node takes all others for dead
+    interval: 1m
+    input_series:
+      - {series: 'konik_health_nodes_answered{job="konik", node="n1"}', values: '4x30'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="gateway-cut-off", severity="critical", partition="1", subject="n2"}', values: '1x30'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="link-down", severity="warning", runbook="unreachable-link", subject="n1,n2"}', values: '1x30'}
+      - {series: 'konik_health_nodes_answered{job="konik", node="n5"}', values: '1x30'}
+      - {series: 'konik_problem{job="konik", node="n5", kind="partition-unavailable", partition="0"}', values: '1x30'}
+    alert_rule_test:
+      - {alertname: KonikProblem, eval_time: 10m, exp_alerts: [{
+          exp_labels: {job: konik, kind: link-down, severity: warning, runbook: unreachable-link, subject: "n1,n2"},
+          exp_annotations: {summary: "link-down: n1,n2.", description: "`konik health` describes the problem.", runbook: unreachable-link}}]}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="KonikGatewayCutOff"}', value: 1}
+          - {labels: '{alertname="KonikProblem"}', value: 1}

@@ -1,15 +1,20 @@
 """The alerts, metrics and sections that the operations pages name exist."""
 
 import re
+from collections import Counter
 from pathlib import Path
 
 import yaml
 
+from konik.api.pb.cluster_pb2 import Problem
 from konik.api.telemetry.metrics import FIGURES
+from konik.cluster.operations.health.kinds import KINDS, PARTITION_RUNBOOK
+from konik.sdk.admin.health import CLUSTER_UNREACHABLE
 
 ROOT = Path(__file__).parents[2]
 PAGES = ROOT / "docs" / "operations"
 ALERTS = yaml.safe_load((ROOT / "deploy" / "helm" / "konik" / "monitoring" / "alerts.yaml").read_text())
+RULES = ALERTS["groups"][0]["rules"]
 CALLS = {"rpcs_total"}
 
 
@@ -19,12 +24,24 @@ def text(page: str) -> str:
 
 def test_each_alert_names_a_section_that_helps() -> None:
     sections = set(re.findall(r"^## (.+)$", text("runbooks.md"), re.MULTILINE))
-    [group] = ALERTS["groups"]
-    assert {rule["annotations"]["runbook"] for rule in group["rules"]} <= sections
+    assert {rule["annotations"]["runbook"] for rule in RULES} - {"{{ $labels.runbook }}"} <= sections
+    assert {kind.runbook for kind in KINDS} | {PARTITION_RUNBOOK} <= sections
+
+
+def test_the_manual_lists_each_kind_of_problem_with_its_severity_and_runbook() -> None:
+    rows = re.findall(r"^\| `([a-z-]+)` \| (\w+) \| .* \| \[([a-z-]+)\]", text("health.md"), re.MULTILINE)
+    kinds = [(kind.name, Problem.Severity.Name(kind.severity).lower(), kind.runbook) for kind in KINDS]
+    assert rows == [(CLUSTER_UNREACHABLE, "critical", "unreachable-node"), *kinds]
+
+
+def test_the_alerts_select_kinds_that_there_are() -> None:
+    selected = (re.findall(r'kind[=!]~?"([^"]+)"', rule["expr"]) for rule in RULES)
+    names = Counter(name for found in selected for each in found for name in each.split("|"))
+    assert names.keys() <= {kind.name for kind in KINDS}
+    assert set(names.values()) == {2}, "a kind has an alert of its own if and only if KonikProblem leaves it out"
 
 
 def test_the_limits_name_metrics_and_alerts_that_there_are() -> None:
-    [group] = ALERTS["groups"]
-    alerts = {rule["alert"] for rule in group["rules"]}
+    alerts = {rule["alert"] for rule in RULES}
     assert set(re.findall(r"\bKonik[A-Z]\w+", text("limits.md"))) <= alerts
     assert set(re.findall(r"`konik_(\w+)", text("limits.md"))) <= FIGURES.keys() | CALLS

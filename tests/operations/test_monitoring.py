@@ -27,8 +27,7 @@ CALLS = {"rpcs_total", "rpc_seconds"}
 
 
 def rules() -> list[dict[str, Any]]:
-    [group] = yaml.safe_load(ALERTS.read_text())["groups"]
-    return list(group["rules"])
+    return [rule for group in yaml.safe_load(ALERTS.read_text())["groups"] for rule in group["rules"]]
 
 
 def queries(dashboard: str) -> list[str]:
@@ -59,7 +58,7 @@ def test_the_dashboards_are_those_that_their_program_writes(tmp_path: Path) -> N
 
 def test_every_alert_is_shown_to_fire() -> None:
     shown = (Path(__file__).parent / "alerts_test.yaml").read_text()
-    assert [rule["alert"] for rule in rules() if rule["alert"] not in shown] == []
+    assert [rule["alert"] for rule in rules() if "alert" in rule and rule["alert"] not in shown] == []
 
 
 @needs("promtool")

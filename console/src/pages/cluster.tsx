@@ -3,7 +3,8 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { useCalled, useFollowed } from "../api/hooks";
 import { Fact, Facts, Header, Panel, Trouble } from "../components/layout";
-import type { Member, NodeStatus, PartitionStatus } from "../contract";
+import type { Member, NodeStatus, PartitionStatus, Problem } from "../contract";
+import { moodOf, Problems } from "./problems";
 
 /** The commands per second that the replicas have applied between the last two results. */
 function useRate(status: unknown, replicas: NodeStatus[]): string {
@@ -40,61 +41,14 @@ function roleOf(member: Member, leader?: string) {
   return member.votes ? <span class="status neutral">follower</span> : <span class="status still">learner</span>;
 }
 
-/** What is wrong with a partition, as far as the node `here` can tell. */
-function problemOf({ replica, nodes = [] }: PartitionStatus, here: string): string | undefined {
-  if (!replica) return nodes.includes(here) ? `does not run on ${here}` : undefined;
-  if (!replica.leader) return "has no leader";
-  const lost = unreachable(replica);
-  return lost.length ? `cannot reach ${lost.join(" and ")}` : undefined;
-}
-
-function unreachable(status: NodeStatus): string[] {
-  return (status.members ?? []).filter((member) => !member.connected).map((member) => member.node ?? "");
-}
-
-function Summary({ status }: { status: NodeStatus }) {
-  const { node = "", leader, members = [], partitions = [] } = status;
-  if (partitions.length) {
-    const problems = partitions.flatMap((each, number) => {
-      const problem = problemOf(each, node);
-      return problem ? [`Partition ${number} ${problem}.`] : [];
-    });
-    const held = partitions.filter((each) => each.replica).length;
-    return (
-      <p class={problems.length ? "notice bad" : "notice good"}>
-        {problems.join(" ") ||
-          (held === partitions.length
-            ? `All ${held} partitions have a leader.`
-            : `${node} holds ${held} of the ${partitions.length} partitions, and these have a leader.`)}
-      </p>
-    );
-  }
-  const lost = unreachable(status);
-  return (
-    <p class={leader && !lost.length ? "notice good" : "notice bad"}>
-      {!leader
-        ? "There is no leader. A majority of the nodes must be able to reach each other."
-        : lost.length
-          ? `${leader} leads, but ${node} cannot reach ${lost.join(" and ")}.`
-          : members.length <= 1
-            ? `${leader} leads, and is the cluster's only node.`
-            : `${leader} leads, and ${members.length} nodes belong to the cluster.`}
-    </p>
-  );
-}
-
-function PartitionRow({ status, here }: { status: PartitionStatus; here: string }) {
+function PartitionRow({ status, problems }: { status: PartitionStatus; problems?: Problem[] }) {
   const { partition = 0, slots, nodes = [], replica } = status;
   const commands = useRate(status, replica ? [replica] : []);
-  const problem = problemOf(status, here);
+  const own = problems?.filter((each) => each.partition === partition);
   return (
     <tr>
       <td>{partition}</td>
-      <td>
-        <span class={`status ${problem ? "bad" : replica ? "good" : "neutral"}`}>
-          {problem ?? (replica ? "serving" : "on other nodes")}
-        </span>
-      </td>
+      <td>{own ? <span class={`status ${moodOf(own)}`}>{own[0]?.kind ?? "serving"}</span> : "–"}</td>
       <td>{replica?.leader || "–"}</td>
       <td>{nodes.join(", ")}</td>
       <td class="number">{slots}</td>
@@ -105,7 +59,7 @@ function PartitionRow({ status, here }: { status: PartitionStatus; here: string 
   );
 }
 
-function Partitions({ status }: { status: NodeStatus }) {
+function Partitions({ status, problems }: { status: NodeStatus; problems?: Problem[] }) {
   return (
     <Panel title="Partitions">
       <table>
@@ -123,7 +77,7 @@ function Partitions({ status }: { status: NodeStatus }) {
         </thead>
         <tbody>
           {status.partitions?.map((each, number) => (
-            <PartitionRow key={number} status={each} here={status.node ?? ""} />
+            <PartitionRow key={number} status={each} problems={problems} />
           ))}
         </tbody>
       </table>
@@ -133,6 +87,7 @@ function Partitions({ status }: { status: NodeStatus }) {
 
 export function Cluster() {
   const { answer: status, trouble } = useFollowed("konik.v1.Cluster/Status", {});
+  const { answer: report, trouble: unchecked } = useFollowed("konik.v1.Cluster/Health", {});
   const version = useCalled("littlehorse.LittleHorse/GetServerVersion", {});
   const isPartitioned = Boolean(status?.partitions?.length);
   const replicas = status?.partitions?.flatMap((each) => each.replica ?? []) ?? (status ? [status] : []);
@@ -141,10 +96,10 @@ export function Cluster() {
   return (
     <main>
       <Header title="Cluster" description={status && `As seen by ${status.node}, which serves this page.`} />
-      <Trouble of={trouble} />
+      <Trouble of={trouble ?? unchecked} />
+      {!unchecked && <Problems report={report} />}
       {status && (
         <>
-          <Summary status={status} />
           <Facts areTiles>
             <Fact name="Commands per second">{commands}</Fact>
             <Fact name="Entries to apply">{sum(replicas, backlog)}</Fact>
@@ -155,7 +110,7 @@ export function Cluster() {
               {bytes(status.diskFreeBytes)} <span class="faint">of {bytes(status.diskBytes)}</span>
             </Fact>
           </Facts>
-          {isPartitioned && <Partitions status={status} />}
+          {isPartitioned && <Partitions status={status} problems={report && (report.problems ?? [])} />}
           <Panel title="Nodes">
             <table>
               <thead>

@@ -1,5 +1,6 @@
 # Alert rules for Prometheus. Clusters are told apart by the labels `namespace` and `job` of their targets.
 # The label `partition` exists only in a cluster with several. Each partition has its own leader, log and queues.
+# The rules that read `konik:problem` report the list of `konik health`. The others watch trends and workloads.
 # tests/operations/alerts_test.yaml shows for each of them when it fires.
 groups:
   - name: konik
@@ -18,15 +19,21 @@ groups:
           description: All nodes are down, or Prometheus cannot reach them. Check the nodes and their logs.
           runbook: lost-majority
       - alert: KonikNoLeader
-        expr: max by (namespace, job, partition) (konik_role) < 2
+        expr: max by (namespace, job, partition, runbook) (konik:problem{kind="partition-unavailable"})
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: >-
-            {{ with $labels.partition }}Partition {{ . }}{{ else }}The cluster{{ end }} has no leader, so it serves no
-            calls.
-          description: A majority of the members must run and reach each other. `konik status` shows which ones do.
-          runbook: lost-majority
+          summary: "{{ with $labels.partition }}Partition {{ . }}{{ else }}The cluster{{ end }} has no leader, so it serves no calls."
+          description: A majority of the members must run and reach each other. `konik health` names the cause.
+          runbook: "{{ $labels.runbook }}"
+      - alert: KonikGatewayCutOff
+        expr: max by (namespace, job, subject) (konik:problem{kind="gateway-cut-off"})
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.subject }} cannot reach some partitions, so calls through it fail."
+          description: Other nodes reach them. `konik health` names the links that are down.
+          runbook: unreachable-link
       - alert: KonikNoMajority
         expr: >-
           max by (namespace, job, partition) (konik_members_in_reach) * 2
@@ -38,22 +45,21 @@ groups:
           description: Bring back enough machines with their disks. Only if the disks are lost, recover or restore.
           runbook: lost-majority
       - alert: KonikMemberMissing
-        expr: max by (namespace, job) (konik_members - konik_members_in_reach) > 0
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $value }} of the members cannot be reached."
-          description: The cluster keeps serving while a majority is up. Bring the node back, or replace it.
-          runbook: lost-node
-      - alert: KonikReplicaDown
-        expr: konik_replica_up == 0
+        expr: max by (namespace, job, subject) (konik:problem{kind="node-down"})
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The process of partition {{ or $labels.partition "0" }} on {{ $labels.node }} does not answer.
+          summary: "{{ $labels.subject }} does not answer."
+          description: The cluster keeps serving while a majority is up. Bring the node back, or replace it.
+          runbook: unreachable-node
+      - alert: KonikReplicaDown
+        expr: max by (namespace, job, subject, partition) (konik:problem{kind="replica-down"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The process of partition {{ or $labels.partition "0" }} on {{ $labels.subject }} does not answer.
           description: The node restarts a process that has ended, and logs why. Other nodes serve the partition meanwhile.
           runbook: lost-replica
-      # Unlike KonikNoLeader, this fires when no replica of a partition is left to report.
       - alert: KonikPartitionDown
         expr: >-
           max by (namespace, job) (konik_partitions)
@@ -114,11 +120,11 @@ groups:
           description: It answers no queries until it has caught up, and cannot take over. Look at its log and its disk.
           runbook: slow-cluster
       - alert: KonikDiskNearlyFull
-        expr: min without (partition) (konik_disk_free_bytes / konik_disk_bytes) < 0.1
-        for: 5m
+        expr: max by (namespace, job, subject) (konik:problem{kind=~"disk-full|disk-low"})
+        for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the disk of {{ $labels.node }} is left."
+          summary: The disk of {{ $labels.subject }} is full, or less than a tenth of it is free.
           description: A node with a full disk stops replicating until space is freed.
           runbook: full-disk
       - alert: KonikDiskWillBeFull
@@ -186,14 +192,14 @@ groups:
           description: Search TaskRuns of status TASK_FAILED and TASK_TIMEOUT, and read what their attempts say.
           runbook: stuck-worker
       - alert: KonikCertificateExpires
-        expr: min by (namespace, job, file) (konik_certificate_expires_timestamp_seconds) - time() < 14 * 86400
+        expr: max by (namespace, job, subject) (konik:problem{kind="certificate-expires"})
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.file }} expires in {{ $value | humanizeDuration }}."
-          description: Replace the file on every node. Nodes reload it without a restart.
+          summary: A certificate of {{ $labels.subject }} expires within 14 days.
+          description: "`konik health` names the file. Nodes reload it without a restart."
           runbook: expired-certificate
       - alert: KonikBackupOld
-        expr: time() - max by (namespace, job) (konik_last_backup_timestamp_seconds) > 2 * 86400
+        expr: max by (namespace, job) (konik:problem{kind="backup-old"})
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -208,11 +214,28 @@ groups:
           description: It was answered with INTERNAL, and other commands are not affected. The nodes' logs have the trace; please report it.
           runbook: poisoned-command
       - alert: KonikUpgradeUnfinished
-        expr: >-
-          max by (namespace, job) (konik_machine_version_known) > min by (namespace, job) (konik_machine_version_known)
-        for: 1d
+        expr: max by (namespace, job) (konik:problem{kind="mixed-versions"})
+        for: 1h
         labels: {severity: info}
         annotations:
           summary: Some nodes have an earlier release than others.
           description: The new release's behaviour becomes active when all nodes run it.
           runbook: upgrade
+      # Every problem that has no alert of its own, also the kinds that a later release adds.
+      - alert: KonikProblem
+        expr: >-
+          konik:problem{kind!~"partition-unavailable|gateway-cut-off|node-down|replica-down|disk-full|disk-low",
+          kind!~"certificate-expires|backup-old|mixed-versions"}
+        for: 2m
+        annotations:
+          summary: "{{ $labels.kind }}{{ with $labels.subject }}: {{ . }}{{ end }}{{ with $labels.partition }} (partition {{ . }}){{ end }}."
+          description: "`konik health` describes the problem."
+          runbook: "{{ $labels.runbook }}"
+  - name: konik-problems
+    rules:
+      # The list of `konik health`. A node that is cut off takes all others for dead, so only the nodes with the most
+      # answers count.
+      - record: konik:problem
+        expr: >-
+          max by (namespace, job, kind, severity, runbook, subject, partition) (konik_problem and on (namespace, job, node)
+          (konik_health_nodes_answered == on (namespace, job) group_left max by (namespace, job) (konik_health_nodes_answered)))
