@@ -10,7 +10,7 @@ from collections.abc import Callable, Coroutine, Mapping
 from pathlib import Path
 from typing import Any, TypeVar
 
-from tests.chaos.machines import FREQUENT_CHECKPOINTS, Machines
+from tests.chaos.machines import FREQUENT_CHECKPOINTS, NODES, Machines
 from tests.processes.small_disks import NotPermitted
 
 NOT_PERMITTED = 2
@@ -31,6 +31,7 @@ def run_on_machines(
     logs: Path | None,
     scenario: Callable[[Machines], Coroutine[Any, Any, Result]],
     settings: Mapping[str, object] = FREQUENT_CHECKPOINTS,
+    size: int = len(NODES),
 ) -> Result:
     """Sets up the machines, runs the scenario, and removes them. Exits if this machine does not permit them."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
@@ -40,7 +41,7 @@ def run_on_machines(
     logging.getLogger("asyncio").addFilter(_is_no_spurious_wakeup)
     print(f"logs will be in {logs}", flush=True)
     try:
-        with Machines(logs, settings) as machines:
+        with Machines(logs, settings, size) as machines:
             return asyncio.run(scenario(machines))
     except NotPermitted as refusal:
         print(f"not permitted on this machine: {refusal}", file=sys.stderr)

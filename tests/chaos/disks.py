@@ -46,7 +46,7 @@ class Disk(SmallDisk):
 
     def empty(self) -> None:
         """Deletes the node's data."""
-        for kept in self.place.glob("*.lmdb"):
+        for kept in (*self.place.glob("*.lmdb"), *self.place.glob("partitions")):
             shutil.rmtree(kept)
 
     def __exit__(self, *_: object) -> None:

@@ -1,4 +1,4 @@
-"""The kinds of faults for a cluster of three machines.
+"""The kinds of faults for a cluster of three or five machines. "The leader" is that of partition 0.
 
 The constructor draws a fault's details, `start` injects it, and `heal` ends it. Clients of its `victims` may lose their
 service, so availability is measured at the other nodes.
@@ -12,6 +12,7 @@ from abc import ABC, abstractmethod
 from random import Random
 from typing import ClassVar
 
+from konik.api.pb.cluster_pb2 import HealthReport
 from tests.chaos.disks import SlowDisk, can_be_slow
 from tests.chaos.machines import Machines
 from tests.processes.partitioned import children_of
@@ -42,6 +43,10 @@ class Fault(ABC):
     seconds_max: ClassVar[float] = 4.0
     long_seconds: ClassVar[float] = 5.0
     """One fault in four lasts this much longer, so that the leader declares the node lost."""
+    is_planned: ClassVar[bool] = False
+    """Whether the cluster stays healthy, so that `konik health` must report no problem."""
+    named_as: ClassVar[tuple[str, ...]] = ("node-down",)
+    """The kinds of problem of which `konik health` must report one for each victim."""
 
     def __init__(self, machines: Machines, rng: Random) -> None:
         self.machines, self.rng = machines, rng
@@ -62,6 +67,13 @@ class Fault(ABC):
         (victim,) = self.victims
         return victim
 
+    def make_evident(self) -> None:
+        """Changes details that were drawn too mild to be a problem. Call it before `start`."""
+        return
+
+    def is_named(self, report: HealthReport) -> bool:
+        return all(_names(report, self.named_as, node) for node in self.victims)
+
     @abstractmethod
     def choose_victims(self) -> list[Node]:
         """Returns the nodes that the fault affects."""
@@ -71,6 +83,10 @@ class Fault(ABC):
 
     @abstractmethod
     def heal(self) -> None: ...
+
+
+def _names(report: HealthReport, kinds: tuple[str, ...], node: Node) -> bool:
+    return any(problem.kind in kinds and node.name in problem.nodes for problem in report.problems)
 
 
 class _OnLeader(Fault):
@@ -117,6 +133,9 @@ class KillAll(_Kill):
     def choose_victims(self) -> list[Node]:
         return list(self.machines.cluster.nodes)
 
+    def is_named(self, report: HealthReport) -> bool:
+        return [problem.kind for problem in report.problems] == ["cluster-unreachable"]
+
 
 class StopLeader(_OnLeader):
     """SIGTERM. The leader transfers its leadership before it exits."""
@@ -128,6 +147,9 @@ class StopLeader(_OnLeader):
 
     def heal(self) -> None:
         self.victim.start()
+
+    def is_named(self, report: HealthReport) -> bool:
+        return report.restarting == [self.victim.name] and not report.problems
 
 
 class _PowerOff(_Kill):
@@ -178,6 +200,7 @@ class _NetworkCut(Fault):
 
     directions: list[tuple[Node, Node]]
     """The pairs of receiver and sender whose packets are dropped."""
+    named_as = ("node-down", "link-down")
 
     def start(self) -> None:
         for receiver, source in self.directions:
@@ -189,7 +212,7 @@ class _NetworkCut(Fault):
 
 
 class IsolateLeader(_NetworkCut):
-    name = "network cut: the leader from both followers"
+    name = "network cut: the leader from all followers"
 
     def choose_victims(self) -> list[Node]:
         self.directions = [
@@ -251,6 +274,12 @@ class SlowNetwork(Fault):
         self.loss = self.rng.choice((0.0, 0.01, 0.03))
         return []
 
+    def make_evident(self) -> None:
+        self.delay_ms, self.jitter_ms = 65.0, min(self.jitter_ms, 10.0)
+
+    def is_named(self, report: HealthReport) -> bool:
+        return all(_names(report, ("link-slow",), node) for node in self.slow)
+
     def start(self) -> None:
         for node in self.slow:
             self.machines.network.slow(node.name, self.delay_ms, self.jitter_ms, self.loss)
@@ -262,6 +291,7 @@ class SlowNetwork(Fault):
 
 class FullDisk(_OnAnyNode):
     name = "full disk"
+    named_as = ("disk-full",)
 
     def start(self) -> None:
         self.machines.disks[self.victim.name].fill()
@@ -278,13 +308,21 @@ class FullDisk(_OnAnyNode):
 
 class ThrottledDisk(_OnAnyNode):
     name = "slow disk"
+    named_as = ("disk-slow",)
 
     @classmethod
     def is_permitted(cls) -> bool:
         return can_be_slow()
 
+    def choose_victims(self) -> list[Node]:
+        self._writes_per_second = self.rng.choice((5, 10, 20))
+        return super().choose_victims()
+
+    def make_evident(self) -> None:
+        self._writes_per_second = min(self._writes_per_second, 10)
+
     def start(self) -> None:
-        self._slow = SlowDisk(self.machines.disks[self.victim.name], self.rng.choice((5, 10, 20)))
+        self._slow = SlowDisk(self.machines.disks[self.victim.name], self._writes_per_second)
         self._slow.start([self.victim.pid, *(child.pid for child in children_of(self.victim).values())])
 
     def heal(self) -> None:
@@ -295,6 +333,7 @@ class ClockStep(_OnAnyNode):
     """Steps the node's clock, and later steps it back."""
 
     name = "clock step"
+    named_as = ("clock-wrong",)
 
     def start(self) -> None:
         self.machines.clocks[self.victim.name].seconds = self.rng.choice((-3_600.0, -10.0, 2.0, 10.0))
@@ -307,6 +346,7 @@ class RollingRestart(Fault):
     """Restarts one node after the other with SIGTERM, and waits for each to rejoin."""
 
     name = "rolling restart"
+    is_planned = True
     seconds_min = seconds_max = long_seconds = 0.0
 
     def choose_victims(self) -> list[Node]:

@@ -1,4 +1,4 @@
-"""Three machines for fault injection. Each has a network namespace, a disk, a settable clock and a server."""
+"""Machines for fault injection. Each has a network namespace, a disk, a settable clock and a server."""
 
 import os
 import shutil
@@ -17,6 +17,8 @@ from tests.processes.partitioned import PartitionedCluster
 from tests.processes.server_processes import PORTS, Cluster, Node
 
 NODES = ("node-1", "node-2", "node-3")
+NODES_MAX = 5
+"""A `Network` has addresses for this many."""
 DIRECTORY = "konik-chaos-"
 FREQUENT_CHECKPOINTS = {"checkpoint_commands": 1_000, "log_tail_entries": 100}
 """Settings with which faults hit checkpoints, and a node that was down needs a snapshot."""
@@ -25,9 +27,12 @@ FREQUENT_CHECKPOINTS = {"checkpoint_commands": 1_000, "log_tail_entries": 100}
 class Machines:
     """A context manager that removes everything at its end, but copies the logs to `keep`. Raises NotPermitted."""
 
-    def __init__(self, keep: Path | None = None, settings: Mapping[str, object] = FREQUENT_CHECKPOINTS) -> None:
+    def __init__(
+        self, keep: Path | None = None, settings: Mapping[str, object] = FREQUENT_CHECKPOINTS, size: int = len(NODES)
+    ) -> None:
         """`settings` are added to each node's configuration."""
-        self.network = Network(NODES)
+        self._names = [f"node-{number}" for number in range(1, size + 1)]
+        self.network = Network(self._names)
         self._keep, self._settings = keep, settings
         self.has_partitions = "partitions" in settings
         """Whether the nodes may have child processes."""
@@ -41,12 +46,13 @@ class Machines:
             stack.callback(shutil.rmtree, directory)
             stack.enter_context(self.network)
             remove_leftovers()  # Only now, because the network has killed the processes that used them.
-            self.disks = {node: stack.enter_context(Disk(directory / node)) for node in NODES}
-            self.clocks = {node: ClockStep(directory / f"{node}.clock") for node in NODES}
+            self.disks = {node: stack.enter_context(Disk(directory / node)) for node in self._names}
+            self.clocks = {node: ClockStep(directory / f"{node}.clock") for node in self._names}
             stack.callback(self._keep_logs, directory)
             kind = PartitionedCluster if self.has_partitions else Cluster
             self.cluster = kind(
                 directory,
+                len(self._names),
                 tables=Authority(directory / "authority").table,
                 hosts=self.network.hosts,
                 allow_anonymous=True,

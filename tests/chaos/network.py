@@ -90,8 +90,16 @@ class Network:
         """Reverses `block`."""
         _ip("-n", self._links[node], *self._rule("delete", source))
 
-    def _rule(self, change: str, source: str) -> tuple[str, ...]:
-        return ("rule", change, "pref", str(RULES_FIRST), "from", self.hosts[source], "blackhole")
+    def block_port(self, node: str, source: str, port: int) -> None:
+        """Drops the packets from `source` to one TCP port of `node`, as a firewall does."""
+        _ip("-n", self._links[node], *self._rule("add", source, "ipproto", "tcp", "dport", str(port)))
+
+    def unblock_port(self, node: str, source: str, port: int) -> None:
+        """Reverses `block_port`."""
+        _ip("-n", self._links[node], *self._rule("delete", source, "ipproto", "tcp", "dport", str(port)))
+
+    def _rule(self, change: str, source: str, *selectors: str) -> tuple[str, ...]:
+        return ("rule", change, "pref", str(RULES_FIRST), "from", self.hosts[source], *selectors, "blackhole")
 
     def slow(self, node: str, delay_ms: float, jitter_ms: float, loss: float) -> None:
         """Delays or drops each packet from and to the node."""

@@ -3,6 +3,9 @@
 In a round, the clients start, a fault is injected and healed, and the cluster recovers. Then every run must finish
 correctly, and is deleted. The steady callers use nodes that are not the fault's victims. Their longest time without an
 acknowledgement is the fault's cost.
+
+`konik health` must be silent before and after each fault. It reports only what lasts for seconds, so the first fault of
+each kind lasts until it is named. Later ones keep their drawn durations, most of which are shorter.
 """
 
 import asyncio
@@ -22,6 +25,7 @@ from konik.bench.load import RawClient, define
 from konik.bench.scenarios import failover as steady
 from konik.bench.workers import PollingWorker
 from konik.sdk import Client, Worker, Workflow
+from tests.chaos import diagnoses
 from tests.chaos.bank import CREDIT, TRANSFER, Bank, Transfers, transfer
 from tests.chaos.cleanup import remove_wf_runs
 from tests.chaos.faults import Fault
@@ -100,6 +104,8 @@ class Rounds:
     ) -> None:
         """`seed` determines all random choices. No fault lasts longer than `seconds_max`."""
         self._machines = machines
+        self.named: set[type[Fault]] = set()
+        """The kinds of fault that `konik health` need not name again."""
         self._fault_rng, self._user_rng = Random(f"faults {seed}"), Random(f"users {seed}")
         self._seconds_max, self._calm_seconds = seconds_max, calm_seconds
         self._slowdown = machines.partitions + 1 if machines.has_partitions else 1
@@ -122,6 +128,7 @@ class Rounds:
                 stack.push_async_callback(self._in_thread, published.__exit__)
             await self._define()
             await self._start_worker(stack)
+            assert await self._in_thread(diagnoses.until_healthy, self._machines, "the start") == []
             self._stack = stack.pop_all()
         return self
 
@@ -232,10 +239,21 @@ class Rounds:
         fault = await self._choose(kind, load)
         seconds, term = min(fault.seconds, self._seconds_max), await self._in_thread(self._term)
         errors = len(load.journal.unknown)
+        round.violations += await self._in_thread(diagnoses.is_healthy, self._machines)
+        if must_be_named := not kind.is_planned and kind not in self.named:
+            self.named.add(kind)
+            fault.make_evident()
         split = await self._in_thread(Split, self._machines, self._fault_rng) if splits else None
         started = time.monotonic()
-        await self._in_thread(fault.start)
+        if kind.is_planned and split is None:
+            round.violations += await self._in_thread(diagnoses.start_without_problems, fault)
+        else:
+            await self._in_thread(fault.start)
+        injected = time.monotonic()
         await load.watch(seconds)
+        if must_be_named:
+            round.violations += await self._in_thread(diagnoses.until_named, fault)
+            seconds = time.monotonic() - injected
         await self._in_thread(fault.heal)
         healed = time.monotonic()
         try:
@@ -246,6 +264,7 @@ class Rounds:
             round.violations.append(str(failure))
         round.violations += [f"{node.name} has exited:\n{node.tail()}" for node in cluster.nodes if not node.is_running]
         whole = time.monotonic()
+        round.violations += await self._in_thread(diagnoses.until_healthy, self._machines, fault.name)
         await load.watch(self._calm_seconds)
         longest = gap(load.journal.acknowledged_at, started, time.monotonic())
         terms = await self._in_thread(self._term) - term

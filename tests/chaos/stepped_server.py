@@ -1,19 +1,22 @@
 """`konik server` with a settable clock: `stepped_server.py FILE --config …`.
 
-Other processes share the machine's clock, so only this process's view of it changes. FILE holds the offset in seconds.
+Other processes share the machine's clock, so only the view of this node's processes changes. FILE holds the offset in
+seconds. The node starts its children with this program too.
 """
 
 import mmap
+import runpy
 import struct
 import sys
 import time
+from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
 from konik.cluster.clock import SystemClock
-from konik.sdk.cli.main import main
 
 SECONDS = struct.Struct("d")
+CHILD = "konik.api.supervisor.partition"
 
 
 class ClockStep:
@@ -40,7 +43,14 @@ def command(file: Path) -> tuple[str, ...]:
 
 
 if __name__ == "__main__":
-    step = ClockStep(Path(sys.argv.pop(1)))
+    step = ClockStep(file := Path(sys.argv.pop(1)))
     patch.object(SystemClock, "wall", staticmethod(lambda: time.time() + step.seconds)).start()
-    sys.argv.insert(1, "server")
-    main()
+    if sys.argv[1] == CHILD:
+        runpy.run_module(sys.argv.pop(1), run_name="__main__")
+    else:
+        from konik.api.supervisor import supervisor
+        from konik.sdk.cli.main import main
+
+        patch.object(supervisor, "Child", partial(supervisor.Child, command=(*command(file), CHILD))).start()
+        sys.argv.insert(1, "server")
+        main()

@@ -1,4 +1,4 @@
-"""Real nodes lose and duplicate nothing during one fault of each kind."""
+"""Real nodes lose and duplicate nothing during each kind of fault, and `konik health` names the fault."""
 
 import asyncio
 from collections.abc import Iterator
@@ -21,9 +21,11 @@ def machines() -> Iterator[Machines]:
 
 
 @pytest.mark.thorough
-def test_no_kind_of_fault_causes_a_violation(machines: Machines) -> None:
+@pytest.mark.parametrize("lasts_until_named", [False, True])
+def test_no_kind_of_fault_causes_a_violation(machines: Machines, lasts_until_named: bool) -> None:
     async def scenario() -> Round:
         async with Rounds(machines, SEED, SECONDS_MAX, CALM_SECONDS) as rounds:
+            rounds.named.update(() if lasts_until_named else FAULTS)
             return await rounds.round(*permitted())
 
     round = asyncio.run(scenario())

@@ -1,0 +1,145 @@
+"""`konik health` names a problem with its runbook, and the runbook's commands end it."""
+
+import json
+import signal
+import urllib.error
+import urllib.request
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.chaos import stepped_server
+from tests.chaos.network import Network
+from tests.chaos.privileges import permitted_or_skipped
+from tests.operations.machines import Machines, blocks
+from tests.processes.health import until_problems
+from tests.processes.server_processes import eventually
+
+pytestmark = pytest.mark.thorough
+
+NAMES = ("konik-1", "konik-2", "konik-3", "konik-4")
+PEER_PORT, HTTP_PORT = 2011, 1822
+PARTITIONED = "partitions = 2\nmin_election_timeout_s = 0.75\nmax_election_timeout_s = 1.5\n"
+START_SECONDS_MAX = 120.0
+
+
+def addresses(machines: Machines) -> list[str]:
+    return [node.client for node in machines.running]
+
+
+def configure(machines: Machines, change) -> None:
+    for node in machines.nodes.values():
+        node.configuration.write_text(change(node.configuration.read_text()))
+
+
+def runbooks(machines: Machines, *problems: str) -> dict[str, str]:
+    """Waits for exactly these problems, and returns the runbook of each kind."""
+    return {each.kind: each.runbook for each in until_problems(addresses(machines), *problems).problems}
+
+
+def test_unreachable_node(tmp_path: Path) -> None:
+    with Machines(tmp_path) as machines:
+        machines.start()
+        machines.nodes["konik-2"].signal(signal.SIGKILL)
+        eventually(lambda: len(machines.running) == 2, "the node has died")
+        assert runbooks(machines, "node-down konik-2", "under-replicated 0")["node-down"] == "unreachable-node"
+        repair, check = blocks("unreachable-node")
+        machines.follow(repair)
+        until_problems(addresses(machines))
+        assert machines.follow(check) == "No problems.\n"
+
+
+def test_missing_vote(tmp_path: Path) -> None:
+    with Machines(tmp_path) as machines:
+        configure(machines, lambda text: text.replace("admit_nodes = true", "admit_nodes = false"))
+        for node in machines.nodes.values():
+            node.data.parent.mkdir(parents=True)
+            node.bootstrap()
+        machines.whole(3)
+        machines.nodes["konik-3"].kill()
+        machines.follow(*blocks("lost-disk"))
+        found = runbooks(machines, "replica-without-vote 0 konik-3", "under-replicated 0")
+        assert found["replica-without-vote"] == "missing-vote"
+        status = json.loads(machines.type("konik status -o json --server konik-1.example.org:2023"))
+        assert [each["role"] for each in status["members"]][2] == "empty"
+        machines.follow(*blocks("missing-vote"))
+        until_problems(addresses(machines))
+
+
+class Stepped(Machines):
+    """Machines with clocks of their own, which `chronyc makestep` sets right."""
+
+    def clock(self, name: str) -> stepped_server.ClockStep:
+        return stepped_server.ClockStep(self.directory / f"{name}.clock")
+
+    def type(self, line: str, name: str = "konik-1") -> str:
+        if line != "chronyc makestep":
+            return super().type(line, name)
+        self.clock(name).seconds = 0.0
+        return ""
+
+
+def test_wrong_clock(tmp_path: Path) -> None:
+    with Stepped(tmp_path) as machines:
+        for name, node in machines.nodes.items():
+            node.command = stepped_server.command(tmp_path / f"{name}.clock")
+        machines.start()
+        machines.clock("konik-2").seconds = -30.0
+        assert runbooks(machines, "clock-wrong konik-2") == {"clock-wrong": "wrong-clock"}
+        machines.follow(*blocks("wrong-clock"))
+        until_problems(addresses(machines))
+
+
+@pytest.fixture
+def network() -> Iterator[Network]:
+    yield from permitted_or_skipped(lambda: Network(NAMES))
+
+
+class Firewalled(Machines):
+    """Machines whose firewall is a routing rule, which the runbook's `ufw allow` deletes."""
+
+    blocked: tuple[str, int]
+    """The node, and the port of other nodes that it cannot reach."""
+
+    def type(self, line: str, name: str = "konik-1") -> str:
+        if not line.startswith("ufw allow"):
+            return super().type(line, name)
+        assert self.network is not None
+        if str(self.blocked[1]) in line.split()[2].removesuffix("/tcp").split(","):
+            self.network.unblock_port(name, *self.blocked)
+        return ""
+
+
+def readiness(machines: Machines, name: str) -> tuple[int, str]:
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    try:
+        answer = direct.open(f"http://{machines.host(name)}:{HTTP_PORT}/readyz", timeout=10)
+    except urllib.error.HTTPError as refusal:
+        answer = refusal
+    with answer:
+        return answer.status, answer.read().decode()
+
+
+def test_unreachable_link(tmp_path: Path, network: Network) -> None:
+    with Firewalled(tmp_path, NAMES, network) as machines:
+        configure(machines, lambda text: PARTITIONED + text)
+        machines.follow(f"# on {', '.join(NAMES)}\nsystemctl start konik")
+        eventually(lambda: all(node.status() for node in machines.running), "all nodes serve", START_SECONDS_MAX)
+        until_problems(addresses(machines))
+        holders = sorted(machines.nodes["konik-1"].figures.partitions[1].nodes)
+        [gateway] = set(NAMES) - set(holders)
+        machines.blocked = gateway, PEER_PORT + 10
+        for name in holders:
+            network.block_port(name, *machines.blocked)
+
+        links = (f"link-down {' '.join(sorted((gateway, name)))}" for name in holders)
+        assert set(runbooks(machines, f"gateway-cut-off 1 {gateway}", *links).values()) == {"unreachable-link"}
+        eventually(lambda: readiness(machines, gateway)[0] == 503, "the gateway is not ready")
+        assert "partition 1: no replica with a leader can be reached" in readiness(machines, gateway)[1]
+        assert [readiness(machines, name) for name in holders] == [(200, "OK!\n")] * 3
+
+        _, repair = blocks("unreachable-link")[0].split("\n", 1)
+        machines.follow(f"# on {', '.join(holders)}\n{repair}")
+        until_problems(addresses(machines))
+        assert readiness(machines, gateway) == (200, "OK!\n")
