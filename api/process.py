@@ -8,6 +8,7 @@ import asyncio
 import signal
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
 
 import structlog
 import uvloop
@@ -18,6 +19,7 @@ from konik.api.http.server import Http
 from konik.api.listeners import Server
 from konik.api.supervisor.replica import HostedReplica
 from konik.api.supervisor.supervisor import Supervisor, needs_gateway
+from konik.cluster.background import keep_running
 from konik.cluster.config import Config, ConfigurationError
 from konik.cluster.config.resources import Memory
 from konik.cluster.data_directory import BootstrapMode, has_data_directory
@@ -96,7 +98,7 @@ async def _serve(config: Config, stop: asyncio.Event) -> None:
         else:
             running.push_async_callback(hosted.close)
             await hosted.start()
-        running.callback(asyncio.create_task(removal.stop_when_removed(config, stop)).cancel)
+        running.callback(keep_running(partial(removal.stop_when_removed, config, stop), "removal").cancel)
         running.push_async_callback(supervisor.stop)
         await supervisor.start()
         await runtime.first_of(supervisor.run(), _serve_clients(config, partitions, server, running, stop))
@@ -127,7 +129,7 @@ async def _serve_clients(
             return
     monitoring = Monitoring(partitions, config, server.health)
     running.callback(server.health.close)
-    announcing = asyncio.create_task(monitoring.run(is_own_process=partitions.local is None))
+    announcing = keep_running(partial(monitoring.run, is_own_process=partitions.local is None), "presence")
     running.callback(announcing.cancel)
     metrics = endpoints.measured(monitoring)
     http = None
@@ -143,7 +145,7 @@ async def _serve_clients(
         from konik.api.telemetry.otlp import Exporter  # its dependencies take 0.3 s to import
 
         exporter = Exporter(config.otlp_endpoint, config.cluster_id, config.node, metrics)
-        exporting = asyncio.create_task(exporter.run())
+        exporting = keep_running(exporter.run, "OTLP export")
         running.callback(exporting.cancel)
     runtime.tune_garbage_collector()
     await stop.wait()

@@ -11,6 +11,7 @@ from typing import Any, Final, Protocol
 
 import structlog
 
+from konik.cluster import background
 from konik.cluster.callers.proposer import QUEUE_FULL, Done
 from konik.cluster.consensus.network import Hello
 from konik.cluster.futures import resolve
@@ -102,7 +103,7 @@ class LinkedPartition:
         self._errors = ConnectionErrors()
         self._failing_since: float | None = None
         """The monotonic time of the first in an unbroken series of failed attempts that deserve a warning."""
-        self._dialling = asyncio.create_task(self._keep_dialling(), name=f"link to partition {number} on {node}")
+        self._dialling = background.keep_running(self._keep_dialling, f"link to partition {number} on {node}")
 
     def close(self) -> None:
         self._dialling.cancel()

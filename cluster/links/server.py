@@ -16,6 +16,7 @@ from typing import Any, Final, Protocol
 
 import structlog
 
+from konik.cluster.background import essential
 from konik.cluster.consensus.network import LinkHello
 from konik.cluster.links import messages
 from konik.cluster.links.connection import Connection, TooLarge, encode
@@ -94,7 +95,7 @@ class LinkServer:
         session.transport.write(encode(welcome))
         session.on_heartbeat(roster)
         if self._heartbeat is None:
-            self._heartbeat = asyncio.get_running_loop().call_later(HEARTBEAT_SECONDS, self._beat)
+            self._heartbeat = asyncio.get_running_loop().call_later(HEARTBEAT_SECONDS, essential, self._beat)
 
     def on_close(self, session: "_Session") -> None:
         self._sessions.discard(session)
@@ -104,7 +105,7 @@ class LinkServer:
         for session in list(self._sessions):
             session.on_heartbeat(roster)
         loop = asyncio.get_running_loop()
-        self._heartbeat = loop.call_later(HEARTBEAT_SECONDS, self._beat) if self._sessions else None
+        self._heartbeat = loop.call_later(HEARTBEAT_SECONDS, essential, self._beat) if self._sessions else None
 
 
 class _Session(Connection):

@@ -17,6 +17,7 @@ import pysyncobj.transport
 import structlog
 from pysyncobj.node import Node
 
+from konik.cluster import background
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Frame, Hello, LinkHello
 from konik.cluster.peers import frames
@@ -241,7 +242,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
     # dialling
 
     def _begin_dialling(self, peer: str) -> None:
-        self._dialling[peer] = asyncio.get_running_loop().create_task(self._keep_dialling(peer))
+        self._dialling[peer] = background.keep_running(lambda: self._keep_dialling(peer), f"dialling {peer}")
 
     async def _keep_dialling(self, peer: str) -> None:
         pause = REDIAL_SECONDS_MIN

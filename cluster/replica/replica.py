@@ -9,6 +9,7 @@ import random
 import secrets
 import shutil
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from statistics import median
 
@@ -18,6 +19,7 @@ from konik.api.pb.cluster_pb2 import CANDIDATE, FOLLOWER, LEADER, NodeStatus
 from konik.cluster import release
 from konik.cluster.audit.archive import Archive
 from konik.cluster.audit.trail import AuditTrail
+from konik.cluster.background import essential
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.config import Config
 from konik.cluster.config.address import Address
@@ -133,7 +135,7 @@ class Replica:
     def _open(self) -> None:
         config = self.config
         path = str(config.data_dir / LOG_DIRECTORY)
-        post = self._loop.call_soon_threadsafe
+        post = partial(self._loop.call_soon_threadsafe, essential)
         self.journal = LmdbJournal.open(path, config.node, config.cluster_bytes, post, self._fatal)
         state = Path(config.data_dir / STATE_DIRECTORY)
         self.store = open_store(state, config.cluster_bytes, config.node)
