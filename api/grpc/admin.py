@@ -14,6 +14,7 @@ from konik.api.auth.callers import Listener
 from konik.api.auth.operators import require_operator
 from konik.api.pb import cluster_pb2, splits_pb2
 from konik.api.pb.cluster_pb2 import BackupPart
+from konik.api.pb.recovery_pb2 import RecoverPartitionRequest
 from konik.api.responses import RpcContext, abort, observed, write
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
@@ -28,6 +29,7 @@ TRANSFER_PATH: Final = f"/{SERVICE}/TransferLeadership"
 ADD_MEMBER_PATH: Final = f"/{SERVICE}/AddMember"
 REMOVE_MEMBER_PATH: Final = f"/{SERVICE}/RemoveMember"
 REBALANCE_PATH: Final = f"/{SERVICE}/Rebalance"
+RECOVER_PATH: Final = f"/{SERVICE}/RecoverPartition"
 BACKUP_PATH: Final = f"/{SERVICE}/Backup"
 AUDIT_PATH: Final = f"/{SERVICE}/Audit"
 
@@ -65,6 +67,7 @@ class AdminService:
             ADD_MEMBER_PATH: self._operator_method(cluster_pb2.AddMemberRequest, administration.add_member),
             REMOVE_MEMBER_PATH: self._operator_method(cluster_pb2.RemoveMemberRequest, administration.remove_member),
             REBALANCE_PATH: self._operator_method(cluster_pb2.RebalanceRequest, administration.rebalance),
+            RECOVER_PATH: self._operator_method(RecoverPartitionRequest, administration.recover),
             SPLIT_PATH: self._operator_method(splits_pb2.SplitPartitionRequest, administration.split),
             GET_SPLIT_PATH: self._operator_method(splits_pb2.GetSplitRequest, administration.get_split),
         }

@@ -10,9 +10,10 @@ from google.protobuf.message import Message
 
 from konik.api.pb import cluster_pb2, splits_pb2
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRequest, BackupPart, BackupRequest, NodeStatus
+from konik.api.pb.recovery_pb2 import RecoverPartitionRequest
 from konik.cluster.audit import retired
 from konik.cluster.config import Config
-from konik.cluster.operations import audit, backups, requests
+from konik.cluster.operations import audit, backups, recovery, requests
 from konik.cluster.operations.health.checker import Checker
 from konik.cluster.operations.health.facts import Surveyor
 from konik.cluster.operations.requests import ask, ask_held, held_replicas
@@ -72,6 +73,9 @@ class Administration:
 
     async def rebalance(self, request: cluster_pb2.RebalanceRequest) -> Result:
         return await self._run(DEFINITIONS, requests.REBALANCE, request)
+
+    async def recover(self, request: RecoverPartitionRequest) -> Result:
+        return await recovery.recover(self._partitions, self._config, request)
 
     async def split(self, request: splits_pb2.SplitPartitionRequest) -> Result:
         return await self._run(DEFINITIONS, BEGIN_OPERATION, request)

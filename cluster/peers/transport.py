@@ -32,6 +32,7 @@ from konik.cluster.peers.admission import (
 )
 from konik.cluster.peers.connection import HELLO_SECONDS_MAX, PeerConnection
 from konik.cluster.peers.connection_errors import ConnectionErrors
+from konik.cluster.peers.fence import Fence, other_generation
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
 from konik.cluster.peers.wire import Wire
 from konik.cluster.raft.membership import Membership
@@ -113,6 +114,11 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         """The latest accepted Hello of each peer, connected or not."""
         self.on_applicant: Callable[[Hello], None] = lambda hello: None
         """Called with the Hello of each node of this cluster that is refused because it is not a member."""
+        self.fence = Fence(lambda peer, frame: self._onMessageReceived(self.nodes[peer], frame), self.disconnect)
+        self.generation: Callable[[], int] = lambda: 0
+        """Returns the generation of this replica's state, which changes only together with its membership."""
+        self.advice: Callable[[], str | None] = lambda: None
+        """Returns what to do about a peer that is not a member, if `konik member add` would not help."""
         self.on_lost: Callable[[Hello], None] = lambda hello: None
         """Called with the Hello of each accepted peer whose connection is lost."""
         self.removed_at: Callable[[Hello], int | None] = lambda hello: None
@@ -172,11 +178,15 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
 
         `peers` has the addresses to dial: those of the other members, and of any non-members that are also wanted.
         """
-        self._membership, self._hello = membership, self._hello._replace(members_since=since)
+        self._membership = membership
+        self._hello = self._hello._replace(members_since=since, generation=self.generation())
         for name in [*self._dialling]:
             if peers.get(name) != self.nodes[name].address:
                 self._dialling.pop(name).cancel()
         for name, connection in self._connections.items():
+            if (reason := other_generation(self._hello, self.hellos[name])) is not None:
+                connection.close(reason)
+                continue
             try:
                 connection.admission = self._admission(self.hellos[name])
                 self._remember(self.hellos[name], connection.admission)
@@ -371,6 +381,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         self.nodes.setdefault(peer, Node(peer))
         if (older := self._connections.pop(peer, None)) is not None:
             older.close("replaced by a newer connection")
+            self.fence.forget(peer)
             self._onNodeDisconnected(self.nodes[peer])
         self._connections[peer], self.hellos[peer] = connection, hello
         self._onNodeConnected(self.nodes[peer])
@@ -383,7 +394,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             else:
                 self._probations[connection].held.append(frame)
         elif self._connections.get(connection.peer) is connection and counts(frame, connection.admission):
-            self._onMessageReceived(self.nodes[connection.peer], frame)
+            self.fence.on_frame(connection.peer, frame)
 
     def on_close(self, connection: PeerConnection, reason: str) -> None:
         self._greeting.pop(connection, None)
@@ -396,6 +407,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             )
         elif connection.peer is not None and self._connections.get(connection.peer) is connection:
             del self._connections[connection.peer]
+            self.fence.forget(connection.peer)
             log.info("connection lost", peer=connection.peer, reason=reason)
             self.on_lost(self.hellos[connection.peer])
             self._onNodeDisconnected(self.nodes[connection.peer])
@@ -409,7 +421,12 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
 
     def _admission(self, hello: Hello) -> Admission:
         recorded = self._founders.directories.get(hello.node)
-        return admit(hello, self._membership, self._hello.members_since, recorded)
+        try:
+            return admit(hello, self._membership, self._hello.members_since, recorded)
+        except NotAMember as refusal:
+            if (advice := self.advice()) is None:
+                raise
+            raise NotAMember(refusal.reason, advice) from None
 
     def _remember(self, hello: Hello, admission: Admission) -> None:
         if admission is Admission.MEMBER and hello.founder and hello.node not in self._founders.directories:
@@ -434,6 +451,8 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             )
         if names is not None and peer not in names:
             raise Refused(f"{peer}'s certificate is for {', '.join(sorted(names))}; it must name the node's id, {peer}")
+        if (reason := other_generation(ours, hello)) is not None:
+            raise Refused(reason)
         if (index := self.removed_at(hello)) is not None:
             raise _Removed(index)
         try:

@@ -50,6 +50,7 @@ from konik.cluster.store.thread import StateThread
 from konik.statemachine import release as machine_release
 from konik.statemachine.dedup import NONCE_BYTES
 from konik.statemachine.entry import Process
+from konik.statemachine.partitions import generations
 from konik.statemachine.rejection import failed_precondition, invalid
 
 TRANSFER_SECONDS_MAX = 0.5
@@ -91,6 +92,7 @@ class Replica:
         self._process = Process(config.node, secrets.token_bytes(NONCE_BYTES))
         self._open()
         self.transport = self._make_transport()
+        self.transport.generation = lambda: generations.own(self.store)
         self._addresses = AddressBook(config, self.transport)
         found = self.store.checkpoint
         self.services = Services(
