@@ -1,3 +1,4 @@
+from konik.api.pb import recovery_pb2 as _recovery_pb2
 from konik.api.pb import splits_pb2 as _splits_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper

@@ -1598,6 +1598,19 @@ export interface RecentRuns_Minute {
   exceptions?: number;
 }
 
+export interface RecoverPartitionRequest {
+  partition?: number;
+  accepted?: string;
+}
+
+export interface RecoveryPlan {
+  replicas?: SurvivingReplica[];
+  silent?: string[];
+  leader?: string;
+  obstacle?: string;
+  fingerprint?: string;
+}
+
 export interface RefreshTimeZoneRequest {
   id?: ScheduledWfRunId;
   timeZone?: TimeZone;
@@ -2216,6 +2229,23 @@ export interface SubscriptionSummary {
   waitingSince?: string;
   sizeBytes?: string;
   hasGap?: boolean;
+}
+
+export interface SurvivingReplica {
+  node?: string;
+  directory?: string;
+  generation?: number;
+  hasData?: boolean;
+  term?: string;
+  lastIndex?: string;
+  lastTerm?: string;
+  lastTimeMs?: string;
+  commitIndex?: string;
+  voters?: string[];
+  leader?: string;
+  slots?: number;
+  isSplitting?: boolean;
+  sharesProcess?: boolean;
 }
 
 export interface TaskAttempt {
@@ -3223,6 +3253,7 @@ export interface Methods {
   "konik.v1.Cluster/AddMember": [AddMemberRequest, ChangeOfMembers];
   "konik.v1.Cluster/RemoveMember": [RemoveMemberRequest, ChangeOfMembers];
   "konik.v1.Cluster/Rebalance": [RebalanceRequest, RebalancePlan];
+  "konik.v1.Cluster/RecoverPartition": [RecoverPartitionRequest, RecoveryPlan];
   "konik.v1.Cluster/Backup": [BackupRequest, BackupPart];
   "konik.v1.Cluster/Audit": [AuditRequest, AuditPart];
   "konik.v1.Splits/SplitPartition": [SplitPartitionRequest, Split];
