@@ -8,6 +8,7 @@ that it did reach knows about them.
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import compress
 
 import grpc
 import grpc.aio
@@ -30,6 +31,7 @@ from konik.sdk.transport.diagnosis import no_answer
 from konik.sdk.transport.statuses import from_status
 
 STATUS = "/konik.v1.Cluster/Status"
+GRPC_HEALTH = "/grpc.health.v1.Health/Check"
 TIMEOUT_S = 2.0
 
 ROUNDS_MAX = 2
@@ -261,10 +263,20 @@ async def _no_status(client: Client, asked: _Answers) -> KonikError:
     for error in errors.values():
         if error.code() in (grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED):
             return from_status("Status", error.code(), error.details() or "")
-    if running := [address for address, error in errors.items() if "partition 0" in (error.details() or "")]:
+    refused = [address for address, error in errors.items() if error.code() is grpc.StatusCode.UNAVAILABLE]
+    if running := list(compress(refused, await asyncio.gather(*(_is_running(client, each) for each in refused)))):
         return NoStatus(running)
     why = await no_answer(list(asked), encrypted=client.is_encrypted)
     return Unavailable("Status", grpc.StatusCode.UNAVAILABLE, why)
+
+
+async def _is_running(client: Client, address: str) -> bool:
+    """Whether the gateway answers gRPC's own health check, which needs no partition."""
+    try:
+        await client.channel(address).unary_unary(GRPC_HEALTH, None, None)(b"", timeout=TIMEOUT_S)
+    except grpc.aio.AioRpcError:
+        return False
+    return True
 
 
 def _witness(member: MemberStatus, members: list[MemberStatus]) -> NodeStatus | None:

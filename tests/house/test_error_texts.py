@@ -18,6 +18,8 @@ ALLOWED = {
     "json_messages._without_values",
     "runtime._on_unhandled_exception",
     "json_text._problem",
+    # gRPC and released nodes say only in their text that they do not know a method. The text is merely replaced.
+    "statuses.from_status",
     # The text is itself the data: it is formatted, or compared with the last one that was logged.
     "errors._refuse",
     "members.admit",

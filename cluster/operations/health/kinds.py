@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 from konik.api.pb.cluster_pb2 import Problem
 
 
-class Kind(NamedTuple):
+class ProblemKind(NamedTuple):
     """One kind of problem. `runbook` is a section of docs/operations/runbooks.md."""
 
     name: str
@@ -24,25 +24,25 @@ class Kind(NamedTuple):
         )
 
 
-PARTITION_UNAVAILABLE: Final = Kind("partition-unavailable", Problem.CRITICAL, "lost-majority")
-GATEWAY_CUT_OFF: Final = Kind("gateway-cut-off", Problem.CRITICAL, "unreachable-link")
-DISK_FULL: Final = Kind("disk-full", Problem.CRITICAL, "full-disk")
-NODE_DOWN: Final = Kind("node-down", Problem.WARNING, "unreachable-node")
-LINK_DOWN: Final = Kind("link-down", Problem.WARNING, "unreachable-link")
-UNDER_REPLICATED: Final = Kind("under-replicated", Problem.WARNING, "under-replicated")
-REPLICA_DOWN: Final = Kind("replica-down", Problem.WARNING, "lost-replica")
-REPLICA_WITHOUT_VOTE: Final = Kind("replica-without-vote", Problem.WARNING, "missing-vote")
-REPLICA_BEHIND: Final = Kind("replica-behind", Problem.WARNING, "slow-cluster")
-DISK_LOW: Final = Kind("disk-low", Problem.WARNING, "full-disk")
-DISK_SLOW: Final = Kind("disk-slow", Problem.WARNING, "slow-cluster")
-LINK_SLOW: Final = Kind("link-slow", Problem.WARNING, "slow-cluster")
-CLOCK_WRONG: Final = Kind("clock-wrong", Problem.WARNING, "wrong-clock")
-CERTIFICATE_EXPIRES: Final = Kind("certificate-expires", Problem.WARNING, "expired-certificate")
-BACKUP_OLD: Final = Kind("backup-old", Problem.WARNING, "backup")
-MIXED_VERSIONS: Final = Kind("mixed-versions", Problem.WARNING, "upgrade")
+PARTITION_UNAVAILABLE: Final = ProblemKind("partition-unavailable", Problem.CRITICAL, "lost-majority")
+GATEWAY_CUT_OFF: Final = ProblemKind("gateway-cut-off", Problem.CRITICAL, "unreachable-link")
+DISK_FULL: Final = ProblemKind("disk-full", Problem.CRITICAL, "full-disk")
+NODE_DOWN: Final = ProblemKind("node-down", Problem.WARNING, "unreachable-node")
+LINK_DOWN: Final = ProblemKind("link-down", Problem.WARNING, "unreachable-link")
+UNDER_REPLICATED: Final = ProblemKind("under-replicated", Problem.WARNING, "under-replicated")
+REPLICA_DOWN: Final = ProblemKind("replica-down", Problem.WARNING, "lost-replica")
+REPLICA_WITHOUT_VOTE: Final = ProblemKind("replica-without-vote", Problem.WARNING, "missing-vote")
+REPLICA_BEHIND: Final = ProblemKind("replica-behind", Problem.WARNING, "slow-cluster")
+DISK_LOW: Final = ProblemKind("disk-low", Problem.WARNING, "full-disk")
+DISK_SLOW: Final = ProblemKind("disk-slow", Problem.WARNING, "slow-cluster")
+LINK_SLOW: Final = ProblemKind("link-slow", Problem.WARNING, "slow-cluster")
+CLOCK_WRONG: Final = ProblemKind("clock-wrong", Problem.WARNING, "wrong-clock")
+CERTIFICATE_EXPIRES: Final = ProblemKind("certificate-expires", Problem.WARNING, "expired-certificate")
+BACKUP_OLD: Final = ProblemKind("backup-old", Problem.WARNING, "backup")
+MIXED_VERSIONS: Final = ProblemKind("mixed-versions", Problem.WARNING, "upgrade")
 
 PARTITION_RUNBOOK: Final = "lost-partition"
 """Replaces `lost-majority` in a cluster with several partitions."""
 
-KINDS: Final = tuple(each for each in list(globals().values()) if isinstance(each, Kind))
+KINDS: Final = tuple(each for each in list(globals().values()) if isinstance(each, ProblemKind))
 """In the order in which problems are listed: the critical ones first, and causes before their effects."""

@@ -7,7 +7,7 @@ from konik.api.pb.cluster_pb2 import LEADER, NodeStatus, Problem
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.operations.health import kinds
 from konik.cluster.operations.health.facts import Survey
-from konik.cluster.operations.health.kinds import Kind
+from konik.cluster.operations.health.kinds import ProblemKind
 from konik.statemachine.topology.routing import DEFINITIONS
 
 FORK_SECONDS_MAX: Final = 30
@@ -23,7 +23,7 @@ VOTERS_MIN: Final = 3
 class _Fault(NamedTuple):
     """Why a replica does not count towards its partition's majority."""
 
-    kind: Kind
+    kind: ProblemKind
     text: str
 
 
