@@ -7,7 +7,6 @@ given, so that a simulation can run a day in a second.
 import asyncio
 import time
 from collections.abc import Callable
-from functools import partial
 from typing import NamedTuple, Protocol
 
 from konik.cluster.background import essential
@@ -58,7 +57,9 @@ class LoopScheduler:
 
     def __init__(self, loop: asyncio.AbstractEventLoop, clock: Clock) -> None:
         self._loop, self._clock = loop, clock
-        self.call_soon = partial(loop.call_soon, essential)
+
+    def call_soon(self, work: Callable[[], None]) -> object:
+        return self._loop.call_soon(essential, work)
 
     def call_at(self, when: float, work: Callable[[], None]) -> Timer:
         return self._loop.call_later(max(0.0, when - self._clock.monotonic()), essential, work)
