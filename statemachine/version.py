@@ -220,6 +220,8 @@ ERROR_ATTRIBUTES: Final = Change(3)
 """An exception has the attributes that its `__init__` has set, or that have arrived with its failure."""
 UNLISTED_MEMBERS: Final = Change(3)
 """`UUID.time` and `Decimal.rotate` are unsupported. Python has them, so they raise no AttributeError."""
+ANNOUNCED_STOPS: Final = Change(3)
+"""A node tells the others when it stops. No entry depends on this: the health check asks it of a peer's version."""
 COMPUTED_GROUPS: Final = Change(3)
 """A thread group can be a TaskGroup, and can have a computed number of threads for each of its branches."""
 CHOSEN_CHILD_IDS: Final = Change(3)
