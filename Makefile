@@ -127,9 +127,9 @@ scale: setup ## Run and retain 200,000 WfRuns
 crash: setup ## Kill all nodes at once, repeatedly
 	$(V)/pytest -q -m "" tests/processes/test_crash.py --rounds 10
 
-chaos: setup ## Inject faults into three real nodes: MINUTES=5; SEED=1; PARTITIONS=4; SPLITS=1; WRITE=--write updates docs/reliability.md
+chaos: setup ## Inject faults into real nodes: MINUTES=5, or 0 for each kind once; SEED=1; NODES=5; PARTITIONS=4; SPLITS=1; WRITE=--write updates docs/reliability.md
 	$(V)/python -m tests.chaos.chaos --minutes $(or $(MINUTES),5) $(if $(SEED),--seed $(SEED)) \
-		--partitions $(or $(PARTITIONS),1) --splits $(or $(SPLITS),0) $(WRITE)
+		--nodes $(or $(NODES),3) --partitions $(or $(PARTITIONS),1) --splits $(or $(SPLITS),0) $(WRITE)
 
 split-pause: setup ## Measure how long a split makes callers wait: RUNS="20000 200000"
 	$(V)/python -m tests.chaos.split_pause $(RUNS)
