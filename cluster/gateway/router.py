@@ -52,6 +52,7 @@ class Router:
         self._quotas = QuotaCharges(partitions)
         self.tasks = TaskSources(partitions)
         self.streams = Exchange(partitions, partitions.config.node)
+        self.streams.waiting_bytes_max = memory.stream_readers
         self._draining = False
         self._commands = 0
         """How many routed commands have no result yet."""
@@ -60,6 +61,12 @@ class Router:
         self._rerouting: set[asyncio.Task[None]] = set()
         self._on_routing(partitions.routing)
         partitions.subscribe(self._on_routing)
+
+    def limit_memory(self, memory_bytes: int) -> None:
+        """Gives the gateway another share of the node's memory."""
+        memory = Memory.within(memory_bytes)
+        self._bytes.resize(memory.calls)
+        self.streams.waiting_bytes_max = memory.stream_readers
 
     def _on_routing(self, routing: Routing) -> None:
         if len(routing.partitions) > 1:

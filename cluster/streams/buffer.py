@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 
 import msgpack
 
+from konik.cluster.config.resources import DEFAULT_MEMORY
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.streams import Stream
 from konik.statemachine.entry import DONE, Result
@@ -24,8 +25,6 @@ READ: Final = "streams.read"
 PING: Final = "streams.ping"
 
 RUN_BYTES_MAX: Final = 2 << 20
-ALL_BYTES_MAX: Final = 32 << 20
-"""Beyond this, the chunks of the run that was written to longest ago are dropped."""
 CHUNK_OVERHEAD_BYTES: Final = 200
 
 KEPT_SECONDS: Final = 300.0
@@ -65,7 +64,8 @@ class Buffer:
         self._subscribers: dict[Topic, dict[Stream, str]] = {}
         """Each subscription, with the name of its stream. That is empty for all streams."""
         self._expiry: asyncio.TimerHandle | None = None
-        self.size = 0
+        self.size, self.size_max = 0, DEFAULT_MEMORY.stream_chunks
+        """Beyond the limit, the chunks of the run that was written to longest ago are dropped."""
 
     def serve(self, partition: LocalPartition) -> None:
         """Offers the buffer to gateways, which have authorised their callers."""
@@ -106,7 +106,7 @@ class Buffer:
         self._count(kept, len(raw) + CHUNK_OVERHEAD_BYTES)
         while kept.size > RUN_BYTES_MAX:
             self._count(kept, -len(kept.chunks.popleft().raw) - CHUNK_OVERHEAD_BYTES)
-        if self.size > ALL_BYTES_MAX or self._expiry is None:
+        if self.size > self.size_max or self._expiry is None:
             self._drop_oldest()
 
     def _count(self, kept: _Chunks, size: int) -> None:
@@ -120,7 +120,7 @@ class Buffer:
             self._expiry = None
         while self._runs:
             left_s = next(iter(self._runs.values())).written_at + KEPT_SECONDS - monotonic()
-            if left_s > 0 and self.size <= ALL_BYTES_MAX:
+            if left_s > 0 and self.size <= self.size_max:
                 self._expiry = asyncio.get_running_loop().call_later(max(left_s, 1.0), self._drop_oldest)
                 return
             self.size -= self._runs.popitem(last=False)[1].size

@@ -15,6 +15,7 @@ from typing import Any, Final, NamedTuple, Protocol
 from konik.api.pb.streams_pb2 import StreamPieces
 from konik.api.pb.worker_pb2 import StreamChunk
 from konik.cluster.background import keep_running
+from konik.cluster.config.resources import DEFAULT_MEMORY
 from konik.cluster.links.failover import ReplicaHandle
 from konik.cluster.partitions.streams import Stream
 from konik.cluster.streams import buffer
@@ -31,8 +32,7 @@ RETRY_SECONDS: Final = 1.0
 HEARTBEAT_SECONDS: Final = 15.0
 
 READER_BYTES_MAX: Final = 2 * buffer.RUN_BYTES_MAX
-READERS_BYTES_MAX: Final = 16 << 20
-"""The limits for the chunks that wait for one lagging reader, and for all readers together."""
+"""The limit for the chunks that wait for one lagging reader."""
 
 MESSAGE_ITEMS_MAX: Final = 500
 MESSAGE_BYTES_MAX: Final = 128 << 10
@@ -65,7 +65,8 @@ class Exchange:
         self._writer: Stream | None = None
         self.failed_at: dict[str, float] = {}
         """When each unreachable node was last tried. Readers share this, so that they do not all dial it."""
-        self.waiting_bytes = 0
+        self.waiting_bytes, self.waiting_bytes_max = 0, DEFAULT_MEMORY.stream_readers
+        """The size of the chunks that wait for all readers together, and its limit."""
 
     def write(self, tenant: str, chunk: StreamChunk) -> None:
         """Passes an authorised chunk to this node's buffer. It is dropped while that restarts."""
@@ -207,7 +208,7 @@ class _Round:
 
     def _shed(self) -> None:
         """Drops what waits for a reader that has not taken its last message. The next round fetches that again."""
-        is_full = self._bytes > READER_BYTES_MAX or self._exchange.waiting_bytes > READERS_BYTES_MAX
+        is_full = self._bytes > READER_BYTES_MAX or self._exchange.waiting_bytes > self._exchange.waiting_bytes_max
         if is_full and self._is_reader_busy and self._bytes:
             self.has_lagged = True
             self._unsubscribe()

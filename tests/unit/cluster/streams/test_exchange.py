@@ -163,8 +163,8 @@ async def test_a_silent_node_does_not_hold_up_the_others():
 
 @pytest.mark.asyncio
 async def test_a_buffer_drops_the_runs_that_are_oldest_or_expired(monkeypatch):
-    monkeypatch.setattr(buffer, "ALL_BYTES_MAX", 1_000)
     network = Network()
+    network.at["a"].buffer.size_max = 1_000
     for run in "r123456":
         await network.write("a", 1, ["x"], run=run)
     kept = network.at["a"].buffer
