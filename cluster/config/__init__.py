@@ -32,7 +32,7 @@ from pydantic_settings import (
 from konik.api.inputs.documents import read_text
 from konik.cluster.config.address import Address
 from konik.cluster.config.errors import explained, misspelt_variables
-from konik.cluster.config.resources import DEFAULT_BYTES, DEFAULT_SHARES, MINIMUM_BYTES
+from konik.cluster.config.resources import DEFAULT_BYTES, DEFAULT_SHARES, MINIMUM_BYTES, replicas_within
 from konik.cluster.config.types import ANY_CASE, Bytes, Count, Directory, ExistingFile, Flag, HostPort, Number, Seconds
 from konik.statemachine.topology.routing import PARTITIONS_MAX, REPLICAS_DEFAULT, replica_count
 
@@ -275,7 +275,14 @@ class Config(BaseSettings):
     memory_bytes: Bytes = Field(
         DEFAULT_BYTES,
         ge=MINIMUM_BYTES,
-        description="the node's memory limit; below 2 GiB it buffers less and refuses callers earlier",
+        description="the node's memory limit; below 2 GiB it buffers less and refuses callers earlier; if it is not "
+        "set, it rises to 384 MiB for each process",
+    )
+    disk_reserve_bytes: Bytes | None = Field(
+        None,
+        ge=0,
+        description="with less free disk space, new runs and events are refused; 0: never; default: 5 % of the disk, "
+        "from 32 MiB to 1 GiB",
     )
     tenant_query_share: Number = Field(
         DEFAULT_SHARES.query_seconds,
@@ -389,6 +396,14 @@ class Config(BaseSettings):
             return []
         known = {each.listen for each in self.listeners.values() if each.knows_callers}
         return [address for address in self._client_addresses if address not in known]
+
+    @property
+    def replicas_max(self) -> int | None:
+        """How many replicas the node accepts, including that of partition 0. None if `memory_bytes` is not set.
+
+        It limits only further replicas. A node always runs those that it has, so that no upgrade stops it.
+        """
+        return replicas_within(self.memory_bytes) if "memory_bytes" in self.model_fields_set else None
 
     @property
     def me(self) -> MemberConfig:

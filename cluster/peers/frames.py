@@ -21,9 +21,11 @@ SNAPSHOT_REQUEST = "copy-wanted"
 CLOCK = "clock"
 LEADER_TIME = "leader-time"
 REMOVED = "removed"
+DISK_ALARM = "disk-alarm"
 
 LEADER_TIME_SINCE = 3
 """The first protocol with LEADER_TIME. A peer closes the connection on a frame that it does not know."""
+DISK_ALARM_SINCE = 3
 
 _METHOD_LETTERS_MAX = 100
 REQUEST_BYTES_MAX = 12 << 20
@@ -52,6 +54,7 @@ FIELDS: dict[str, tuple[Field, ...]] = {
     CLOCK: (number,),
     LEADER_TIME: (number,),
     REMOVED: (identifier, number),
+    DISK_ALARM: (flag,),
 }
 
 
@@ -98,6 +101,11 @@ def clock(wall_ms: int) -> tuple[object, ...]:
 def leader_time(time_ms: int) -> tuple[object, ...]:
     """The cluster time that the leader gives its clients, in milliseconds since 1970."""
     return LEADER_TIME, time_ms
+
+
+def disk_alarm(*, is_raised: bool) -> tuple[object, ...]:
+    """Whether the sender's disk is nearly full."""
+    return DISK_ALARM, is_raised
 
 
 def removed(directory: bytes, index: int) -> tuple[object, ...]:

@@ -5,6 +5,7 @@ together with its data directory, and deletes it once partition 0 has stored the
 """
 
 import asyncio
+from math import ceil
 from pathlib import Path
 from typing import Final
 
@@ -12,6 +13,7 @@ import structlog
 
 from konik.api.pb.routing_pb2 import InitialisePartition, RoutingTable, SetReplicas
 from konik.cluster.config import Config
+from konik.cluster.config.resources import shortfall
 from konik.cluster.consensus.network import Hello
 from konik.cluster.data_directory import BootstrapMode, has_data_directory, make_data_directory
 from konik.cluster.files import sync_directory
@@ -44,6 +46,8 @@ def make_node_directory(config: Config, mode: BootstrapMode) -> None:
                 f"{config.data_dir / layout.PARTITIONS_DIRECTORY} holds partitions of an existing cluster: start the "
                 "node with --join, or name another data_dir"
             )
+        if mode is not BootstrapMode.JOINING:
+            _check_memory(config)
         if (config.partitions > 1 or config.replicas != routing.REPLICAS_DEFAULT) and mode is not BootstrapMode.JOINING:
             config.data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
             _marker(config).touch()
@@ -51,6 +55,15 @@ def make_node_directory(config: Config, mode: BootstrapMode) -> None:
         else:
             _marker(config).unlink(missing_ok=True)  # An interrupted first start may have left it.
     make_data_directory(config, mode)
+
+
+def _check_memory(config: Config) -> None:
+    """Raises DirectoryRefused if the new cluster would give a node more replicas than fit into `memory_bytes`."""
+    nodes = len(config.members)
+    replicas = 1 + ceil((config.partitions - 1) * min(config.replicas, nodes) / nodes)
+    if replicas > (config.replicas_max or replicas):
+        advice = shortfall(config.memory_bytes, replicas + 1)
+        raise DirectoryRefused(f"{config.node} cannot found a cluster of {config.partitions} partitions: {advice}")
 
 
 def is_founding(config: Config) -> bool:

@@ -54,6 +54,7 @@ def plan(table: RoutingTable, *, rebalance: bool) -> Iterator[Move]:
     zones = {node.name: node.zone for node in table.nodes if node.name not in table.draining}
     placements = [_after_move(each) for each in table.placements]
     spread = _Spread(zones, placements, replicas_of(table), dead_nodes(table), stranded(table))
+    spread.load_max = {node.name: node.replicas_max - 1 for node in table.nodes if node.replicas_max}
     return spread.moves(rebalance=rebalance)
 
 
@@ -110,6 +111,8 @@ class _Spread:
         """A node with an unknown zone counts as a zone of its own."""
         self.placements = placements
         self._load = Counter(name for nodes in placements for name in nodes)
+        self.load_max: Mapping[str, int] = {}
+        """How many replicas fit into a node's memory beside that of partition 0, if it has a limit."""
 
     def moves(self, *, rebalance: bool) -> Iterator[Move]:
         """Applies and yields one move after the other, until none is left."""
@@ -141,7 +144,8 @@ class _Spread:
 
     def _lightest_first(self, without: Collection[str] = ()) -> list[str]:
         """Returns the nodes that may get a replica."""
-        return sorted(self._zones.keys() - without - {*self._dead}, key=lambda name: (self._load[name], name))
+        full = {name for name, most in self.load_max.items() if self._load[name] >= most}
+        return sorted(self._zones.keys() - without - {*self._dead} - full, key=lambda name: (self._load[name], name))
 
     def _best_addition(self, staying: Collection[str], candidates: Sequence[str]) -> str:
         """Returns the first candidate in another zone than the staying nodes or, failing that, the first one."""
