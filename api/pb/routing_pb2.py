@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/routing.proto\x12\x08konik.v1\"2\n\tSlotRange\x12\x12\n\nfirst_slot\x18\x01 \x01(\r\x12\x11\n\tpartition\x18\x02 \x01(\r\"N\n\tPlacement\x12\r\n\x05nodes\x18\x01 \x03(\t\x12\x0f\n\x07joining\x18\x02 \x01(\t\x12\x0f\n\x07leaving\x18\x03 \x01(\t\x12\x10\n\x08\x66ounding\x18\x04 \x01(\x08\"U\n\x0b\x43lusterNode\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04peer\x18\x02 \x01(\t\x12\x0e\n\x06\x63lient\x18\x03 \x01(\t\x12\x0c\n\x04zone\x18\x04 \x01(\t\x12\x0c\n\x04\x64\x65\x61\x64\x18\x05 \x01(\x08\"\xcc\x01\n\x0cRoutingTable\x12\x0f\n\x07version\x18\x01 \x01(\x04\x12#\n\x06ranges\x18\x02 \x03(\x0b\x32\x13.konik.v1.SlotRange\x12\'\n\nplacements\x18\x03 \x03(\x0b\x32\x13.konik.v1.Placement\x12$\n\x05nodes\x18\x04 \x03(\x0b\x32\x15.konik.v1.ClusterNode\x12\x10\n\x08\x64raining\x18\x05 \x03(\t\x12\x13\n\x0brebalancing\x18\x06 \x01(\x08\x12\x10\n\x08replicas\x18\x07 \x01(\r\"O\n\x13InitialisePartition\x12\x11\n\tpartition\x18\x01 \x01(\r\x12%\n\x05table\x18\x02 \x01(\x0b\x32\x16.konik.v1.RoutingTable\"l\n\x0ePlacePartition\x12\x11\n\tpartition\x18\x01 \x01(\r\x12#\n\x06\x62\x65\x66ore\x18\x02 \x01(\x0b\x32\x13.konik.v1.Placement\x12\"\n\x05\x61\x66ter\x18\x03 \x01(\x0b\x32\x13.konik.v1.Placement\"J\n\tListNodes\x12&\n\x07members\x18\x01 \x03(\x0b\x32\x15.konik.v1.ClusterNode\x12\x15\n\rtable_version\x18\x02 \x01(\x04\"+\n\tDrainNode\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x10\n\x08\x64raining\x18\x02 \x01(\x08\"%\n\x0eSetRebalancing\x12\x13\n\x0brebalancing\x18\x01 \x01(\x08\"0\n\x0bSetReplicas\x12\x10\n\x08replicas\x18\x01 \x01(\r\x12\x0f\n\x07initial\x18\x02 \x01(\x08\"/\n\x0cRetireMember\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x11\n\tdirectory\x18\x02 \x01(\t\"9\n\x0eRetiredMembers\x12\'\n\x07members\x18\x01 \x03(\x0b\x32\x16.konik.v1.RetireMemberb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/routing.proto\x12\x08konik.v1\"2\n\tSlotRange\x12\x12\n\nfirst_slot\x18\x01 \x01(\r\x12\x11\n\tpartition\x18\x02 \x01(\r\"N\n\tPlacement\x12\r\n\x05nodes\x18\x01 \x03(\t\x12\x0f\n\x07joining\x18\x02 \x01(\t\x12\x0f\n\x07leaving\x18\x03 \x01(\t\x12\x10\n\x08\x66ounding\x18\x04 \x01(\x08\"k\n\x0b\x43lusterNode\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04peer\x18\x02 \x01(\t\x12\x0e\n\x06\x63lient\x18\x03 \x01(\t\x12\x0c\n\x04zone\x18\x04 \x01(\t\x12\x0c\n\x04\x64\x65\x61\x64\x18\x05 \x01(\x08\x12\x14\n\x0creplicas_max\x18\x06 \x01(\r\"\xcc\x01\n\x0cRoutingTable\x12\x0f\n\x07version\x18\x01 \x01(\x04\x12#\n\x06ranges\x18\x02 \x03(\x0b\x32\x13.konik.v1.SlotRange\x12\'\n\nplacements\x18\x03 \x03(\x0b\x32\x13.konik.v1.Placement\x12$\n\x05nodes\x18\x04 \x03(\x0b\x32\x15.konik.v1.ClusterNode\x12\x10\n\x08\x64raining\x18\x05 \x03(\t\x12\x13\n\x0brebalancing\x18\x06 \x01(\x08\x12\x10\n\x08replicas\x18\x07 \x01(\r\"O\n\x13InitialisePartition\x12\x11\n\tpartition\x18\x01 \x01(\r\x12%\n\x05table\x18\x02 \x01(\x0b\x32\x16.konik.v1.RoutingTable\"l\n\x0ePlacePartition\x12\x11\n\tpartition\x18\x01 \x01(\r\x12#\n\x06\x62\x65\x66ore\x18\x02 \x01(\x0b\x32\x13.konik.v1.Placement\x12\"\n\x05\x61\x66ter\x18\x03 \x01(\x0b\x32\x13.konik.v1.Placement\"J\n\tListNodes\x12&\n\x07members\x18\x01 \x03(\x0b\x32\x15.konik.v1.ClusterNode\x12\x15\n\rtable_version\x18\x02 \x01(\x04\"+\n\tDrainNode\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x10\n\x08\x64raining\x18\x02 \x01(\x08\"%\n\x0eSetRebalancing\x12\x13\n\x0brebalancing\x18\x01 \x01(\x08\"0\n\x0bSetReplicas\x12\x10\n\x08replicas\x18\x01 \x01(\r\x12\x0f\n\x07initial\x18\x02 \x01(\x08\"/\n\x0cRetireMember\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x11\n\tdirectory\x18\x02 \x01(\t\"9\n\x0eRetiredMembers\x12\'\n\x07members\x18\x01 \x03(\x0b\x32\x16.konik.v1.RetireMemberb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -36,23 +36,23 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_PLACEMENT']._serialized_start=88
   _globals['_PLACEMENT']._serialized_end=166
   _globals['_CLUSTERNODE']._serialized_start=168
-  _globals['_CLUSTERNODE']._serialized_end=253
-  _globals['_ROUTINGTABLE']._serialized_start=256
-  _globals['_ROUTINGTABLE']._serialized_end=460
-  _globals['_INITIALISEPARTITION']._serialized_start=462
-  _globals['_INITIALISEPARTITION']._serialized_end=541
-  _globals['_PLACEPARTITION']._serialized_start=543
-  _globals['_PLACEPARTITION']._serialized_end=651
-  _globals['_LISTNODES']._serialized_start=653
-  _globals['_LISTNODES']._serialized_end=727
-  _globals['_DRAINNODE']._serialized_start=729
-  _globals['_DRAINNODE']._serialized_end=772
-  _globals['_SETREBALANCING']._serialized_start=774
-  _globals['_SETREBALANCING']._serialized_end=811
-  _globals['_SETREPLICAS']._serialized_start=813
-  _globals['_SETREPLICAS']._serialized_end=861
-  _globals['_RETIREMEMBER']._serialized_start=863
-  _globals['_RETIREMEMBER']._serialized_end=910
-  _globals['_RETIREDMEMBERS']._serialized_start=912
-  _globals['_RETIREDMEMBERS']._serialized_end=969
+  _globals['_CLUSTERNODE']._serialized_end=275
+  _globals['_ROUTINGTABLE']._serialized_start=278
+  _globals['_ROUTINGTABLE']._serialized_end=482
+  _globals['_INITIALISEPARTITION']._serialized_start=484
+  _globals['_INITIALISEPARTITION']._serialized_end=563
+  _globals['_PLACEPARTITION']._serialized_start=565
+  _globals['_PLACEPARTITION']._serialized_end=673
+  _globals['_LISTNODES']._serialized_start=675
+  _globals['_LISTNODES']._serialized_end=749
+  _globals['_DRAINNODE']._serialized_start=751
+  _globals['_DRAINNODE']._serialized_end=794
+  _globals['_SETREBALANCING']._serialized_start=796
+  _globals['_SETREBALANCING']._serialized_end=833
+  _globals['_SETREPLICAS']._serialized_start=835
+  _globals['_SETREPLICAS']._serialized_end=883
+  _globals['_RETIREMEMBER']._serialized_start=885
+  _globals['_RETIREMEMBER']._serialized_end=932
+  _globals['_RETIREDMEMBERS']._serialized_start=934
+  _globals['_RETIREDMEMBERS']._serialized_end=991
 # @@protoc_insertion_point(module_scope)

@@ -27,18 +27,20 @@ class Placement(_message.Message):
     def __init__(self, nodes: _Optional[_Iterable[str]] = ..., joining: _Optional[str] = ..., leaving: _Optional[str] = ..., founding: bool = ...) -> None: ...
 
 class ClusterNode(_message.Message):
-    __slots__ = ("name", "peer", "client", "zone", "dead")
+    __slots__ = ("name", "peer", "client", "zone", "dead", "replicas_max")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PEER_FIELD_NUMBER: _ClassVar[int]
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     ZONE_FIELD_NUMBER: _ClassVar[int]
     DEAD_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_MAX_FIELD_NUMBER: _ClassVar[int]
     name: str
     peer: str
     client: str
     zone: str
     dead: bool
-    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., client: _Optional[str] = ..., zone: _Optional[str] = ..., dead: bool = ...) -> None: ...
+    replicas_max: int
+    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., client: _Optional[str] = ..., zone: _Optional[str] = ..., dead: bool = ..., replicas_max: _Optional[int] = ...) -> None: ...
 
 class RoutingTable(_message.Message):
     __slots__ = ("version", "ranges", "placements", "nodes", "draining", "rebalancing", "replicas")
