@@ -105,8 +105,12 @@ async def _drain(local: LocalPartition, name: str) -> None:
     if held := [str(number) for number, each in enumerate(table.placements) if name in holders(each)]:
         replicas = "a replica of partition" if len(held) == 1 else "replicas of partitions"
         dead = sorted(dead_nodes(table).difference(table.draining))
-        is_blocked = dead and not (planner.in_progress(table) or any(planner.plan(table, rebalance=False)))
-        moves = f"wait until {', '.join(dead)} is started or removed" if is_blocked else "to other nodes continue"
+        if planner.in_progress(table) or any(planner.plan(table, rebalance=False)):
+            moves = "to other nodes continue"
+        elif dead:
+            moves = f"wait until {', '.join(dead)} is started or removed"
+        else:
+            moves = "wait until these partitions have a majority, and another node has the memory for a replica"
         raise failed_precondition(
             f"{name} still holds {replicas} {', '.join(held)}. The moves {moves}, unless you cancel "
             f"the removal with `konik member add {name}`"

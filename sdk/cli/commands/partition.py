@@ -117,7 +117,7 @@ def replicas(
         plan = ask(server, certificates, lambda client: set_replicas(client, count))
         if wait:
             plan = ask(server, certificates, _follow_required)
-    typer.echo(_describe_replicas(plan))
+    typer.echo(_describe_replicas(plan, ask(server, certificates, cluster_status)))
 
 
 async def _follow_required(client: Client) -> RebalancePlan:
@@ -131,7 +131,7 @@ async def _follow_required(client: Client) -> RebalancePlan:
     return plan
 
 
-def _describe_replicas(plan: RebalancePlan) -> str:
+def _describe_replicas(plan: RebalancePlan, status: ClusterStatus) -> str:
     wanted = plan.replicas or REPLICAS_BEFORE_SETTING
     nodes = sum(not (node.draining or node.dead) for node in plan.nodes)
     if not plan.nodes:
@@ -140,6 +140,11 @@ def _describe_replicas(plan: RebalancePlan) -> str:
         return f"{wanted} replicas for each partition; moves left: {plan.required_moves}"
     if nodes < wanted:
         return f"{wanted} replicas for each partition, but the cluster has only {nodes} live nodes to hold them"
+    if short := [str(each.partition) for each in status.partitions[1:] if len(each.nodes) < wanted]:
+        return (
+            f"{wanted} replicas for each partition, but these have fewer: {', '.join(short)}. Check that they have a "
+            "majority, and that `memory_bytes` lets the other nodes hold more replicas"
+        )
     return f"{wanted} replicas for each partition"
 
 

@@ -7,7 +7,7 @@ import pytest
 from konik.api.pb.cluster_pb2 import ChangeOfMembers, Member, NodeLoad, NodeStatus, PartitionStatus, RebalancePlan
 from konik.sdk.admin.status import ClusterStatus, MemberStatus
 from konik.sdk.admin.tolerance import failures_survived
-from konik.sdk.cli.commands import member
+from konik.sdk.cli.commands import member, partition
 from tests.unit.sdk.cli.commands.test_cluster_changes import always
 from tests.unit.sdk.cli.test_one_address import NO_ROUTE, answer_as, konik
 
@@ -80,6 +80,12 @@ def status(nodes, placed, down="", empty=""):
         return NodeStatus(node=name, members=members(nodes), partitions=[PartitionStatus(), second])
 
     return ClusterStatus(tuple(MemberStatus(name, "", True, None if name in down else answer(name)) for name in nodes))
+
+
+def test_a_number_that_the_nodes_cannot_hold_is_not_reported_as_reached():
+    plan = RebalancePlan(replicas=5, nodes=[NodeLoad(node=name) for name in "abcde"])
+    assert partition._describe_replicas(plan, status("abcde", "abcde")) == "5 replicas for each partition"
+    assert "these have fewer: 1." in partition._describe_replicas(plan, status("abcde", "abcd"))
 
 
 @pytest.mark.parametrize(
