@@ -64,9 +64,8 @@ class Guard:
             rewrite = await self._order
             await asyncio.sleep(REPLY_SECONDS)
             return rewrite
-        async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(self._open_if_vouched_for())
-            return await self._follow_recoveries()
+        _, rewrite = await asyncio.gather(self._open_if_vouched_for(), self._follow_recoveries())
+        return rewrite
 
     def _set_fenced(self, is_fenced: bool) -> None:
         self._local.is_fenced = is_fenced
