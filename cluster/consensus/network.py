@@ -15,7 +15,7 @@ Two nodes use the newest protocol that both speak, and refuse each other if ther
 must therefore also speak the previous release's, or rolling upgrades would fail.
 
 Protocol 2 has the frames of protocol 1. It only tells the peer that this node does not store format 0.
-Protocol 3 adds the frame with the leader's time.
+Protocol 3 adds the frames with the leader's time, and the disk alarm.
 """
 
 
@@ -40,6 +40,7 @@ class Hello(NamedTuple):
     oldest_version: int = PROTOCOL_OLDEST  # the oldest protocol that it speaks
     zone: str = ""  # its availability zone; empty if it is not set, or if its release has no zones
     generation: int = 0  # how often its partition had been recovered when its state was written
+    replicas_max: int = 0  # how many replicas fit into its node's memory; 0 if there is no limit
 
 
 class LinkHello(NamedTuple):
