@@ -14,15 +14,13 @@ from konik.api.pb.health_pb2 import Announcement, Presence
 from konik.cluster.consensus.network import Hello
 from konik.cluster.operations import requests
 from konik.cluster.partitions.interface import Partitions
+from konik.statemachine import version
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.topology.routing import DEFINITIONS
 
 RESTART_SECONDS_MAX: Final = 120.0
 """A node that is not ready this long after it was stopped counts as down."""
-
-ANNOUNCING_VERSION: Final = 3
-"""The state machine version of the first release that announces its stop."""
 
 STOP_SECONDS_MAX: Final = 0.5
 """How long a stopping node waits for the others to hear of it."""
@@ -45,7 +43,7 @@ class Announcements:
 
     def on_disconnected(self, hello: Hello) -> None:
         """An earlier release cannot announce its stop, so the loss of its connection counts as an announcement."""
-        if hello.machine_version < ANNOUNCING_VERSION and self._lost.get(hello.node) != hello.process:
+        if not version.ANNOUNCED_STOPS.is_in(hello.machine_version) and self._lost.get(hello.node) != hello.process:
             self._lost[hello.node], self._stopped_at[hello.node] = hello.process, self._now()
 
     async def _on_announcement(self, raw: bytes) -> Result:
