@@ -10,12 +10,14 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.internal_pb2 import LimitSweep, PermitGrant, PermitReview, Timer
 from konik.api.pb.permits_pb2 import Permit
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
+from konik.statemachine.partitions import outbox
 from konik.statemachine.runs.permits import limit_keys, protocol, waiters
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import CLAIMS, LIMIT_KEYS, TENANTS, limit_keys_prefix
 from konik.statemachine.timing import timers
+from konik.statemachine.topology import routing
 from konik.statemachine.values import work
 
 
@@ -27,6 +29,20 @@ def on_limit_changed(context: Context, name: str) -> None:
 
 
 def on_recovered(context: Context) -> None:
+    """The other partitions review too, because this one may have lost their requests and their grants."""
+    if version.PARTITION_RECOVERY.is_active(context.txn):
+        for partition in context.routing.partitions:
+            if partition != routing.own_number(context.txn):
+                outbox.send_to(context, partition, _on_review_requested, Empty())
+    _start_reviews(context)
+
+
+@messages.on("ReviewPermits", Empty)
+def _on_review_requested(context: Context, request: Empty) -> None:
+    _start_reviews(context)
+
+
+def _start_reviews(context: Context) -> None:
     for _, raw in list(context.txn.scan(keys.TENANT, keys.after(keys.TENANT))):
         context.enter(TENANTS.parse(raw).id.id)
         declared = keys.LIMIT_DEF + keys.text(context.tenant)

@@ -61,7 +61,7 @@ FRAMES: dict[type[Any], st.SearchStrategy[Any]] = {
     Hello: st.builds(
         Hello,
         *(numbers, ids, nodes, ids, ids, numbers, addresses, numbers, addresses, flags),
-        *(numbers, numbers, nodes, numbers),
+        *(numbers, numbers, nodes, numbers, numbers),
     ),
     SnapshotOffer: st.builds(SnapshotOffer, transfers, numbers, numbers, numbers, st.binary(max_size=64)),
     SnapshotChunk: st.builds(SnapshotChunk, transfers, numbers, st.binary(max_size=200)),
@@ -111,8 +111,9 @@ def test_what_a_later_release_says_of_itself_behind_what_is_known_is_not_looked_
 
 def test_the_hello_of_an_earlier_release_has_no_zone_or_no_generation() -> None:
     hello = Hello(1, bytes(16), "a", bytes(16), bytes(16), 1, "", 1, "", True, 0, zone="west", generation=2)
-    assert Wire().decode(msgpack.packb([NUMBERS[Hello], *hello[:-1]])) == hello._replace(generation=0)
-    assert Wire().decode(msgpack.packb([NUMBERS[Hello], *hello[:-2]])) == hello._replace(zone="", generation=0)
+    for missing in ("zone", "generation"):
+        sent = hello[: Hello._fields.index(missing)]
+        assert Wire().decode(msgpack.packb([NUMBERS[Hello], *sent])) == Hello(*sent)
 
 
 @given(peer_frames)
