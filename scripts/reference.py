@@ -44,6 +44,7 @@ SERVICES = {
 }
 """The file and the description of each service."""
 HEAD = "<!-- `make docs` writes this page from the code. -->\n\n"
+PARAMETER_CHARACTERS_MAX = 400
 
 GROUPS: dict[str, tuple[str, ...]] = {
     "Workflows": ("workflow", "WorkflowFunction", "Event", "WorkflowEvent", "Failure", "ask", "reminder", "Reminder")
@@ -137,6 +138,7 @@ def _arguments(of: Any) -> str:
     kept = [_named(each) for name, each in signature.parameters.items() if name != "self"]
     text = str(signature.replace(parameters=kept))
     text = re.sub(r"\b(?:konik\.[\w.]+|collections\.abc|typing|datetime|types)\.|~", "", text).replace("'", "")
+    text = re.sub(r"<[^<>]* at 0x[0-9a-f]+>", "…", text)
     return text.removesuffix(" -> None") if inspect.isclass(of) else text
 
 
@@ -149,6 +151,8 @@ def _named(parameter: inspect.Parameter) -> inspect.Parameter:
     """Without what shows more of itself than its name: enums of the API their address, the environment all it has."""
     if parameter.default is os.environ:
         parameter = parameter.replace(default=_Environment())
+    if len(str(parameter)) > PARAMETER_CHARACTERS_MAX:  # A framework's alias, written out.
+        parameter = parameter.replace(annotation=parameter.empty)
     enum = getattr(parameter.annotation, "DESCRIPTOR", None)
     return parameter if enum is None else parameter.replace(annotation=enum.name)
 

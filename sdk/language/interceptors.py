@@ -1,5 +1,6 @@
 """`Interceptor`, the application's own code around each start of a run and each task attempt."""
 
+import inspect
 from collections.abc import Iterable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, ExitStack, nullcontext
 from typing import Any, cast
@@ -44,7 +45,9 @@ def enter_start(stack: ExitStack, interceptors: Iterable[Interceptor], workflow:
     """Enters each `around_start`, and returns the headers. Raises SettingError unless they are strings."""
     headers: dict[Any, Any] = {}
     for each in interceptors:
-        _enter(stack, each.around_start(workflow, headers))
+        if not isinstance(manager := cast(object, each.around_start(workflow, headers)), AbstractContextManager):
+            raise _no_manager(manager, f"{type(each).__name__}.around_start must return a context manager")
+        _enter(stack, manager)
     for name, value in headers.items():
         if not (isinstance(name, str) and isinstance(value, str)):
             raise SettingError(f"the header {name!r} is {type(value).__name__}; names and values must be strings")
@@ -60,10 +63,14 @@ async def enter_task(stack: AsyncExitStack, interceptors: Iterable[Interceptor],
         elif isinstance(manager, AbstractContextManager):
             _enter(stack, manager)
         else:
-            raise SettingError(
-                f"{type(each).__name__}.around_task must return a context manager for {context.task}; "
-                "write @contextmanager above it"
-            )
+            name = type(each).__name__
+            raise _no_manager(manager, f"{name}.around_task must return a context manager for {context.task}")
+
+
+def _no_manager(returned: object, problem: str) -> SettingError:
+    if inspect.iscoroutine(returned):
+        returned.close()
+    return SettingError(f"{problem}; write it with a plain `def` and one `yield`, under @contextmanager")
 
 
 def _enter(stack: ExitStack | AsyncExitStack, manager: AbstractContextManager[object]) -> None:

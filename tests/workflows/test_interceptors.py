@@ -186,3 +186,11 @@ def test_bad_headers_start_no_run(given, error, message):
 def test_a_client_refuses_anything_but_a_list_of_interceptors(given):
     with pytest.raises(SettingError, match=r"interceptors=\[Logged\(\)\]"):
         Client(interceptors=given)
+
+
+def test_an_async_around_start_is_explained():
+    class Waiting(Interceptor):
+        async def around_start(self, workflow, headers): ...
+
+    with pytest.raises(SettingError, match="Waiting.around_start must return a context manager; write it with a plain"):
+        Cluster(child, interceptors=[Waiting()]).start(child)
