@@ -251,7 +251,7 @@ class AuditRecord(_message.Message):
     def __init__(self, index: _Optional[int] = ..., step: _Optional[int] = ..., time_ms: _Optional[int] = ..., tenant: _Optional[str] = ..., principal: _Optional[str] = ..., method: _Optional[str] = ..., about: _Optional[str] = ..., wf_run_id: _Optional[str] = ..., request: _Optional[bytes] = ..., partition: _Optional[int] = ...) -> None: ...
 
 class Member(_message.Message):
-    __slots__ = ("node", "address", "votes", "behind", "connected", "directory", "silent", "round_trip_ms")
+    __slots__ = ("node", "address", "votes", "behind", "connected", "directory", "silent", "round_trip_ms", "asks_to_rejoin")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     VOTES_FIELD_NUMBER: _ClassVar[int]
@@ -260,6 +260,7 @@ class Member(_message.Message):
     DIRECTORY_FIELD_NUMBER: _ClassVar[int]
     SILENT_FIELD_NUMBER: _ClassVar[int]
     ROUND_TRIP_MS_FIELD_NUMBER: _ClassVar[int]
+    ASKS_TO_REJOIN_FIELD_NUMBER: _ClassVar[int]
     node: str
     address: str
     votes: bool
@@ -268,7 +269,8 @@ class Member(_message.Message):
     directory: str
     silent: bool
     round_trip_ms: float
-    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., votes: bool = ..., behind: _Optional[int] = ..., connected: bool = ..., directory: _Optional[str] = ..., silent: bool = ..., round_trip_ms: _Optional[float] = ...) -> None: ...
+    asks_to_rejoin: bool
+    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., votes: bool = ..., behind: _Optional[int] = ..., connected: bool = ..., directory: _Optional[str] = ..., silent: bool = ..., round_trip_ms: _Optional[float] = ..., asks_to_rejoin: bool = ...) -> None: ...
 
 class PartitionStatus(_message.Message):
     __slots__ = ("partition", "slots", "nodes", "replica", "first_slot")

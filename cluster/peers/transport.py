@@ -11,6 +11,8 @@ The class implements pysyncobj's transport interface.
 import asyncio
 import ssl
 from collections.abc import Callable, Mapping
+from math import inf
+from time import monotonic
 from typing import NamedTuple, Protocol
 
 import pysyncobj.transport
@@ -46,6 +48,8 @@ DIAL_SECONDS_MAX = 1.0
 """How long one attempt may take."""
 DIAL_BACK_SECONDS = 1.0
 """How often the member with the lower name tries to connect, if the other one has not."""
+REJOIN_SECONDS_MAX = 3 * DIAL_BACK_SECONDS
+"""A node that is refused tries again well within this time."""
 UNIDENTIFIED_MAX = 100
 """The limit of incoming connections that have not sent a Hello. Above it the oldest is closed, because a member sends
 its Hello at once."""
@@ -133,6 +137,8 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         self._founders, self._tls = founders, tls
         self._connections: dict[str, PeerConnection] = {}
         """The newest connection of each accepted peer."""
+        self._rejoining: dict[str, float] = {}
+        """By member, when a node with its name was last refused because of its data directory."""
         self._greeting: dict[PeerConnection, None] = {}
         """Connections whose peers were not accepted yet, the oldest first."""
         self._probations: dict[PeerConnection, _Probation] = {}
@@ -222,6 +228,10 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
     def _connected_as(self, admission: Admission, name: str) -> Hello | None:
         connection = self._connections.get(name)
         return self.hellos[name] if connection is not None and connection.admission is admission else None
+
+    def asks_to_rejoin(self, name: str) -> bool:
+        """Whether a node with that member's name but another data directory keeps trying to connect."""
+        return name not in self._connections and monotonic() - self._rejoining.get(name, -inf) < REJOIN_SECONDS_MAX
 
     def round_trip_ms(self, peer: str) -> float:
         """See `PeerConnection.round_trip_ms`. 0 if the peer is not connected."""
@@ -458,5 +468,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         try:
             return self._admission(hello)
         except NotAMember:
+            if peer in self._membership.names:
+                self._rejoining[peer] = monotonic()
             self.on_applicant(hello)
             raise

@@ -398,6 +398,7 @@ class Replica:
             )
             listed.connected = member.name == self.config.node or self._peer(member.name) is not None
             listed.directory, listed.round_trip_ms = member.directory, self.transport.round_trip_ms(member.name)
+            listed.asks_to_rejoin = self.transport.asks_to_rejoin(member.name)
             if member.name in followers:
                 listed.silent = now - followers[member.name].heard > SILENT_SECONDS_MAX
                 listed.behind = core.log.last - followers[member.name].match

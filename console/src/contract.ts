@@ -1075,6 +1075,7 @@ export interface Member {
   directory?: string;
   silent?: boolean;
   roundTripMs?: number;
+  asksToRejoin?: boolean;
 }
 
 export interface MetadataOutputTopicRecord {

@@ -47,6 +47,12 @@ class Survey:
     def restarting(self) -> set[str]:
         return {node for each in self.facts.values() for node in each.presence.restarting} & set(self.members)
 
+    @property
+    def rejoining(self) -> set[str]:
+        """The members that have lost their directory. They cannot answer, because they are not admitted yet."""
+        members = (member for each in self.replicas(DEFINITIONS).values() for member in each.status.members)
+        return {member.node for member in members if member.asks_to_rejoin} - self.facts.keys()
+
     def holders(self, number: int) -> list[str]:
         """Returns the nodes that should serve the partition. The target of a move is not among them yet."""
         return sorted(self.members if number == DEFINITIONS else self.table.placements[number].nodes)

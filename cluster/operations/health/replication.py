@@ -33,7 +33,7 @@ _OF_ONE_REPLICA: Final = (kinds.REPLICA_DOWN, kinds.REPLICA_WITHOUT_VOTE, kinds.
 
 def problems(survey: Survey) -> Iterator[Problem]:
     running, restarting = _running(survey), survey.restarting
-    for node in sorted(set(survey.members) - restarting):
+    for node in sorted(set(survey.members) - restarting - survey.rejoining):
         if node not in running:
             yield kinds.NODE_DOWN(f"{node} does not answer", node)
         elif node in survey.facts and survey.facts[node].presence.gateway_is_silent:
@@ -103,6 +103,8 @@ class _Partition:
         return node not in self._replicas or self._replicas[node].status.uptime_s < JOIN_SECONDS_MAX
 
     def _fault(self, node: str) -> _Fault | None:
+        if node in self._survey.rejoining:
+            return _Fault(kinds.REPLICA_WITHOUT_VOTE, f"{node} has lost its data, and waits to be admitted again")
         if node not in self._running:
             return _Fault(kinds.NODE_DOWN, f"{node} does not answer")
         if node not in self._survey.facts:

@@ -65,6 +65,12 @@ def test_an_empty_replica_has_no_vote_although_the_others_list_its_predecessor(c
     assert "is empty" in problems["replica-without-vote 1 b"].message
 
 
+def test_a_node_that_waits_to_be_admitted_again_is_not_down(cluster):
+    cluster.kill("e")
+    cluster.listings("e", [0], by="a")[0].asks_to_rejoin = True
+    assert [name for name in cluster.problems() if "under" not in name] == [f"replica-without-vote {n} e" for n in "02"]
+
+
 def test_a_dead_process_and_a_lagging_replica_are_named(cluster):
     del cluster.facts["d"].replicas[2]
     cluster.facts["b"].replicas[1].is_current = False
