@@ -30,6 +30,7 @@ ADD_MEMBER_PATH: Final = f"/{SERVICE}/AddMember"
 REMOVE_MEMBER_PATH: Final = f"/{SERVICE}/RemoveMember"
 REBALANCE_PATH: Final = f"/{SERVICE}/Rebalance"
 RECOVER_PATH: Final = f"/{SERVICE}/RecoverPartition"
+COMPACT_PATH: Final = f"/{SERVICE}/Compact"
 BACKUP_PATH: Final = f"/{SERVICE}/Backup"
 AUDIT_PATH: Final = f"/{SERVICE}/Audit"
 
@@ -68,6 +69,7 @@ class AdminService:
             REMOVE_MEMBER_PATH: self._operator_method(cluster_pb2.RemoveMemberRequest, administration.remove_member),
             REBALANCE_PATH: self._operator_method(cluster_pb2.RebalanceRequest, administration.rebalance),
             RECOVER_PATH: self._operator_method(RecoverPartitionRequest, administration.recover),
+            COMPACT_PATH: self._operator_method(cluster_pb2.CompactRequest, administration.compact),
             SPLIT_PATH: self._operator_method(splits_pb2.SplitPartitionRequest, administration.split),
             GET_SPLIT_PATH: self._operator_method(splits_pb2.GetSplitRequest, administration.get_split),
         }
@@ -146,7 +148,7 @@ class AdminService:
         async def authorised(raw: bytes, context: RpcContext) -> Result:
             operator = await require_operator(context, self._listener, self._serving)
             request = admission.read(kind, raw)
-            if not name.startswith("Get"):
+            if not name.startswith("Get") and getattr(request, "start", True):  # Polls for progress are not logged.
                 log.info(ASKED, principal=operator, method=name, request=MessageToDict(request))
             return await action(request)
 

@@ -77,6 +77,9 @@ class Administration:
     async def recover(self, request: RecoverPartitionRequest) -> Result:
         return await recovery.recover(self._partitions, self._config, request)
 
+    async def compact(self, request: cluster_pb2.CompactRequest) -> Result:
+        return await self._run(request.partition, requests.COMPACT, request)
+
     async def split(self, request: splits_pb2.SplitPartitionRequest) -> Result:
         return await self._run(DEFINITIONS, BEGIN_OPERATION, request)
 

@@ -8,6 +8,7 @@ from konik.api.pb import cluster_pb2
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
 from konik.cluster.operations import requests
+from konik.cluster.operations.compaction import Compactions
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import operations as placements
 from konik.cluster.partitions.streams import Stream
@@ -37,6 +38,7 @@ def register(local: LocalPartition) -> None:
             requests.ADD_MEMBER: served.add_member,
             requests.REMOVE_MEMBER: served.remove_member,
             requests.REBALANCE: served.rebalance,
+            requests.COMPACT: Compactions(local).answer,
             requests.CURRENT_TABLE: served.current_table,
             requests.MEASUREMENTS: served.measurements,
             requests.TROUBLE: served.trouble,
@@ -91,7 +93,8 @@ class _Operations:
 
     async def trouble(self, _: bytes) -> Result:
         """Answers with a description of the replica's disk problem, or with nothing."""
-        trouble, data = self._replica.trouble, self._replica.config.data_dir
+        trouble = self._replica.trouble
+        data = self._replica.config.data_dir
         if trouble is None and (free := shutil.disk_usage(data).free) < DISK_FREE_BYTES_MIN:
             trouble = f"{free} bytes are left on the disk of {data}"
         return ok((trouble or "").encode())
