@@ -11,6 +11,7 @@ The class implements pysyncobj's transport interface.
 import asyncio
 import ssl
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from math import inf
 from time import monotonic
 from typing import NamedTuple, Protocol
@@ -53,6 +54,9 @@ REJOIN_SECONDS_MAX = 3 * DIAL_BACK_SECONDS
 UNIDENTIFIED_MAX = 100
 """The limit of incoming connections that have not sent a Hello. Above it the oldest is closed, because a member sends
 its Hello at once."""
+
+CLOSE_SECONDS_MAX = 1.0
+"""How long a node that stops waits for its connections to report that they are closed. Not every one does."""
 
 PROBE_SECONDS_MAX = 2.0
 """How long to wait for a peer to prove that it does not store format 0."""
@@ -175,7 +179,9 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         connections = [*self._connections.values(), *self._greeting]
         for connection in connections:
             connection.close("this node is stopping")
-        await asyncio.gather(*(connection.closed.wait() for connection in connections))
+        with suppress(TimeoutError):
+            async with asyncio.timeout(CLOSE_SECONDS_MAX):
+                await asyncio.gather(*(connection.closed.wait() for connection in connections))
         if self._server is not None:
             await self._server.wait_closed()
 
@@ -462,7 +468,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         if names is not None and peer not in names:
             raise Refused(f"{peer}'s certificate is for {', '.join(sorted(names))}; it must name the node's id, {peer}")
         if (reason := other_generation(ours, hello)) is not None:
-            raise Refused(reason)
+            raise NotAMember(reason)  # Briefly normal, while the survivors of partition 0 restart.
         if (index := self.removed_at(hello)) is not None:
             raise _Removed(index)
         try:
