@@ -84,6 +84,40 @@ class RemoveMemberRequest(_message.Message):
     node: str
     def __init__(self, node: _Optional[str] = ...) -> None: ...
 
+class CompactRequest(_message.Message):
+    __slots__ = ("partition", "start")
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    partition: int
+    start: bool
+    def __init__(self, partition: _Optional[int] = ..., start: bool = ...) -> None: ...
+
+class Compaction(_message.Message):
+    __slots__ = ("phase", "keys_read", "keys", "bytes_before", "bytes_after", "reason")
+    class Phase(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        MEASURING: _ClassVar[Compaction.Phase]
+        COPYING: _ClassVar[Compaction.Phase]
+        DONE: _ClassVar[Compaction.Phase]
+        FAILED: _ClassVar[Compaction.Phase]
+    MEASURING: Compaction.Phase
+    COPYING: Compaction.Phase
+    DONE: Compaction.Phase
+    FAILED: Compaction.Phase
+    PHASE_FIELD_NUMBER: _ClassVar[int]
+    KEYS_READ_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    BYTES_BEFORE_FIELD_NUMBER: _ClassVar[int]
+    BYTES_AFTER_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    phase: Compaction.Phase
+    keys_read: int
+    keys: int
+    bytes_before: int
+    bytes_after: int
+    reason: str
+    def __init__(self, phase: _Optional[_Union[Compaction.Phase, str]] = ..., keys_read: _Optional[int] = ..., keys: _Optional[int] = ..., bytes_before: _Optional[int] = ..., bytes_after: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
+
 class RebalanceRequest(_message.Message):
     __slots__ = ("action", "table_version", "replicas")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):

@@ -5,6 +5,7 @@ export type ACLResource = "ACL_WORKFLOW" | "ACL_TASK" | "ACL_EXTERNAL_EVENT" | "
 export type AllowedUpdateType = "ALL_UPDATES" | "MINOR_REVISION_UPDATES" | "NO_UPDATES";
 export type BulkJobStatus = "BULK_JOB_RUNNING" | "BULK_JOB_COMPLETED" | "BULK_JOB_FAILED";
 export type ChangeKind = "CHANGE_GAP" | "CHANGE_TASK_RUN" | "CHANGE_WORKFLOW_EVENT" | "CHANGE_WF_RUN" | "CHANGE_USER_TASK_RUN" | "CHANGE_VARIABLE" | "CHANGE_EXTERNAL_EVENT" | "CHANGE_CORRELATED_EVENT" | "CHANGE_TASK_CHECKPOINT" | "CHANGE_DEFINITION" | "CHANGE_DELETED";
+export type Compaction_Phase = "MEASURING" | "COPYING" | "DONE" | "FAILED";
 export type Comparator = "LESS_THAN" | "GREATER_THAN" | "LESS_THAN_EQ" | "GREATER_THAN_EQ" | "EQUALS" | "NOT_EQUALS" | "IN" | "NOT_IN";
 export type FailureHandlerDef_LHFailureType = "FAILURE_TYPE_ERROR" | "FAILURE_TYPE_EXCEPTION";
 export type FailureHold_Outcome = "UNDECIDED" | "RETRIED" | "SKIPPED" | "RELEASED" | "EXPIRED" | "CANCELLED";
@@ -258,6 +259,20 @@ export interface ClassOrigins {
   paths?: string[];
   namesakes?: string[];
   incomplete?: boolean;
+}
+
+export interface CompactRequest {
+  partition?: number;
+  start?: boolean;
+}
+
+export interface Compaction {
+  phase?: Compaction_Phase;
+  keysRead?: string;
+  keys?: string;
+  bytesBefore?: string;
+  bytesAfter?: string;
+  reason?: string;
 }
 
 export interface Compensation {
@@ -3255,6 +3270,7 @@ export interface Methods {
   "konik.v1.Cluster/RemoveMember": [RemoveMemberRequest, ChangeOfMembers];
   "konik.v1.Cluster/Rebalance": [RebalanceRequest, RebalancePlan];
   "konik.v1.Cluster/RecoverPartition": [RecoverPartitionRequest, RecoveryPlan];
+  "konik.v1.Cluster/Compact": [CompactRequest, Compaction];
   "konik.v1.Cluster/Backup": [BackupRequest, BackupPart];
   "konik.v1.Cluster/Audit": [AuditRequest, AuditPart];
   "konik.v1.Splits/SplitPartition": [SplitPartitionRequest, Split];
