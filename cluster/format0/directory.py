@@ -27,6 +27,7 @@ from konik.cluster.files import sync_directory
 from konik.cluster.format0.replay import MigrationRefused, replay
 from konik.cluster.format0.state import MigrationTarget, convert_state
 from konik.cluster.journal import identity, journal, layout, records
+from konik.cluster.journal.environment import open_environment
 from konik.cluster.journal.identity import DirectoryLock
 from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import Membership, is_membership, unpack
@@ -52,7 +53,7 @@ def migrate_directory(config: Config) -> None:
         return
     lock = DirectoryLock(str(path))
     try:
-        with journal.open_environment(str(path), journal.DEFAULT_LIMITS.map_bytes) as environment:
+        with open_environment(str(path), journal.DEFAULT_LIMITS.map_bytes) as environment:
             with environment.begin() as transaction:
                 is_format_0 = layout.is_format_0_log(transaction)
             if is_format_0:

@@ -17,10 +17,11 @@ from konik.cluster.consensus.disk import Stored
 from konik.cluster.files import sync_directory
 from konik.cluster.journal import identity as identities
 from konik.cluster.journal import layout
+from konik.cluster.journal.environment import open_environment, remove_unfinished
 from konik.cluster.journal.identity import DirectoryLock, Identity, NotBootstrapped, WrongDirectory, WrongFormat
 from konik.cluster.journal.layout import Extent, Write, is_format_0_log
 from konik.cluster.journal.records import FORMAT, FOUNDERS, IDENTITY, LOG, PEER, CorruptLog, seal, unseal
-from konik.cluster.journal.writer import Cut, Fatal, Limits, Post, PutRecord, Statistics, Writer
+from konik.cluster.journal.writer import Cut, Fatal, Limits, Post, PutRecord, Shrink, Statistics, Writer
 from konik.cluster.raft.membership import Membership, unpack
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
@@ -146,6 +147,7 @@ class LmdbJournal(pysyncobj.journal.Journal):  # type: ignore[misc]  # pysyncobj
         lock = DirectoryLock(path)
         environment = None
         try:
+            remove_unfinished(path)
             environment = open_environment(path, limits.map_bytes)
             journal = cls(path, lock, environment, post, fatal, limits)
             identities.check(journal.identity, path, cluster, node)
@@ -212,11 +214,13 @@ class LmdbJournal(pysyncobj.journal.Journal):  # type: ignore[misc]  # pysyncobj
         self._running.ask(Cut(index))
         self._first = max(self._first, index)
 
+    def shrink(self, done: Callable[[], None]) -> None:
+        """Return the space of the entries that were cut to the file system, if that is quick. Then call `done`."""
+        self._running.ask(Shrink(done))
+
     def close(self) -> None:
         """Close the log once all issued writes are synced. Writes that a full disk blocks are dropped."""
-        if self._writer is not None:
-            self._writer.close()
-        self._environment.close()
+        (self._writer or self._environment).close()
         self._lock.release()
 
     @property
@@ -269,11 +273,6 @@ class LmdbJournal(pysyncobj.journal.Journal):  # type: ignore[misc]  # pysyncobj
     deleteEntriesTo = disabled("deleteEntriesTo", "cut deletes entries that a checkpoint covers")
     setRaftCommitIndex = disabled("setRaftCommitIndex", "the core decides it, write stores")
     setCurrentTerm = disabled("setCurrentTerm", "the core decides it, write stores")
-
-
-def open_environment(path: str, map_bytes: int) -> lmdb.Environment:
-    """Opens the LMDB environment of a log. Every commit is synced."""
-    return lmdb.open(path, map_size=map_bytes, mode=0o600, sync=True, metasync=True, max_dbs=0)
 
 
 def scan_records(transaction: lmdb.Transaction, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:

@@ -22,6 +22,7 @@ import lmdb
 from konik.cluster.files import is_out_of_space
 from konik.cluster.histogram import SECONDS, Histogram
 from konik.cluster.journal import layout
+from konik.cluster.journal.environment import shrunk
 from konik.cluster.journal.layout import Extent, Write
 from konik.cluster.journal.records import CUT, entry_key, seal
 
@@ -46,6 +47,12 @@ class Cut(NamedTuple):
     """Allows the writer to delete the entries before this index, eventually."""
 
     to: int
+
+
+class Shrink(NamedTuple):
+    """Asks the writer to return the free pages of the log's file to the file system. `done` runs on the event loop."""
+
+    done: Callable[[], None]
 
 
 class Close(NamedTuple):
@@ -113,11 +120,13 @@ class Writer:
         self._extent = extent
         """The stored entries. Updated only after the transaction that changes them has committed."""
         self._post, self._synced, self._trouble, self._fatal = post, synced, trouble, fatal
-        self._asked: SimpleQueue[Operation | Cut | Close] = SimpleQueue()
+        self._asked: SimpleQueue[Operation | Cut | Shrink | Close] = SimpleQueue()
         """The operations that the thread has not taken yet."""
         self._cut_to = extent.first
         """The index before which entries may be deleted. Each Cut raises it, and a write that replaces the whole log
         resets it. Each transaction deletes a batch, until `_extent.first` reaches it."""
+        self._shrinks: list[Shrink] = []
+        """The requests that wait until the entries before `_cut_to` are deleted."""
         self._closing = False
         """Whether Close was taken from the queue. Nothing follows it."""
         self._thread = threading.Thread(target=self._run, name="konik-journal", daemon=True)
@@ -127,14 +136,15 @@ class Writer:
     def start(self) -> None:
         self._thread.start()
 
-    def ask(self, operation: Operation | Cut) -> None:
+    def ask(self, operation: Operation | Cut | Shrink) -> None:
         """Queue an operation after all earlier ones."""
         self._asked.put(operation)
 
     def close(self) -> None:
-        """Stop the thread. Returns when all queued operations are synced, or at once if the disk is full."""
+        """Stop the thread and close the file, once all queued operations are synced or the disk is full."""
         self._asked.put(Close())
         self._thread.join()
+        self._environment.close()
 
     # on the thread
 
@@ -145,6 +155,9 @@ class Writer:
                 self._collect(operations, 0.0 if self._may_cut() else None)
                 if operations or self._may_cut():
                     self._write_with_retries(operations)
+                while self._shrinks and not self._may_cut():
+                    self._environment = shrunk(self._environment)
+                    self._post(self._shrinks.pop().done)
         except BaseException as error:
             self._fatal(error)
 
@@ -156,6 +169,8 @@ class Writer:
                 match asked:
                     case Cut(to):
                         self._cut_to = max(self._cut_to, to)
+                    case Shrink():
+                        self._shrinks.append(asked)
                     case Close():
                         self._closing = True
                     case Write() if asked.reset:

@@ -1,17 +1,26 @@
-"""Starts the compaction of a replica's state for an operator, and reports its progress."""
+"""Compacts a replica's log and state for an operator, and reports the progress."""
 
+import asyncio
+from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 import structlog
 
 from konik.api.pb import cluster_pb2
+from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
+from konik.cluster.futures import resolve
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.store.compaction import Compaction, Phase
+from konik.cluster.store.snapshot import DATA_FILE
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.rejection import Code, Rejection, not_found
 
 CATCH_UP_SECONDS_MAX: Final = 2.0
 """How long a compaction waits for deletions that other replicas have applied. Without a leader it starts anyway."""
+
+TAIL_BYTES_MAX: Final = 4 << 20
+"""How much of the log before the checkpoint is kept for slow followers."""
 
 log = structlog.get_logger()
 
@@ -21,44 +30,47 @@ class Compactions:
 
     def __init__(self, local: LocalPartition) -> None:
         self._replica, self._frontend = local.replica, local.frontend
-        self._latest: Compaction | None = None
-        self._request: int | None = None
-        """Set while the next compaction waits for a checkpoint, which must first write the recent deletions."""
+        self._latest: asyncio.Task[Compaction] | None = None
+        """It is done once the log has shrunk, and the compaction of the state has started."""
+        self._bytes_before = 0
 
     async def answer(self, raw: bytes) -> Result:
-        """Serves a CompactRequest."""
-        if cluster_pb2.CompactRequest.FromString(raw).start:
-            await self._frontend.is_current(CATCH_UP_SECONDS_MAX)
-            if self._request is None and (self._latest is None or self._latest.phase in (Phase.DONE, Phase.FAILED)):
-                self._wait_for_checkpoint()
-        return ok(self._progress().SerializeToString())
-
-    def _wait_for_checkpoint(self) -> None:
-        self._latest = None
-        request = self._replica.fresh_checkpoints.when_taken(self._start)
+        """Serves a CompactRequest. Raises Rejection if there is no compaction, or if it waits for a full disk."""
+        if cluster_pb2.CompactRequest.FromString(raw).start and not self._is_running():
+            self._bytes_before, self._latest = self._file_bytes(), asyncio.create_task(self._start())
+            log.info("compacting the replica", bytes=self._bytes_before)
         if self._latest is None:
-            self._request = request
-
-    def _start(self) -> None:
-        replica = self._replica
-        self._request, self._latest = None, Compaction(replica.store, replica.thread, replica.copies.fatal)
-        log.info("compacting the state", bytes=self._latest.bytes_before)
-
-    def _progress(self) -> cluster_pb2.Compaction:
-        """Raises Rejection if there is no compaction, or if its checkpoint cannot be written."""
-        if (latest := self._latest) is not None:
-            return cluster_pb2.Compaction(
-                phase=latest.phase.name,
-                keys_read=min(latest.keys_read, latest.keys),
-                keys=latest.keys,
-                bytes_before=latest.bytes_before,
-                bytes_after=latest.bytes_after,
-                reason=latest.reason,
-            )
-        if self._request is None:
             raise not_found("the replica's process has restarted, and has run no compaction since; start it again")
-        if (trouble := self._replica.checkpointer.trouble) is not None:
-            self._replica.fresh_checkpoints.forget(self._request)
-            self._request = None
-            raise Rejection(Code.RESOURCE_EXHAUSTED, f"a checkpoint must be written first, but {trouble}")
-        return cluster_pb2.Compaction(phase=cluster_pb2.Compaction.MEASURING)
+        progress = cluster_pb2.Compaction(bytes_before=self._bytes_before, bytes_after=self._file_bytes())
+        if self._latest.done():
+            state = self._latest.result()
+            progress.phase, progress.reason = cluster_pb2.Compaction.Phase.Value(state.phase.name), state.reason
+            progress.keys, progress.keys_read = state.keys, min(state.keys_read, state.keys)
+        elif (trouble := self._replica.trouble) is not None:
+            raise Rejection(Code.RESOURCE_EXHAUSTED, f"the replica must write its recent changes first, but {trouble}")
+        return ok(progress.SerializeToString())
+
+    def _is_running(self) -> bool:
+        latest = self._latest
+        if latest is None or not latest.done():
+            return latest is not None
+        return latest.exception() is None and latest.result().phase in (Phase.MEASURING, Phase.COPYING)
+
+    async def _start(self) -> Compaction:
+        """The log shrinks first, because that needs little space, and makes some for the copy of the state."""
+        replica = self._replica
+        await self._frontend.is_current(CATCH_UP_SECONDS_MAX)
+        await _called_back(replica.fresh_checkpoints.when_taken)
+        replica.compactor.cut(replica.store.checkpoint.index, TAIL_BYTES_MAX)
+        await _called_back(replica.journal.shrink)
+        return Compaction(replica.store, replica.thread, replica.copies.fatal)
+
+    def _file_bytes(self) -> int:
+        data = self._replica.config.data_dir
+        return sum((data / name / DATA_FILE).stat().st_size for name in (LOG_DIRECTORY, STATE_DIRECTORY))
+
+
+async def _called_back(ask: Callable[[Callable[[], None]], object]) -> None:
+    done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+    ask(partial(resolve, done, None))
+    await done

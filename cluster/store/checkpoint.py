@@ -146,7 +146,7 @@ class Checkpointer:
         state_bytes = self._store.image.usage().used_bytes
         self._keys_max = self._keys_that_fit(state_bytes)
         self._bytes_max = min(self._settings.bytes_max, self._disk_bytes)
-        self._deletions_max = max(int(DELETION_SHARE_MAX * state_bytes), DELETION_PAGE_BYTES_MIN) // PAGE_BYTES
+        self._deletions_max = _deletion_page_bytes(state_bytes) // PAGE_BYTES
 
     def _keys_that_fit(self, state_bytes: int) -> int:
         keys_max, page_bytes_max = self._settings.keys_max, min(self._settings.page_bytes_max, self._disk_bytes)
@@ -313,6 +313,15 @@ class Checkpointer:
     def _replaced(self, run: CheckpointRun) -> bool:
         """Whether a snapshot was installed since the checkpoint started, which makes it obsolete."""
         return self._store.frozen is not run.frozen
+
+
+def _deletion_page_bytes(state_bytes: int) -> int:
+    return max(int(DELETION_SHARE_MAX * state_bytes), DELETION_PAGE_BYTES_MIN)
+
+
+def deletion_growth_bytes(state_bytes: int) -> int:
+    """By how much deletions can grow a file of that size, if the disk keeps up with them."""
+    return 2 * _deletion_page_bytes(state_bytes)
 
 
 def _map_bytes_needed(store: Store) -> int:

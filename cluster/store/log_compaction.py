@@ -86,13 +86,17 @@ class LogCompactor:
 
     def checkpointed(self, index: int) -> None:
         """Handle a durable checkpoint at `index`: drop the entries that it covers, except for the tail."""
+        self.cut(index, self._tail_bytes)
+        self._fresh.poll()
+        self._checkpoint_if_half_full()
+
+    def cut(self, checkpoint_index: int, tail_bytes: int) -> None:
+        """Drop the entries that the checkpoint covers, except for a tail of at most that size."""
         log = self._driver.core.log
-        keep_from = log.tail(index, self._tail_entries, self._tail_bytes)
+        keep_from = log.tail(checkpoint_index, self._tail_entries, tail_bytes)
         if keep_from > log.base:
             self._driver.cut(keep_from)
             self.cuts += 1
-        self._fresh.poll()
-        self._checkpoint_if_half_full()
 
     def limit(self, log_bytes: int, checkpoint_index: int) -> None:
         """Follow a new size limit of the log. The tail alone could fill a smaller log, so it is cut at once."""

@@ -115,10 +115,9 @@ def test_lost_replica_and_lost_majority_with_three_partitions(tmp_path: Path) ->
 
 
 @pytest.mark.thorough
-def test_full_disk(machines: Machines, tmp_path: Path) -> None:
+def test_full_disk_is_replaced_by_a_larger_one(machines: Machines, tmp_path: Path) -> None:
     (tmp_path / "larger").mkdir()
-    [block] = blocks("full-disk")
-    machines.follow(block)
+    machines.follow(blocks("full-disk")[-1])
     machines.whole(3)
     assert (tmp_path / "larger" / "data").is_dir()
     nothing_is_lost(machines)

@@ -51,8 +51,8 @@ async def _compact_all(client: Client, replicas: list[tuple[int, MemberStatus]])
         if last.phase != Compaction.DONE:
             is_complete = False
             typer.echo(f"{name} was not compacted: {last.reason}", err=True)
-        elif last.bytes_after == last.bytes_before:
-            typer.echo(f"{name}: {_mib(last.bytes_before)}, which is compact already")
+        elif last.bytes_after >= last.bytes_before:
+            typer.echo(f"{name}: {_mib(last.bytes_after)}, which is compact already")
         else:
             typer.echo(f"{name}: from {_mib(last.bytes_before)} to {_mib(last.bytes_after)}")
     return is_complete
