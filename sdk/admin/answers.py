@@ -19,8 +19,8 @@ def _is_same_member(one: Member, other: Member) -> bool:
 
 
 def is_empty(answer: NodeStatus) -> bool:
-    """Whether the replica has neither a log nor a state."""
-    return not (answer.commit_index or answer.applied_index or answer.log_bytes or answer.role == LEADER)
+    """Whether the replica knows of no committed entry."""
+    return not (answer.commit_index or answer.applied_index or answer.role == LEADER)
 
 
 def latest(answers: Iterable[NodeStatus]) -> NodeStatus:

@@ -244,7 +244,7 @@ def _member(member: Member, heard: dict[str, NodeStatus]) -> MemberStatus:
 
 def _votes(answer: NodeStatus) -> bool:
     """A node that has lost its disk is not the voter that others still list under its name."""
-    return votes_in(answer, answer.node) or not is_empty(answer)
+    return votes_in(answer, answer.node)
 
 
 def _ignored(asked: _Answers, heard: dict[str, NodeStatus], reference: NodeStatus) -> Iterator[str]:

@@ -79,7 +79,7 @@ async def test_a_removed_node_is_not_listed_although_it_lists_itself(nodes, give
 async def test_a_node_that_has_lost_its_disk_is_empty_and_not_a_follower(nodes):
     a, b, _ = nodes
     serve(a, answer("a", members({"a": a, "b": b}, "x"), LEADER))
-    serve(b, answer("b", members({"a": a}), term=0, commit_index=0))
+    serve(b, answer("b", members({"a": a}), term=0, commit_index=0, log_bytes=128))
     assert (await shown(b))[0] == {"a": "leader", "b": "empty"}
 
 
