@@ -14,11 +14,11 @@ from typing import Final
 import lmdb
 import structlog
 
-from konik.api.supervisor import directories
+from konik.api.supervisor import directories, memory
 from konik.api.supervisor.child import Child
 from konik.api.supervisor.replica import HostedReplica
 from konik.cluster.config import Config, ConfigurationError
-from konik.cluster.config.resources import process_share, shortfall
+from konik.cluster.config.resources import shortfall
 from konik.cluster.data_directory import LOG_DIRECTORY
 from konik.cluster.journal.identity import DirectoryLock, DirectoryRefused
 from konik.cluster.links.partitions import ClusterPartitions
@@ -114,8 +114,9 @@ class Supervisor:
         if new := sorted(wanted - self._children.keys()):
             await self._prepare()
             for number in new:
-                self._children[number] = Child(number, self._settings, partial(self._on_exit, number))
-            if (advice := shortfall(self._config.memory_bytes, self._processes)) is not None:
+                self._children[number] = Child(number, lambda: self._config, partial(self._on_exit, number))
+            advice = shortfall(self._config.memory_bytes, memory.processes(self._config, self._partitions.routing))
+            if advice is not None and self._config.replicas_max is not None:
                 log.warning("the node may exceed its memory limit", reason=advice)
 
     async def _stop_child(self, number: int) -> None:
@@ -139,23 +140,8 @@ class Supervisor:
         self._lock = lock
 
     @property
-    def _processes(self) -> int:
-        """How many processes share the node's memory, including this one and the children that are about to start."""
-        config, table = self._config, self._partitions.routing
-        further = {*self._children, *layout.stored_partitions(config), *directories.placed(config, table)}
-        further.discard(DEFINITIONS)
-        if self._hosted is not None:
-            return 1 + len(further)
-        is_new = table is routing.SINGLE and not further
-        return 1 + (config.partitions if is_new else 1 + len(further))
-
-    @property
     def memory_share(self) -> int:
-        """The memory limit for a process of this node that starts now. A running process keeps its limit."""
-        return process_share(self._config.memory_bytes, self._processes)
-
-    def _settings(self) -> Config:
-        return self._config.model_copy(update={"memory_bytes": self.memory_share})
+        return memory.share(self._config)
 
     def _on_exit(self, number: int, code: int) -> None:
         """Gives up if partition 0 cannot start at all, as a node in one process does. All else is restarted."""

@@ -17,6 +17,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from konik.cluster.config import Config
+from konik.cluster.config.resources import shortfall
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.files import sync_directory
 from konik.cluster.journal.identity import Identity
@@ -24,7 +25,8 @@ from konik.cluster.journal.journal import bootstrap
 from konik.cluster.partitions import layout
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
-from konik.cluster.store.checkpoint import PAUSE_SECONDS
+from konik.cluster.replica.reserve import reserve_bytes
+from konik.cluster.store.checkpoint import PAUSE_SECONDS, deletion_growth_bytes
 from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image
 from konik.cluster.store.snapshot import DATA_FILE, incoming_directory
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
@@ -39,6 +41,18 @@ SPARE_BYTES = 64 << 20
 
 class CopyRefused(Exception):
     """The state cannot be copied on this node. The message says why."""
+
+
+def spare_bytes(config: Config, image: Image) -> int:
+    """Returns the disk space that a split needs beside its copy. Deleting the other half's data grows each half."""
+    return 2 * deletion_growth_bytes(image.usage().used_bytes) + max(SPARE_BYTES, reserve_bytes(config))
+
+
+def check_memory(config: Config) -> None:
+    """Raises CopyRefused if the node's memory has no share for the process of one more replica."""
+    replicas = 2 + len(layout.stored_partitions(config))
+    if replicas > (config.replicas_max or replicas):
+        raise CopyRefused(shortfall(config.memory_bytes, replicas + 1))
 
 
 def is_pending(config: Config, child: int) -> bool:
@@ -76,8 +90,11 @@ class ForkDirectory:
         with closing(Image(self._state, MAP_BYTES)) as copy:
             return copy.checkpoint() == checkpoint
 
-    def copy(self, image: Image) -> None:
-        """Replaces the copy with one of the parent's image. Only this step takes longer for a larger state."""
+    def copy(self, image: Image, spare_bytes: int = SPARE_BYTES) -> None:
+        """Replaces the copy with one of the parent's image. Only this step takes longer for a larger state.
+
+        Raises OSError (ENOSPC) if less than `spare_bytes` would remain free.
+        """
         if self._target.exists():
             raise CopyRefused(f"{self._target} exists already")
         self._target.parent.mkdir(mode=0o700, exist_ok=True)
@@ -88,9 +105,9 @@ class ForkDirectory:
             raise CopyRefused(f"{self._path.parent} and {self._target.parent} are on different file systems")
         incoming = incoming_directory(self._state)
         _remove(self._state, incoming)
-        needed, free = image.usage().used_bytes + SPARE_BYTES, shutil.disk_usage(self._path).free
+        needed, free = image.occupied_bytes + spare_bytes, shutil.disk_usage(self._path).free
         if free < needed:
-            raise OSError(errno.ENOSPC, f"the disk has {free >> 20} MiB free, and the copy needs {needed >> 20} MiB")
+            raise OSError(errno.ENOSPC, f"the disk has {free >> 20} MiB free, and the split needs {needed >> 20} MiB")
         incoming.mkdir(mode=0o700)
         with (incoming / DATA_FILE).open("xb", buffering=0) as file:
             image.copy(file.fileno())

@@ -28,7 +28,15 @@ from konik.cluster.config import Config
 from konik.cluster.config.address import Address
 from konik.cluster.files import is_out_of_space
 from konik.cluster.partitions import layout
-from konik.cluster.partitions.split.directory import ID_BYTES, SPARE_BYTES, Changes, CopyRefused, ForkDirectory
+from konik.cluster.partitions.split.directory import (
+    ID_BYTES,
+    SPARE_BYTES,
+    Changes,
+    CopyRefused,
+    ForkDirectory,
+    check_memory,
+    spare_bytes,
+)
 from konik.cluster.partitions.split.standby import Probe
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.replica.services import Services
@@ -184,7 +192,7 @@ class Forker:
             log.error("the state cannot be copied for a split", reason=str(error))
             report.error = str(error) or type(error).__name__
 
-        self._submit(partial(self._update_copy, directory), on_failed, on_done)
+        self._submit(partial(self._prepare_copy, directory), on_failed, on_done)
 
     def _await_standbys(self, split: SplitState, report: ReportCopy, directory: ForkDirectory) -> None:
         """Reports that the replica is ready if it has reached the child's processes, or that it has given up."""
@@ -262,13 +270,19 @@ class Forker:
 
     # -- on the state thread ----------------------------------------------------------------------------------------
 
-    def _update_copy(self, directory: ForkDirectory) -> bool:
+    def _prepare_copy(self, directory: ForkDirectory) -> bool:
+        """Calls `_update_copy` if the node has the resources for the whole split. After the fork it is too late."""
+        if directory is self._directory:
+            check_memory(self._config)
+        return self._update_copy(directory, spare_bytes(self._config, self._store.image))
+
+    def _update_copy(self, directory: ForkDirectory, spare: int = SPARE_BYTES) -> bool:
         """Copies the last checkpoint, unless the copy holds it. Returns whether it did hold it."""
         if directory is not self._directory:
             return False  # The fork has published it meanwhile.
         is_current = directory.holds(self._store.checkpoint)
         if not is_current:
-            directory.copy(self._store.image)
+            directory.copy(self._store.image, spare)
         return is_current
 
     def _publish(self) -> None:
