@@ -145,7 +145,8 @@ class Frontend:
             message = f"the request has {len(request)} bytes, but at most {REQUEST_BYTES_MAX} are allowed"
             done(refused(Code.INVALID_ARGUMENT, message))
             return 0
-        refusal = self._reader.over_backlog(call.method) or self._reader.over_quota(call.tenant, call.principal)
+        refusal = self._services.disk_alarms.refusal(call.method) or self._reader.over_backlog(call.method)
+        refusal = refusal or self._reader.over_quota(call.tenant, call.principal)
         if refusal is not None:
             done(refusal)
             return 0

@@ -17,9 +17,8 @@ from typing import IO, Final
 
 import structlog
 
-from konik.cluster.maintenance.disk_alarms import DiskAlarms
-from konik.cluster.store.checkpoint import Checkpointer
-from konik.cluster.store.store import Store
+from konik.cluster.config import Config
+from konik.cluster.replica.replica import Replica
 
 CHECK_SECONDS: Final = 0.25
 
@@ -32,21 +31,20 @@ BALLAST_BYTES_MAX: Final = 128 << 20
 log = structlog.get_logger()
 
 
-def reserve_bytes(configured: int | None, directory: Path) -> int:
-    """Returns the reserve for the disk of `directory`. `configured` is the setting `disk_reserve_bytes`."""
-    if configured is not None:
-        return configured
-    return min(max(int(DEFAULT_SHARE * shutil.disk_usage(directory).total), DEFAULT_BYTES_MIN), DEFAULT_BYTES_MAX)
+def reserve_bytes(config: Config) -> int:
+    """Returns the setting `disk_reserve_bytes`, or its default for the node's disk."""
+    if config.disk_reserve_bytes is not None:
+        return config.disk_reserve_bytes
+    return min(max(int(DEFAULT_SHARE * shutil.disk_usage(config.data_dir).total), DEFAULT_BYTES_MIN), DEFAULT_BYTES_MAX)
 
 
 class Reserve:
     """Watches the disk for one replica. One replica of each node also holds the ballast."""
 
-    def __init__(
-        self, configured: int | None, store: Store, checkpointer: Checkpointer, alarms: DiskAlarms, *, has_ballast: bool
-    ) -> None:
-        self._configured, self._store, self._checkpointer, self._alarms = configured, store, checkpointer, alarms
-        self._directory, self._has_ballast = store.image.path.parent, has_ballast
+    def __init__(self, replica: Replica, *, has_ballast: bool) -> None:
+        self._config, self._directory, self._has_ballast = replica.config, replica.config.data_dir, has_ballast
+        self._store, self._checkpointer = replica.store, replica.checkpointer
+        self._alarms = replica.services.disk_alarms
         self._ballast: IO[bytes] | None = None
 
     async def run(self) -> None:
@@ -60,7 +58,7 @@ class Reserve:
             self._release()
 
     async def check(self) -> None:
-        reserve = reserve_bytes(self._configured, self._directory)
+        reserve = reserve_bytes(self._config)
         if self._has_ballast and reserve:
             await self._adjust_ballast(reserve)
         free = shutil.disk_usage(self._directory).free

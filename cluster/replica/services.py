@@ -18,8 +18,10 @@ from konik.cluster.config.resources import DEFAULT_MEMORY, DEFAULT_SHARES, Memor
 from konik.cluster.consensus.driver import Driver
 from konik.cluster.consensus.network import Hello, Peer, PeerFrame
 from konik.cluster.courier import Courier
+from konik.cluster.maintenance.disk_alarms import DiskAlarms
 from konik.cluster.maintenance.member_view import MemberView
 from konik.cluster.maintenance.services import ChecksummedState, MaintenanceServices
+from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.raft.roles import Role
 from konik.cluster.store.errors import StoreError
@@ -148,7 +150,9 @@ class Services:
             random_bytes=random_bytes,
         )
         self.courier = Courier(state, self.applier, clock, scheduler, self.callers.proposer.submit_own)
+        self.disk_alarms = DiskAlarms(self.member_view, driver, clock)
         self._frames = self.callers.frame_handlers() | self.maintenance.frame_handlers()
+        self._frames[frames.DISK_ALARM] = self.disk_alarms.on_peer_alarm
         self._effects: dict[type[Effect], Callable[[Any], None]] = {
             **self.callers.effect_handlers(),
             ProcessLost: self._on_process_lost,

@@ -1,6 +1,7 @@
 """A full disk stops a node's writing, with a reason that can be read, and loses nothing. It goes on when there is room.
 
-Each node's data lies on a small file system of its own, which a file of no other use fills.
+Each node's data lies on a small file system of its own, which a file of no other use fills. The nodes keep no
+reserve; tests/operations/test_full_disk.py has those that do.
 """
 
 from collections.abc import Iterator
@@ -38,7 +39,7 @@ def disks(tmp_path: Path, size: int) -> Iterator[dict[str, SmallDisk]]:
 
 @pytest.fixture
 def cluster(tmp_path: Path, size: int, disks: dict[str, SmallDisk]) -> Iterator[Cluster]:
-    with Cluster(tmp_path, size, checkpoint_commands=500) as cluster:
+    with Cluster(tmp_path, size, checkpoint_commands=500, disk_reserve_bytes=0) as cluster:
         cluster.bootstrap()
         with PublishedClient(cluster.addresses[0]) as client:
             client.deploy(WORKFLOW, waits_for_go)

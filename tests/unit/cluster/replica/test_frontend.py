@@ -50,6 +50,7 @@ class World:
         self.memory = DEFAULT_MEMORY
         self.over_quota: Callable[..., Result | None] = lambda *caller: None
         self.over_backlog: Callable[[str], Result | None] = lambda method: None
+        self.disk_alarms = SimpleNamespace(refusal=lambda method: None)
         self.barrier = SimpleNamespace(guard=lambda method, done: done)
         self.callers = self.reader = self
         self.serving = Frontend(self)
