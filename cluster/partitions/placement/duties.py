@@ -221,7 +221,8 @@ class PlacementDuties:
         """Takes the next step towards the placement. A replica that has lost its directory is replaced here too."""
         members, driver = self._services.maintenance.members, self._services.driver
         placement, membership = table.placements[self._number], driver.core.membership
-        if members.is_settled() and (after := moves.advanced(placement, membership)) is not None:
+        after = moves.advanced(placement, membership) or moves.after_recovery(self._number, table, membership)
+        if members.is_settled() and after is not None:
             self._change(PlacePartition(partition=self._number, before=placement, after=after))
         wanted = {*placement.nodes, placement.joining}
         members.admit(only=wanted)

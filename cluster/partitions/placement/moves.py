@@ -51,6 +51,18 @@ def advanced(placement: Placement, committed: Membership) -> Placement | None:
     return None
 
 
+def after_recovery(number: int, table: RoutingTable, committed: Membership) -> Placement | None:
+    """Returns a stranded partition's placement without the dead nodes that a recovery took out of its Raft group.
+
+    Returns None if there are none. The planner would otherwise never give the partition new replicas.
+    """
+    before, lost = table.placements[number], dead_nodes(table).difference(committed.names)
+    nodes = [name for name in before.nodes if name not in lost]
+    if number not in planner.stranded(table) or not 0 < len(nodes) < len(before.nodes):
+        return None
+    return Placement(nodes=nodes, joining=before.joining, leaving=before.leaving)
+
+
 def expendable(placement: Placement, table: RoutingTable) -> set[str]:
     """Returns the nodes whose replica may leave instead of `placement.leaving`. See `unblocked`."""
     return {*table.draining, *(() if placement.leaving in table.draining else dead_nodes(table))}

@@ -22,12 +22,16 @@ from konik.sdk.admin.partitions import (
 )
 from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.cli.arguments import Yes, confirmed
+from konik.sdk.cli.commands.partition_recovery import recover
 from konik.sdk.cli.connection import Certificates, Server, ask, ask_cluster
 from konik.sdk.cli.output import console
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, Unavailable
 
-app = typer.Typer(no_args_is_help=True, add_completion=False, help="Split a partition, or set the number of replicas.")
+app = typer.Typer(
+    no_args_is_help=True, add_completion=False, help="Split or recover a partition, or set the number of replicas."
+)
+app.command()(recover)
 
 LINE_EVERY_S = 5.0
 """How often the progress within one phase is printed."""

@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 from konik.api.pb.routing_pb2 import Placement
 from konik.cluster.partitions.placement import moves
 from konik.cluster.partitions.placement.planner import Move, first_placements, plan, preferred_leaders, stranded
+from konik.cluster.raft.membership import Membership
 from tests.unit.cluster.partitions.test_planner import apply, no_zones, table_of
 
 
@@ -35,6 +36,13 @@ def test_a_dead_nodes_replica_moves_to_a_live_spare_in_another_zone():
     made = table_of({"a": "x", "b": "y", "c": "z", "d": "y", "e": "x", "f": "x"}, ["abc"])
     made.nodes[0].dead = made.nodes[4].dead = True
     assert required(made) == [Move(1, "a", "f")]
+
+
+def test_a_recovered_partition_drops_its_dead_nodes_and_is_filled_again():
+    made = table("abcde", "abc", dead="bc")
+    assert moves.after_recovery(1, made, Membership.of(*"abc")) is None
+    made.placements[1].CopyFrom(moves.after_recovery(1, made, Membership.of("a")))
+    assert required(made) == [Move(1, "", "d"), Move(1, "", "e")]
 
 
 def test_a_dead_node_keeps_its_replica_while_there_is_no_spare():
