@@ -13,6 +13,7 @@ from konik.sdk.cli.errors import UsageError
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.input_types import Enclosed
 from konik.sdk.client.owners import owner_of, tenant_of
+from konik.sdk.client.starts import serving_id
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of, message_of
@@ -32,6 +33,8 @@ def sending_to(client: Client, run: WfRunId) -> AbstractContextManager[None]:
 async def starting(client: Client, id: str | None) -> AsyncGenerator[RunWfRequest]:
     """Like `sending_to`, for a new run. If the block writes objects, and there is no `id`, the options get one."""
     options, chosen = RunWfRequest(), None if id is None else await owner_of(client, id)
+    if id is None and (serving := await serving_id(client)) is not None:
+        options.id = serving
 
     def generated() -> Owner:
         options.id = options.id or uuid4().hex
