@@ -121,7 +121,7 @@ _ADDED_IN_3: Final = {
     "DeleteSubscriptionRequest": "name",
     "PartitionRecovery": "cluster_hash partition generation term node directory index",
     "FeedCursor": "first_slot end_slot position",
-    "ClusterNode": "dead",
+    "ClusterNode": "dead replicas_max",
     "RetireMember": "node directory",
     "RoutingTable": "replicas",
     "SetReplicas": "replicas initial",
