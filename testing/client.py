@@ -96,6 +96,9 @@ class EngineClient(Client):
                 engine.wait(0)  # A state machine answers no query before its first entry.
             return cast(Response, engine.get(name, request, answer, last_first=last_first))
 
+    async def _serving_run_id(self) -> None:
+        return None
+
     def written(self, request: ReadStreamRequest) -> StreamPieces:
         """Returns the items of a stream that follow the request's cursor now."""
         run = self._answer("GetWfRun", request.wf_run_id, WfRun, False)
@@ -168,9 +171,6 @@ class ApplicationClient(EngineClient):
 
     async def _new_request_id(self) -> str:
         return f"{uuid4().hex} {self._engine.now_ms}"
-
-    async def _serving_run_id(self) -> None:
-        return None
 
     async def _call_once(self, name: str, request: Message, answer: type[Response], request_id: str) -> Response:
         text, created_ms = request_id.split()

@@ -138,7 +138,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply
         RepairWfRun GetVariablesAtStep
         GetWorkflowEvent ListWorkflowEvents AwaitWorkflowEvent AwaitWorkflowEvents
-        FailWfRun RetryCompensations ListClaims GetStreamAddress
+        FailWfRun RetryCompensations ListClaims ReadStream GetStreamAddress
     """,
     _by(slots.of_wf_run, "user_task_run_id.wf_run_id"): """
         AssignUserTaskRun CompleteUserTaskRun CancelUserTaskRun SaveUserTaskRunProgress
@@ -169,11 +169,11 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         RegisterTaskWorker GetTaskWorkerGroup ListQuotaUsageMetrics GetMachineVersion
         PutSubscription DeleteSubscription
     """,
-    # Reads of one definition, of which every partition has a copy. ReadStream asks for its run with other calls.
+    # Reads of one definition, of which every partition has a copy.
     _always(ANY): """
         GetWfSpec GetLatestWfSpec GetWorkflowMigrationPlan GetTaskDef GetUserTaskDef GetLatestUserTaskDef
         GetStructDef ValidateStructDefEvolution GetExternalEventDef GetWorkflowEventDef
-        GetTenant GetPrincipal GetQuota Whoami GetServerVersion ReadStream
+        GetTenant GetPrincipal GetQuota Whoami GetServerVersion
     """,
     # Indexes, counts, metric windows and task queues, which each partition keeps for its own objects.
     _always(ALL): """

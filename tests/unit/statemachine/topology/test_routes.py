@@ -77,6 +77,8 @@ def test_a_partition_refuses_every_call_for_a_slot_of_another():
         for number, engine in enumerate(engines):
             if method.kind is Kind.COMMAND:
                 result = engine.answer(name, request)
+            elif name == "ReadStream":  # A gateway serves it, and asks the partition for the run.
+                result = engine.machine.query("GetWfRun", *CALLER, request.wf_run_id.SerializeToString())
             else:
                 result = engine.machine.query(name, *CALLER, request.SerializeToString())
             assert routing.refused_slot(result) == (None if number == TABLE.owner(route.slot) else route.slot), name
