@@ -40,5 +40,5 @@ class BaseOutbox:
 
     def _relay(self, client: Client) -> Relay:
         if not isinstance(client, Client):  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise SettingError(f"the outbox is relayed through a Client, not a {type(client).__name__}")
+            raise SettingError(f"the outbox is relayed through a Client, but got {type(client).__name__}")
         return Relay(self._store, client)

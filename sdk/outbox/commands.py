@@ -9,6 +9,9 @@ import typing
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterable, Mapping
 from contextlib import AbstractContextManager, ExitStack, contextmanager
+from datetime import date
+from decimal import Decimal
+from enum import Enum
 from typing import Any, Final, Generic, TypeVar
 from uuid import UUID, uuid4
 
@@ -120,11 +123,18 @@ class Start(Command[RunWfRequest]):
             yield _columns("start", request.wf_spec_name, request.id, request)
 
 
+_KEYS: Final = (str, int, float, Decimal, UUID, Enum, date, tuple)
+
+
 class Send(Command[PutCorrelatedEventRequest]):
     """An event for a key. It has the given id, or else a random one, so that a repetition is ignored."""
 
     def __init__(self, event: Event[Any], key: object, content: object, id: str | UUID | None, tenant: str) -> None:
         require_event(event)
+        if not isinstance(key, _KEYS):  # The text of a model instance is no key that a run waits for.
+            raise ValueConversionError(
+                f"the key of the event {event.name} is {type(key).__name__}; pass a string, a number or a UUID"
+            )
         self._event, self._key, self._content = event, str(key), content
         self._id = uuid4().hex if id is None else id_text(id)
         if not self._id:

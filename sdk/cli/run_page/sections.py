@@ -181,4 +181,9 @@ def _after_failure(page: Page, id: str) -> str:
         return f"It has run its compensations, so it cannot be rescued. {retry}"
     if run.status == EXCEPTION:
         return f"The workflow does not catch this business error. {retry}"
+    if page.history.has_python_failure:
+        return (
+            f"It cannot be rescued. To keep its finished steps, deploy fixed code and run `konik migrate {id}`, or "
+            f"correct a value with `konik set {id}` and `konik rewind {id}`. {retry}"
+        )
     return f"It cannot be rescued. {retry}"

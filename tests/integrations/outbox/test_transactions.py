@@ -74,6 +74,7 @@ def test_a_mistake_is_raised_at_the_call_and_leaves_the_transaction_usable(app):
             (WorkflowError, "not a valid run id", lambda: transaction.start(bill.options(id="a b"), ORDER)),
             (ValueConversionError, "event checked-out: bool", lambda: transaction.send(checked_out, "ada", "yes")),
             (WorkflowError, "not an Event", lambda: transaction.send("added", "ada", 1)),
+            (ValueConversionError, "key .* is object", lambda: transaction.send(added, object(), 1)),
             (WorkflowError, "is empty", lambda: transaction.send(added, "ada", 1, id="")),
             (WorkflowError, "key .* more than", lambda: transaction.send(added, "k" * 5_000, 1)),
             (SettingError, "older_than", lambda: transaction.prune(30)),

@@ -140,6 +140,17 @@ def test_an_input_arrives_as_it_was_typed(cluster, argument, expected):
     assert result(cluster, echo, started("echo", argument)) == expected
 
 
+def test_a_time_can_name_its_zone(monkeypatch):
+    @workflow
+    def zone_of(at: datetime) -> str:
+        return str(at.tzinfo)
+
+    cluster = connect(monkeypatch, Cluster(zone_of))
+    assert (
+        result(cluster, zone_of, started("zone-of", "at=2026-03-29T12:00:00+02:00[Europe/Berlin]")) == "Europe/Berlin"
+    )
+
+
 def test_a_time_without_an_offset_is_local_also_inside_json(cluster):
     offset = datetime(2026, 1, 5, 18, tzinfo=UTC).astimezone().utcoffset()
     assert result(cluster, echo, started("echo", 'line={"due": "2026-01-05 18:00"}')).endswith(f"None {offset}")

@@ -73,6 +73,7 @@ async def test_each_change_is_one_request_that_both_secrets_verify(clock):
     assert ParseDict(events[-2]["data"], WfRun()) == changes[-2].record.wf_run
     assert datetime.fromisoformat(events[-2]["timestamp"]) == changes[-2].time
     assert (events[-2]["tenant"], events[-2]["rootId"]) == ("default", "a")
+    assert all(each["runId"] == each["rootId"] for each in events)
     assert await waiting(client) == []
 
 
