@@ -21,6 +21,7 @@ from konik.sdk.client.deployment.contracts import event_type
 from konik.sdk.client.input_types import InputType
 from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.ids import wf_run_id
+from konik.sdk.values.codec.times import parse_datetime
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.narrowing import is_dict, is_list
 
@@ -96,7 +97,7 @@ def _parse(text: str, kind: VariableType) -> object:
         case VariableType.JSON_ARR:
             return _expect(parse_with_digits(text), list)
         case VariableType.TIMESTAMP:
-            return parse_time(text)
+            return parse_datetime(text.strip()) if text.rstrip().endswith("]") else parse_time(text)
         case VariableType.BYTES:
             return text.encode()
         case VariableType.WF_RUN_ID:
