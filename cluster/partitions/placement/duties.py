@@ -177,6 +177,7 @@ class PlacementDuties:
                 peer=node.peer,
                 client=node.client,
                 zone=node.zone,
+                replicas_max=node.replicas_max if can_mark else 0,
                 dead=can_mark and self._liveness.is_dead(node.name, was_dead=node.name in was_dead),
             )
             for node in (*self._addressed(table), *absent)
@@ -190,8 +191,10 @@ class PlacementDuties:
             name = member.name
             if name == config.node:
                 found = ClusterNode(name=name, peer=str(config.me.peer), client=str(config.me.client), zone=config.zone)
+                found.replicas_max = config.replicas_max or 0
             elif (hello := self._member(name)) is not None:
                 found = ClusterNode(name=name, peer=hello.peer_address, client=hello.client_address, zone=hello.zone)
+                found.replicas_max = hello.replicas_max
             elif name in listed:
                 found = listed[name]
             else:
