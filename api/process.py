@@ -17,6 +17,7 @@ from konik.api import runtime
 from konik.api.http import endpoints
 from konik.api.http.server import Http
 from konik.api.listeners import Server
+from konik.api.supervisor import memory
 from konik.api.supervisor.replica import HostedReplica
 from konik.api.supervisor.supervisor import Supervisor, needs_gateway
 from konik.cluster.background import keep_running
@@ -89,7 +90,7 @@ async def _serve(config: Config, stop: asyncio.Event) -> None:
     hosted = None if needs_gateway(config) else HostedReplica(config, DEFINITIONS)
     partitions = ClusterPartitions(config, None) if hosted is None else hosted.partitions
     supervisor = Supervisor(config, partitions, hosted)
-    router = Router(partitions, Memory.within(supervisor.memory_share))
+    router = Router(partitions, Memory.within(memory.share(config)))
     server = Server(router, config)
     async with AsyncExitStack() as running:
         if hosted is None:
@@ -99,6 +100,8 @@ async def _serve(config: Config, stop: asyncio.Event) -> None:
             running.push_async_callback(hosted.close)
             await hosted.start()
         running.callback(keep_running(partial(removal.stop_when_removed, config, stop), "removal").cancel)
+        follow_share = partial(memory.follow_share, config, lambda: partitions.routing, router.limit_memory)
+        running.callback(keep_running(follow_share, "memory share").cancel)
         running.push_async_callback(supervisor.stop)
         await supervisor.start()
         await runtime.first_of(supervisor.run(), _serve_clients(config, partitions, server, running, stop))

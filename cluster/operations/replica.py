@@ -93,7 +93,7 @@ class _Operations:
 
     async def trouble(self, _: bytes) -> Result:
         """Answers with a description of the replica's disk problem, or with nothing."""
-        trouble = self._replica.trouble
+        trouble = self._replica.trouble or self._replica.services.disk_alarms.reason
         data = self._replica.config.data_dir
         if trouble is None and (free := shutil.disk_usage(data).free) < DISK_FREE_BYTES_MIN:
             trouble = f"{free} bytes are left on the disk of {data}"

@@ -42,7 +42,7 @@ class Labelled(NamedTuple):
     values: Mapping[tuple[str, ...], float]
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class ReplicaMetrics:
     """Collects the values from the parts of a replica. It counts nothing itself."""
 
@@ -52,6 +52,7 @@ class ReplicaMetrics:
     journal: LmdbJournal
     checkpointer: Checkpointer
     compactor: LogCompactor
+    memory_limit_bytes: int
 
     def __call__(self) -> dict[str, float | Histogram]:
         """Returns the current value of each metric: seconds, bytes, or a count since the process started."""
@@ -78,7 +79,7 @@ class ReplicaMetrics:
             "resent_commands_total": proposer.statistics.resent,
             "cpu_seconds_total": time.process_time(),
             "memory_bytes": _own_memory(),
-            "memory_limit_bytes": self.config.memory_bytes,
+            "memory_limit_bytes": self.memory_limit_bytes,
             "commands_waiting": proposer.waiting,
             "leader_queue": proposer.inbox,
             "reads_waiting": services.callers.reads.waiting,

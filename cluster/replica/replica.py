@@ -9,9 +9,9 @@ import random
 import secrets
 import shutil
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from statistics import median
+from typing import Any
 
 import structlog
 
@@ -75,15 +75,18 @@ log = structlog.get_logger()
 class Replica:
     """One running replica."""
 
-    def __init__(self, config: Config, fatal: Callable[[BaseException], None]) -> None:
+    def __init__(self, config: Config, fatal: Callable[[BaseException], None], memory_bytes: int = 0) -> None:
         """Opens the data directory. `fatal` is called when the replica cannot continue, and must end the process.
+
+        `memory_bytes` is this replica's share of the node's memory, if it does not have all of it.
 
         Raises:
             DirectoryRefused: the directory belongs to another node, or was never created.
             CorruptLog, StoreError: the directory is damaged.
         """
         self.config = config
-        self._memory = Memory.within(config.memory_bytes)
+        memory_bytes = memory_bytes or config.memory_bytes
+        self._memory = Memory.within(memory_bytes)
         self._fatal = fatal
         self._loop = asyncio.get_running_loop()
         self._clock = SystemClock()
@@ -129,7 +132,7 @@ class Replica:
             log_bytes=self._memory.log,
         )
         self.metrics = ReplicaMetrics(
-            config, self.services, self.store, self.journal, self.checkpointer, self.compactor
+            config, self.services, self.store, self.journal, self.checkpointer, self.compactor, memory_bytes
         )
 
     # -- construction -----------------------------------------------------------------------------------------------
@@ -137,7 +140,10 @@ class Replica:
     def _open(self) -> None:
         config = self.config
         path = str(config.data_dir / LOG_DIRECTORY)
-        post = partial(self._loop.call_soon_threadsafe, essential)
+
+        def post(*work: Any) -> None:
+            self._loop.call_soon_threadsafe(essential, *work)
+
         self.journal = LmdbJournal.open(path, config.node, config.cluster_bytes, post, self._fatal)
         state = Path(config.data_dir / STATE_DIRECTORY)
         self.store = open_store(state, config.cluster_bytes, config.node)
@@ -149,7 +155,7 @@ class Replica:
             commands_max=config.checkpoint_commands,
             seconds_max=config.checkpoint_seconds,
             bytes_max=self._memory.changes,
-            page_bytes_max=self._memory.changes,
+            page_bytes_max=self._memory.pages,
         )
         self.checkpointer = Checkpointer(
             self.store,
@@ -237,6 +243,7 @@ class Replica:
             self._is_founder,
             members_since=0,
             zone=config.zone,
+            replicas_max=config.replicas_max or 0,
         )
         peers = {id: member.peer for id, member in config.members.items() if id != config.node}
         wire, tls = Wire(frames.FIELDS), TlsFiles.of(config.tls)
@@ -319,6 +326,17 @@ class Replica:
     def trouble(self) -> str | None:
         """The reason why this replica currently cannot write its log or a checkpoint, or None."""
         return self.driver.trouble or self.checkpointer.trouble
+
+    def limit_memory(self, memory_bytes: int) -> None:
+        """Gives the running replica another share of the node's memory. Buffers that exceed it drain by themselves."""
+        self.metrics.memory_limit_bytes = memory_bytes
+        if (memory := Memory.within(memory_bytes)) == self._memory:
+            return
+        self._memory = self.services.memory = memory
+        self.services.callers.proposer.limit_memory(memory)
+        self.checkpointer.limit_memory(memory.changes, memory.pages)
+        self.driver.core.limit_log(memory.log, memory.log_for_copies)
+        self.compactor.limit(memory.log, self.store.checkpoint.index)
 
     def transfer_leadership(self, to: str | None) -> None:
         """Starts a leadership transfer to the member `to`, or to the first one that has the whole log.
