@@ -158,6 +158,8 @@ CHANGE_FEED: Final = Change(3)
 """A tenant can have subscriptions, for which each entry stores its changes."""
 STORED_ADVICE: Final = Change(3)
 """The error for a value that is too large names `Stored`. A program asks for it with its language version."""
+NAMED_MARKERS: Final = Change(3)
+"""The error for a plain value in place of a `Stored` or `Sealed` one names that type."""
 CHECKED_INPUTS: Final = Change(3)
 """A start or a schedule of a `@workflow` is refused if the run could not read one of its inputs."""
 REPLICA_PLACEMENT: Final = Change(3)

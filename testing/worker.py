@@ -174,7 +174,7 @@ class _Recorded:
 
     def __init__(self, task: Task[Any], on_call: Callable[[tuple[Any, ...]], None]) -> None:
         self.name, self.function, self.is_async, self.returns = task.name, task.function, task.is_async, task.returns
-        self.invoke, self._task, self._on_call = task.invoke, task, on_call
+        self.types, self.invoke, self._task, self._on_call = task.types, task.invoke, task, on_call
 
     def arguments(self, scheduled: ScheduledTask, context: TaskContext) -> list[Any]:
         """The record gets objects of its own, because the task may change its arguments."""
