@@ -4,7 +4,7 @@ Every process of a node can report for the whole node, so the check needs neithe
 """
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Awaitable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -19,7 +19,7 @@ from konik.cluster.operations.certificates import Expiry
 from konik.cluster.operations.replica import READY_SECONDS_MAX
 from konik.cluster.operations.requests import ask, held_replicas
 from konik.cluster.partitions.interface import Partition, Partitions
-from konik.statemachine.entry import Result, ok
+from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.topology.routing import DEFINITIONS
 
@@ -42,6 +42,8 @@ class Survey:
     time_ms: int
     clock_offsets_ms: Mapping[str, int] = field(default_factory=dict)
     """How far each node's clock is ahead of the collecting node's."""
+    relayed: frozenset[str] = frozenset()
+    """The members that have answered only through a third node."""
 
     @property
     def restarting(self) -> set[str]:
@@ -72,9 +74,13 @@ class Surveyor:
     def _expiry(self) -> Expiry:
         return Expiry(self._config)
 
-    async def answer(self, _: bytes) -> Result:
-        """The operation with which another node asks for this node's facts."""
-        return ok((await self._own_facts()).SerializeToString())
+    async def answer(self, request: bytes) -> Result:
+        """The operation with which another node asks for this node's facts, or for those of the node that it names."""
+        node = request.decode()
+        if node and node not in self._partitions.nodes(DEFINITIONS):
+            return refused(Code.NOT_FOUND, f"{node} is not a member")
+        facts = await (self._ask(DEFINITIONS, node) if node else self._own_facts())
+        return refused(Code.UNAVAILABLE, f"{node} does not answer") if facts is None else ok(facts.SerializeToString())
 
     async def survey(self) -> Survey:
         """Asks all members concurrently. One that does not answer delays the result by a few seconds."""
@@ -82,14 +88,18 @@ class Surveyor:
         members, table = tuple(partitions.nodes(DEFINITIONS)), partitions.routing.table
         facts, offsets = dict[str, NodeFacts](), dict[str, int]()
 
-        async def collect(node: str) -> None:
-            if (found := await (self._own_facts() if node == me else self._facts_of(node))) is not None:
+        async def collect(node: str, asking: Awaitable[NodeFacts | None]) -> None:
+            if (found := await asking) is not None:
                 facts[node] = found
                 if found.is_complete:
                     offsets[node] = found.time_ms - _now_ms()
 
-        await asyncio.gather(*map(collect, members))
-        return Survey(me, members, table, dict(sorted(facts.items())), _now_ms(), offsets)
+        await asyncio.gather(*(collect(x, self._own_facts() if x == me else self._facts_of(x)) for x in members))
+        # Only its answer tells a node that is cut off from this one from a frozen node, which stays connected too.
+        relays = {node: relay for node in members if node not in facts and (relay := _connected_to(node, facts, me))}
+        await asyncio.gather(*(collect(node, self._ask_through(relay, node)) for node, relay in relays.items()))
+        relayed = frozenset(relays.keys() & facts.keys())
+        return Survey(me, members, table, dict(sorted(facts.items())), _now_ms(), offsets, relayed)
 
     async def _own_facts(self) -> NodeFacts:
         partitions, me = self._partitions, self._config.node
@@ -136,6 +146,14 @@ class Surveyor:
         answers = await asyncio.gather(*(self._ask(number, node) for number in held[:FALLBACKS_MAX]))
         return next((each for each in answers if each is not None), None)
 
+    async def _ask_through(self, relay: str, node: str) -> NodeFacts | None:
+        replica = self._partitions.replica(DEFINITIONS, relay)
+        try:
+            raw = await ask(replica, requests.NODE_FACTS, node.encode(), seconds=NODE_SECONDS_MAX + 0.5)
+        except Rejection:
+            return None
+        return NodeFacts.FromString(raw)
+
     async def _ask(self, number: int, node: str) -> NodeFacts | None:
         """Asks one of a node's processes for the facts of the node."""
         replica = self._partitions.replica(number, node)
@@ -147,6 +165,16 @@ class Surveyor:
         facts = NodeFacts()
         await self._add_replicas(facts, node)
         return facts
+
+
+def _connected_to(node: str, facts: Mapping[str, NodeFacts], me: str) -> str | None:
+    """Returns a third node that has a connection to `node`, and can relay a request."""
+    for relay, known in facts.items():
+        if relay != me and known.is_complete and DEFINITIONS in known.replicas:
+            members = known.replicas[DEFINITIONS].status.members
+            if any(member.node == node and member.connected for member in members):
+                return relay
+    return None
 
 
 def _now_ms() -> int:

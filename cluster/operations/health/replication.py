@@ -38,7 +38,7 @@ def problems(survey: Survey) -> Iterator[Problem]:
             yield kinds.NODE_DOWN(f"{node} does not answer", node)
         elif node in survey.facts and survey.facts[node].presence.gateway_is_silent:
             yield kinds.NODE_DOWN(f"the gateway of {node} hangs, although its replicas run", node)
-    cuts = {_pair(survey.node, node): [DEFINITIONS] for node in running - survey.facts.keys()}
+    cuts = {_pair(survey.node, node): [DEFINITIONS] for node in running - survey.facts.keys() | survey.relayed}
     for number in range(len(survey.table.placements)):
         if not _is_forking(survey, number):
             partition = _Partition(survey, number, running)
