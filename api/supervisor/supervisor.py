@@ -139,10 +139,6 @@ class Supervisor:
             raise
         self._lock = lock
 
-    @property
-    def memory_share(self) -> int:
-        return memory.share(self._config)
-
     def _on_exit(self, number: int, code: int) -> None:
         """Gives up if partition 0 cannot start at all, as a node in one process does. All else is restarted."""
         has_served = self._partitions.roster is not None

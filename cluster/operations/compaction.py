@@ -44,7 +44,7 @@ class Compactions:
         progress = cluster_pb2.Compaction(bytes_before=self._bytes_before, bytes_after=self._file_bytes())
         if self._latest.done():
             state = self._latest.result()
-            progress.phase, progress.reason = cluster_pb2.Compaction.Phase.Value(state.phase.name), state.reason
+            progress.MergeFrom(cluster_pb2.Compaction(phase=state.phase.name, reason=state.reason))
             progress.keys, progress.keys_read = state.keys, min(state.keys_read, state.keys)
         elif (trouble := self._replica.trouble) is not None:
             raise Rejection(Code.RESOURCE_EXHAUSTED, f"the replica must write its recent changes first, but {trouble}")

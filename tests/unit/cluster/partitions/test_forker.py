@@ -69,9 +69,9 @@ def phase(parent: Parent) -> int | None:
 async def test_the_state_is_copied_once_and_before_the_fork(parent: Parent, monkeypatch: pytest.MonkeyPatch) -> None:
     copy, copied_at = ForkDirectory.copy, []
 
-    def noted(directory: ForkDirectory, image: Any) -> None:
+    def noted(directory: ForkDirectory, image: Any, spare: int) -> None:
         copied_at.append(parent.node.services.applier.applied)
-        copy(directory, image)
+        copy(directory, image, spare)
 
     monkeypatch.setattr(ForkDirectory, "copy", noted)
     await parent.begin()
@@ -118,11 +118,11 @@ async def test_a_fork_does_not_use_a_copy_that_has_missed_a_checkpoint(
 
 
 async def test_a_split_rolls_back_if_the_copy_does_not_fit(parent: Parent, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(free=1 << 20))
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(free=1 << 20, total=1 << 30))
     await parent.begin()
     await parent.run_until(lambda: phase(parent) == Split.ROLLED_BACK and not is_pending(parent.config, 1))
     split = records.load(parent.node.store)
-    assert split is not None and "the disk has 1 MiB free" in split.reason
+    assert split is not None and "the disk has 1 MiB free, and the split needs 80 MiB" in split.reason
     assert not parent.has_child()
 
 
