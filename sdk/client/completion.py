@@ -1,26 +1,69 @@
-"""Builds the request that finishes a task from outside."""
+"""Finishes a task from outside."""
 
+from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from google.protobuf.empty_pb2 import Empty
+
 from konik.api.pb.runs_pb2 import CompleteTaskRequest
-from konik.sdk.errors import ValueConversionError
+from konik.api.pb.task_requests_pb2 import ReportTaskRun
+from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
+from konik.sdk.client import owners
+from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.language import reports
-from konik.sdk.language.completion import CompleteLater, parse_token
+from konik.sdk.language.completion import CompleteLater, parse_token, traits_of
+from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.conversion import from_value
+from konik.sdk.values.envelopes import envelopes_in, opened
+from konik.sdk.values.schema import holds_envelope
 
 if TYPE_CHECKING:
     from konik.sdk.language.tasks import Task
+    from konik.sdk.transport.interfaces import ApiClient
+
+
+async def complete(client: "ApiClient", token: str, result: object, task: "Task[Any] | None") -> None:
+    """Implements `Client.complete`."""
+    sent = await owners.for_run(client, parse_token(token)[0].wf_run_id, partial(request, token, result, task))
+    try:
+        await client.call("CompleteTask", sent, Empty)
+    except FailedPrecondition:
+        if not await _is_repeat(client, sent.report):
+            raise
+
+
+async def _is_repeat(client: "ApiClient", report: ReportTaskRun) -> bool:
+    """Whether an earlier call has sent the same content. The cluster cannot tell, because the envelopes differ."""
+    if any(envelopes_in(report.output)) or any(envelopes_in(report.exception.content)):
+        with suppress(NotFound, PermissionDenied):
+            last = (await client.call("GetTaskRun", report.task_run_id, TaskRun)).attempts[-1]
+            if last.is_completed_from_outside:
+                return await owners.converted(client, lambda: _outcome(last) == _outcome(report))
+    return False
+
+
+def _outcome(of: TaskAttempt | ReportTaskRun) -> tuple[object, ...]:
+    raised, contents = of.exception, (opened(document_of(each)) for each in (of.output, of.exception.content))
+    return of.status, raised.name, raised.message, raised.attributes, *contents
 
 
 def request(token: str, result: object, task: "Task[Any] | None") -> CompleteTaskRequest:
     """Raises ValueConversionError for a malformed token, and for a result that cannot be sent or does not fit."""
     id, signature = parse_token(token)
+    traits, declared = traits_of(token), object if task is None else task.returns
     if isinstance(result, CompleteLater):
         raise ValueConversionError("only the task itself can raise CompleteLater; pass a result or another exception")
     if isinstance(result, BaseException):
-        report = reports.raised(result)
+        report = reports.raised(result, is_sealed=traits.is_sealed)
+    elif traits.has_marked_result and result is not None and not holds_envelope(declared):
+        other = "" if task is None else f", and that of {task.name} has none"
+        raise ValueConversionError(
+            f"the result of this token's task has a Stored or Sealed part{other}. Pass the task that has handed out "
+            "the token as task=, so that the result is not sent as plain data"
+        )
     else:
-        report = reports.success(result, object if task is None else task.returns)
+        report = reports.success(result, declared)
         if task is not None:
             try:
                 from_value(report.output, task.returns)

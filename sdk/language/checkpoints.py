@@ -9,7 +9,8 @@ has a label, which is JSON in its `logs`, so that any server stores it. A part i
 3. Its function and arguments, and how often they have occurred. If equal ones come from different threads or asyncio
    tasks, nothing tells them apart, and a retry fails instead of guessing.
 
-Releases before 0.3.0 stored no label. Their checkpoints are matched by number.
+Releases before 0.3.0 stored no label. Their checkpoints are matched by number. `sealed_checkpoints.py` has the form for
+a task with `Sealed` values.
 """
 
 import json
@@ -31,9 +32,9 @@ from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointRe
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError, WorkerError
-from konik.sdk.ids import task_run_id_text
+from konik.sdk.language import sealed_checkpoints
 from konik.sdk.logs import logger
-from konik.sdk.values import envelopes, inference, transfers
+from konik.sdk.values import inference, transfers
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.narrowing import class_of, is_subclass
@@ -108,8 +109,9 @@ class _Saved:
 class Parts:
     """The parts of one attempt. Create it in the thread and the asyncio task that call the task's function."""
 
-    def __init__(self, scheduled: ScheduledTask, checkpoints: Checkpoints) -> None:
+    def __init__(self, scheduled: ScheduledTask, checkpoints: Checkpoints, is_sealed: Callable[[], bool]) -> None:
         self._scheduled, self._checkpoints, self._own_caller = scheduled, checkpoints, _caller()
+        self._asks_for_sealing = is_sealed
         self._lock = threading.RLock()
         import asyncio  # A program that only defines workflows starts faster without it.
 
@@ -124,18 +126,13 @@ class Parts:
         self._ambiguous: set[str] = set()
 
     @cached_property
-    def _digest_key(self) -> bytes:
-        """Keeps the cluster from testing guesses of a sealed input against the digest of a part's arguments.
-
-        It comes from the inputs' own key, so a rotation between two attempts does not change it.
-        """
-        key = envelopes.key_in(each.value for each in self._scheduled.variables)
-        return b"" if key is None else key.digest("checkpoints", task_run_id_text(self._scheduled.task_run_id).encode())
+    def _is_sealed(self) -> bool:
+        return self._asks_for_sealing()
 
     def begin(self, key: str | None, step: Callable[..., Any], args: Any, kwargs: Any) -> Part:
         """Identifies a part. Call it at once, because the order in which coroutines start is not that of the calls."""
         call, caller = partial(step, *args, **kwargs), _caller()
-        name = _name(call, self._digest_key) if key is None else f"key {key}"
+        name = _name(call) if key is None else f"key {key}"
         with self._lock:
             part = Part(call, name, key is not None, self._begun, self._repeats.get(name, 0))
             if part.has_key and part.repeat:
@@ -201,8 +198,8 @@ class Parts:
         for number in range(self._scheduled.total_observed_checkpoints):
             id = CheckpointId(task_run=self._scheduled.task_run_id, checkpoint_number=number)
             checkpoint = await self._checkpoints.get(id)
-            label = _label(checkpoint)
-            saved = _Saved(label, checkpoint.value)
+            label, value = sealed_checkpoints.opened(_label(checkpoint), checkpoint.value)
+            saved = _Saved(label, value)
             if not label:
                 found["number", number] = saved
                 continue
@@ -240,18 +237,21 @@ class Parts:
             "type": inferred,
         }
         label = {"name": part.name} | {field: given for field, given in known.items() if given is not None}
-        scheduled = self._scheduled
+        scheduled, sent_label, sent_value = self._scheduled, label, value
+        if self._is_sealed:
+            sent_label, sent_value = sealed_checkpoints.sealed(_shown_name(part), label, value)
         answer = await self._checkpoints.put(
             PutCheckpointRequest(
                 task_run_id=scheduled.task_run_id,
                 task_attempt=scheduled.attempt_number,
-                value=value,
-                logs=json.dumps(label),
+                value=sent_value,
+                logs=json.dumps(sent_label),
             )
         )
         if answer.flow_control_continue_type == PutCheckpointResponse.STOP_TASK:
             raise WorkerError("the attempt is over: it timed out, or its run has finished")
-        return _Saved(label, answer.created_checkpoint.value if answer.created_checkpoint.HasField("value") else value)
+        is_echoed = answer.created_checkpoint.HasField("value") and not self._is_sealed
+        return _Saved(label, answer.created_checkpoint.value if is_echoed else value)
 
 
 def _caller() -> object:
@@ -279,12 +279,18 @@ def _function(call: "partial[Any]") -> str:
     return getattr(call.func, "__qualname__", type(call.func).__qualname__)
 
 
+def _shown_name(part: Part) -> str:
+    """What the console shows of a sealed checkpoint. The keys of the agent adapters name only a model or a tool."""
+    is_agent_call = str(getattr(part.call.func, "__module__", "")).startswith("konik.sdk.agents.")
+    return part.name if is_agent_call else _function(part.call)
+
+
 def _twins(part: Part) -> str:
     return f"concurrent checkpoints call {_function(part.call)} with arguments that look alike"
 
 
-def _name(call: "partial[Any]", key: bytes) -> str:
-    digest = blake2b(digest_size=8, key=key)
+def _name(call: "partial[Any]") -> str:
+    digest = blake2b(digest_size=8)
     for text in islice(_contents([call.args, call.keywords]), DIGESTED_VALUES_MAX):
         digest.update(text.encode(errors="backslashreplace") + b"\0")
     return f"{_function(call)} {digest.hexdigest()}"

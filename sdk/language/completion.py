@@ -5,7 +5,7 @@ import math
 import re
 from contextlib import suppress
 from datetime import timedelta
-from typing import Final, cast
+from typing import Final, NamedTuple, cast
 
 from google.protobuf.message import DecodeError
 
@@ -16,8 +16,21 @@ from konik.sdk.language.retries import is_within
 TIMEOUT_MAX: Final = timedelta(days=3_660)
 
 _SIGNATURE_BYTES: Final = 16
-_TOKEN: Final = re.compile(r"k[A-Za-z0-9_-]+")
-"""The letter keeps a token from starting with a hyphen, which a command would take for an option."""
+_TOKEN: Final = re.compile(r"[kmst][A-Za-z0-9_-]+")
+
+
+class Traits(NamedTuple):
+    """What the holder of a token must know about its task before it sends a result. The cluster does not read them."""
+
+    has_marked_result: bool = False
+    """Whether the result has a `Stored` or `Sealed` part."""
+    is_sealed: bool = False
+    """Whether an input or the result has a `Sealed` part."""
+
+
+_TRAITS: Final = {"k": Traits(), "m": Traits(True, False), "s": Traits(False, True), "t": Traits(True, True)}
+"""By the first letter of a token. It also keeps a token from starting with a hyphen, like an option of a command."""
+_LETTERS: Final = {traits: letter for letter, traits in _TRAITS.items()}
 
 
 class CompleteLater(Exception):
@@ -40,8 +53,14 @@ class CompleteLater(Exception):
         return f"the task waits up to {self.timeout} for its completion"
 
 
-def token_of(id: TaskRunId, signature: bytes) -> str:
-    return "k" + base64.urlsafe_b64encode(signature + id.SerializeToString(deterministic=True)).decode().rstrip("=")
+def token_of(id: TaskRunId, signature: bytes, traits: Traits = _TRAITS["k"]) -> str:
+    raw = signature + id.SerializeToString(deterministic=True)
+    return _LETTERS[traits] + base64.urlsafe_b64encode(raw).decode().rstrip("=")
+
+
+def traits_of(token: str) -> Traits:
+    """Takes a token that `parse_token` accepts."""
+    return _TRAITS[token.strip()[0]]
 
 
 def parse_token(token: str) -> tuple[TaskRunId, bytes]:

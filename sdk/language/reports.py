@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from konik.api.pb.enums_pb2 import LHErrorType, TaskStatus
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import LHTaskError, LHTaskException
-from konik.sdk.errors import TaskException, ValueConversionError
+from konik.sdk.errors import TaskException, ValueAccessError, ValueConversionError
 from konik.sdk.language.class_paths import origins_of
 from konik.sdk.language.completion import CompleteLater
 from konik.sdk.language.error_attributes import attributes_of
@@ -24,6 +24,7 @@ RESULT_BYTES_MAX = 1_047_000
 
 CLASSES_MAX = 32
 MESSAGE_CHARACTERS_MAX = 8_000
+HIDDEN_TEXT = "*****"
 
 
 class Stage(NamedTuple):
@@ -43,8 +44,11 @@ def success(result: object, declared: Any) -> ReportTaskRun:
     return ReportTaskRun(status=TaskStatus.TASK_SUCCESS, output=_require_size(to_value(result, declared)))
 
 
-def raised(error: BaseException) -> ReportTaskRun:
-    """Returns the report of a task function that has raised the error. Raises if a business error cannot be sent."""
+def raised(error: BaseException, *, is_sealed: bool = False) -> ReportTaskRun:
+    """Returns the report of a task function that has raised the error. Raises if a business error cannot be sent.
+
+    A technical error of a task with `Sealed` values has only its classes, because its text may quote those values.
+    """
     if isinstance(error, TaskException):
         return _business_exception(error)
     if isinstance(error, CompleteLater):
@@ -55,10 +59,14 @@ def raised(error: BaseException) -> ReportTaskRun:
         report.retry_after.delay_ms = math.ceil(error.delay.total_seconds() * 1000)
         report.retry_after.closes_limit = "" if error.close is None else error.close.name
         return report
-    report = failure(FUNCTION, summary(error))
+    if is_sealed and not isinstance(error, ValueAccessError):  # That one names only keys and paths.
+        report = failure(FUNCTION, f"{type(error).__name__}: {HIDDEN_TEXT}")
+        report.error.text = HIDDEN_TEXT
+    else:
+        report = failure(FUNCTION, summary(error))
+        report.error.text, report.error.attributes = _text(error), attributes_of(error)
     report.error.classes.extend(_classes(error))
     report.error.origins.CopyFrom(origins_of(type(error)))
-    report.error.text, report.error.attributes = _text(error), attributes_of(error)
     return report
 
 

@@ -1,10 +1,11 @@
 """The context of a task attempt: its names, ids, checkpoints, heartbeats and log."""
 
 import inspect
-from collections.abc import Callable, Coroutine, Generator, Mapping
+from collections.abc import Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import UTC, datetime
+from functools import partial
 from types import MappingProxyType
 from typing import Any, ParamSpec, TypeVar, overload
 
@@ -14,7 +15,9 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.sdk.errors import WorkerError
 from konik.sdk.ids import task_run_id_text, wf_run_id_text
 from konik.sdk.language.checkpoints import Checkpoints, Parts
-from konik.sdk.language.completion import token_of
+from konik.sdk.language.completion import Traits, token_of
+from konik.sdk.values.envelopes import has_sealed
+from konik.sdk.values.schema import holds_envelope, holds_sealed
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -37,11 +40,13 @@ class TaskContext:
         is_cancelled: Callable[[], bool] | None = None,
         sink: Sink | None = None,
         returns: Any = object,
+        types: Sequence[Any] = (),
     ) -> None:
         self._scheduled, self._checkpoints, self._is_async = scheduled, checkpoints, is_async
         self._is_cancelled, self._sink, self._returns = is_cancelled, sink, returns
         self._log: list[str] = []
-        self._parts = None if checkpoints is None else Parts(scheduled, checkpoints)
+        self._is_sealed = partial(_is_sealed, scheduled, types)
+        self._parts = None if checkpoints is None else Parts(scheduled, checkpoints, self._is_sealed)
 
     @property
     def workflow(self) -> str:
@@ -71,7 +76,8 @@ class TaskContext:
         """
         if not self._scheduled.signature and self.task:
             raise WorkerError("a completion token needs Konik 0.3.0 or later on every node; upgrade the cluster")
-        return token_of(self.task_run_id, self._scheduled.signature) if self.task else ""
+        traits = Traits(holds_envelope(self._returns), self._is_sealed())
+        return token_of(self.task_run_id, self._scheduled.signature, traits) if self.task else ""
 
     @property
     def wf_run_id(self) -> str:
@@ -132,7 +138,7 @@ class TaskContext:
         The result is stored in the cluster. If the attempt fails later, or its worker is killed, the next attempt gets
         the stored result instead of running that part again. The first attempt gets it as it was stored, too. Each
         checkpoint restarts the task's timeout. In an `async def` task, `step` must be `async def` too, and the call is
-        awaited.
+        awaited. In a task with a `Sealed` input or result, the result and the key are sealed.
 
         A key may come first: `checkpoint(call.id, run_tool, call)`. It must be unique within the task. Parts without a
         key are recognised by their order, and concurrent ones by their function and arguments.
@@ -193,6 +199,16 @@ class TaskContext:
     def log_output(self) -> str:
         """The lines that were passed to `log`, joined by newlines."""
         return "\n".join(self._log)
+
+
+def _is_sealed(scheduled: ScheduledTask, types: Sequence[Any]) -> bool:
+    """The types show a `Sealed` field inside a `Stored` value, and the values show an envelope in an untyped input."""
+    return any(map(holds_sealed, types)) or any(has_sealed(each.value) for each in scheduled.variables)
+
+
+def is_sealed(context: TaskContext) -> bool:
+    """Whether an input or the result has a `Sealed` part. The cluster then sees no checkpoint and no error text."""
+    return context._is_sealed()  # pyright: ignore[reportPrivateUsage]
 
 
 async def stored_keys(context: TaskContext) -> list[str]:

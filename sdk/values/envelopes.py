@@ -1,15 +1,15 @@
-"""Finds the envelopes in a value, without opening them. `codec/enclosure.py` has their format."""
+"""Finds and opens the envelopes in a value. `codec/enclosure.py` has their format."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterator
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk.values import object_names, settings
-from konik.sdk.values.codec.enclosure import marking_of_envelope
+from konik.sdk.values import object_names
+from konik.sdk.values.codec.enclosure import content_of, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of
+from konik.sdk.values.codec.shape import Document
 from konik.sdk.values.markers import Marking
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 from konik.sdk.values.object_names import ObjectName
-from konik.sdk.values.sealing import Key
 
 
 def envelopes_in(value: VariableValue) -> Iterator[tuple[Marking, str]]:
@@ -31,8 +31,17 @@ def objects_in(value: VariableValue) -> list[ObjectName]:
     return list(filter(None, map(object_names.parse, paths)))
 
 
-def key_in(values: Iterable[VariableValue]) -> Key | None:
-    """The key of one of the sealed values among these. Raises ValueAccessError if this process lacks it."""
-    texts = (text for value in values for marking, text in envelopes_in(value) if Marking.SEALED in marking)
-    first = min(texts, default=None)  # A struct's fields have no order.
-    return None if first is None else settings.keyring().named(first.partition(":")[0])
+def has_sealed(value: VariableValue) -> bool:
+    return any(Marking.SEALED in marking for marking, _ in envelopes_in(value))
+
+
+def opened(document: Document) -> Document:
+    """Replaces each envelope by its content. Raises ValueAccessError."""
+    return opened(content_of(document)) if marking_of_envelope(document) else with_parts(document, opened)
+
+
+def with_parts(document: Document, change: Callable[[Document], Document]) -> Document:
+    """Applies `change` to the items of a list or the values of a dict."""
+    if is_plain_dict(document):
+        return {key: change(item) for key, item in document.items()}
+    return list(map(change, document)) if is_plain_list(document) else document

@@ -111,9 +111,18 @@ def has_content(value: object, annotation: Any) -> bool:
 
 def holds_stored(annotation: Any) -> bool:
     """Whether the type, any type inside it or any subclass of those is `Stored`."""
+    return _holds(annotation, Marking.STORED)
+
+
+def holds_sealed(annotation: Any) -> bool:
+    """Like `holds_stored`, for `Sealed`."""
+    return _holds(annotation, Marking.SEALED)
+
+
+def _holds(annotation: Any, marking: Marking) -> bool:
     with _reading(annotation):
         shapes = walk(shape_of(annotation, Dialect.VARIABLE), _parts_and_subclasses)
-        return any(isinstance(shape, Enveloped) and Marking.STORED in shape.marking for shape in shapes)
+        return any(isinstance(shape, Enveloped) and marking in shape.marking for shape in shapes)
 
 
 def _is_masked(root: Shape) -> bool:

@@ -26,7 +26,7 @@ from konik.sdk.language.interceptors import Interceptor, enter_task
 from konik.sdk.language.rehearsal import running_task
 from konik.sdk.language.reports import FUNCTION, INPUT, RESULT, Stage
 from konik.sdk.language.retries import RetryAfter
-from konik.sdk.language.task_context import CANCELLED, Sink, TaskContext, activate
+from konik.sdk.language.task_context import CANCELLED, Sink, TaskContext, activate, is_sealed
 from konik.sdk.logs import logger
 
 T = TypeVar("T")
@@ -86,6 +86,9 @@ class Runnable(Protocol):
     is_async: bool
     returns: Any
 
+    @property
+    def types(self) -> list[Any]: ...
+
     def arguments(self, scheduled: ScheduledTask, context: TaskContext) -> list[Any]: ...
 
     def invoke(self, arguments: list[Any]) -> Any: ...
@@ -111,6 +114,7 @@ async def run(
         is_cancelled=cancellation.is_requested,
         sink=sink,
         returns=task.returns,
+        types=task.types,
     )
 
     def converted(convert: Callable[[], T]) -> Awaitable[T]:
@@ -187,17 +191,27 @@ async def _failure(
                 stage, error = RESULT, unusable
         if isinstance(error, ValueAccessError):  # A later attempt, or another worker, may succeed.
             stage = FUNCTION
+        is_hidden = is_sealed(context)
         if stage is not FUNCTION and isinstance(error, ValueConversionError):
             message = explanation = str(error)
         else:
             message = reports.summary(error)
             explanation = "".join(traceback.format_exception(error.with_traceback(_task_traceback(error, stage))))
-            context.log(explanation)
+            if not is_hidden:
+                context.log(explanation)
         explanation = reports.storable(explanation, LOG_CHARACTERS_MAX)
         log.warning("%s (%s) failed: %s", task.name, context.idempotency_key, explanation)
-        return reports.raised(error) if stage is FUNCTION else reports.failure(stage, message)
+        if stage is FUNCTION:
+            return reports.raised(error, is_sealed=is_hidden)
+        return reports.failure(stage, _unconvertible(task, stage) if is_hidden else message)
     except BaseException:  # Formatting an exception calls its own methods, which may raise anything.
         return reports.failure(stage, f"{task.name} failed with an exception that cannot be converted to a string")
+
+
+def _unconvertible(task: Runnable, stage: Stage) -> str:
+    """The message for a task with `Sealed` values. A validator's own message may quote them."""
+    what = "an input" if stage is INPUT else "the result"
+    return f"{what} of {task.name} does not fit its type. The task has Sealed values, so see the worker's log"
 
 
 def _task_traceback(error: BaseException, stage: Stage) -> TracebackType | None:

@@ -5,6 +5,7 @@ from typing import Any, TypedDict
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
+from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.shape import IS_PROBING, Describer, Dialect, Document, Shape, TypeJson, opaque
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.markers import MARKINGS, Marking
@@ -35,7 +36,16 @@ class Enveloped(Converted):
     def dump(self, value: Any) -> Document:
         if IS_PROBING.get():
             return self.content.write(value)
-        return enclose(self.marking, lambda: self.content.write(value))
+        return enclose(self.marking, lambda: self._checked(self.content.write(value)))
+
+    def _checked(self, document: Document) -> Document:
+        """Reads the content as its receiver will, because the cluster cannot check its type."""
+        is_scalar = type(document) in (bytes, str)
+        try:
+            self.content.read(document if is_scalar else document_of(message_of(document, is_in_struct=False)), False)
+        except ValueConversionError as error:
+            raise ValueConversionError(f"{self.name}: {error}") from None
+        return document
 
     def read(self, document: Document, exact: bool) -> Any:
         return self.content.read(document if IS_PROBING.get() else self._open(document), exact)

@@ -3,6 +3,7 @@
 from datetime import datetime
 from typing import Final
 
+from konik.statemachine import version
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.containers import ArrayType, DictType
 from konik.statemachine.programs.codec.messages import Document, RunIdDocument, compact, parse
@@ -28,6 +29,7 @@ from konik.statemachine.programs.values.mappings import Dict
 from konik.statemachine.programs.values.packed import Packable, Packed
 
 RUN_ID: Final = "WfRunId"
+_MARKED: Final = ("Stored[", "Sealed[", "Stored+Sealed[")
 
 
 class OpaqueType(WireType):
@@ -38,6 +40,9 @@ class OpaqueType(WireType):
         self.name, self.carrier = name, carrier
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
+        is_plain = document is not None and type(document) is not dict
+        if is_plain and self.name.startswith(_MARKED) and version.NAMED_MARKERS.is_in(meter.language):
+            raise self.misfit(document, meter)
         meter.enter()
         carried = self.carrier.read(document, meter, dialect, tolerance)
         value = None if carried is None else self.wrap(carried, meter)

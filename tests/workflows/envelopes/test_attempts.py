@@ -98,9 +98,9 @@ def test_a_checkpoint_follows_its_functions_return_annotation(is_async, objects)
     assert [each.result for each in runs] == [2_200_000] * 2
     assert calls == [SECRET] * 2
     assert_hidden(cluster, objects)
-    # Without a key in the digest of the arguments, the cluster could test guesses of the input.
-    labels = {each.partition(b'"name": "')[2] for each in cluster.engine.view.pairs.values() if b'{"name": "t' in each}
-    assert len({each.partition(b'"')[0] for each in labels}) == 2
+    # With the digest of the arguments, the cluster could test guesses of the input.
+    labels = [each.partition(b'"name": "')[2] for each in cluster.engine.view.pairs.values() if b'{"name": "t' in each]
+    assert {each.partition(b'"')[0].rpartition(b".")[2] for each in labels} == {b"fetch" + b"_async" * is_async}
 
 
 @pytest.mark.asyncio

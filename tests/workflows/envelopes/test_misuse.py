@@ -2,7 +2,15 @@
 
 import pytest
 
-from konik.sdk import TaskSignatureError, ValueConversionError, WorkflowSyntaxError, task, to_value
+from konik.sdk import (
+    InvalidArgument,
+    TaskSignatureError,
+    ValueConversionError,
+    WorkflowSyntaxError,
+    task,
+    to_value,
+    workflow,
+)
 from konik.testing import Cluster
 from tests.workflows.envelopes.clinic import SECRET, Patient, Scan, Secret
 from tests.workflows.python import module_of
@@ -149,3 +157,12 @@ def test_a_class_that_its_library_serializes_cannot_have_a_sealed_field():
 def test_a_stored_value_needs_an_owner():
     with pytest.raises(ValueConversionError, match="cannot be converted by itself"):
         to_value(b"", Scan)
+
+
+@pytest.mark.asyncio
+async def test_the_cluster_names_the_field_and_the_marker_of_a_plain_value():
+    @workflow
+    def flow(patient: Patient) -> None: ...
+
+    with pytest.raises(InvalidArgument, match=r"Patient.ssn: Sealed\[str\] is expected, not str"):
+        await Cluster(flow).client().run_wf("flow", {"patient": {"name": "Ada", "ssn": "plain"}})
