@@ -16,8 +16,10 @@ from konik.api.pb.values_pb2 import Array, InlineStructDef, Map, Struct, TypeDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.envelopes import enclosed, from_text
 from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.markers import places_in, places_of_event, require_markers
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.contracts import event_type
+from konik.sdk.client.deployment.descriptions import UNKNOWN
 from konik.sdk.client.input_types import InputType
 from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.ids import wf_run_id
@@ -26,6 +28,7 @@ from konik.sdk.values.conversion import to_value
 from konik.sdk.values.narrowing import is_dict, is_list
 
 _JSON_TYPES: dict[type, str] = {dict: "object", list: "array", str: "string"}
+_JSON_KINDS = (VariableType.JSON_OBJ, VariableType.JSON_ARR)
 _NOT_FINITE = ("nan", "inf", "infinity")
 
 
@@ -179,19 +182,29 @@ async def event_content(client: Client, event: str, text: str | None, receiver: 
         return text
     if text is None:
         raise UsageError(f"{event} needs content; pass it as the last argument")
-    python_type = None
+    declared, python_type, places = defined.type_information.return_type, None, []
     if receiver is not None:
-        with suppress(NotFound, PermissionDenied):  # Sending needs no permission to read the workflow.
-            python_type = await _event_type(client, event, receiver)
-    return await typed(client, event, text, defined.type_information.return_type, python_type)
+        if (spec := await _readable_spec(client, receiver)) is not None:
+            python_type, places = _event_type(spec, event), places_in(spec, ("event", event))
+    elif not _is_primitive(declared) or declared.primitive_type in _JSON_KINDS:  # No other type holds an envelope.
+        places = await places_of_event(client, event)
+    if python_type is None:
+        require_markers(places, event, text)
+    value = await typed(client, event, text, declared, python_type)
+    require_markers(places, event, value)
+    return value
 
 
-async def _event_type(client: Client, event: str, receiver: WfSpecId | str) -> InputType | None:
-    """A `Stored` or `Sealed` content is marked in the text, as for `konik send`, which has no type."""
-    if isinstance(receiver, str):
-        spec = await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=receiver), WfSpec)
-    else:
-        spec = await client.call("GetWfSpec", receiver, WfSpec)
-    classes = json.loads(spec.module or "{}").get("classes", {})
-    found = InputType(event_type(spec, event), classes, allows_unknown_fields=True)
-    return found if found.enclosed is None else None
+async def _readable_spec(client: Client, receiver: WfSpecId | str) -> WfSpec | None:
+    with suppress(NotFound, PermissionDenied):  # Sending needs no permission to read the workflow.
+        if isinstance(receiver, str):
+            return await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=receiver), WfSpec)
+        return await client.call("GetWfSpec", receiver, WfSpec)
+    return None
+
+
+def _event_type(spec: WfSpec, event: str) -> InputType | None:
+    """A `Stored` or `Sealed` content is marked in the text, as for `konik send`, which converts nothing."""
+    described = event_type(spec, event)
+    found = InputType(described, json.loads(spec.module or "{}").get("classes", {}), allows_unknown_fields=True)
+    return found if found.enclosed is None and described != UNKNOWN else None

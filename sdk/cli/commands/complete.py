@@ -1,5 +1,6 @@
 """`konik complete` completes a run's open form, and `konik assign` assigns it."""
 
+from contextlib import suppress
 from typing import Annotated
 
 import typer
@@ -13,12 +14,16 @@ from konik.api.pb.user_task_pb2 import (
     UserTaskRun,
 )
 from konik.api.pb.values_pb2 import TypeDefinition
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.commands.control import Id
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of, typed
+from konik.sdk.cli.markers import places_in, require_markers
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment.specs import readable
+from konik.sdk.errors import PermissionDenied
 from konik.sdk.ids import wf_run_id
 from konik.sdk.language.forms import open_forms
 
@@ -68,16 +73,26 @@ async def _asked(client: Client, run: str) -> UserTaskRun:
     return asked[0]
 
 
+async def _spec_of(client: Client, asked: UserTaskRun) -> WfSpec | None:
+    with suppress(PermissionDenied):  # Completing a form needs no permission to read its run.
+        return await readable(client, (await client.get_wf_run(asked.id.wf_run_id)).wf_spec_id)
+    return None
+
+
 async def _complete(client: Client, asked: UserTaskRun, given: dict[str, str], user: str) -> None:
     id = UserTaskDefId(name=asked.user_task_def_id.name, version=asked.user_task_def_id.version)
     form = await client.call("GetUserTaskDef", id, UserTaskDef)
     request = CompleteUserTaskRunRequest(user_task_run_id=asked.id, user_id=user)
     types = {field.name: field.type for field in form.fields}
+    places = places_in(await _spec_of(client, asked), ("form", form.name))
     for name, text in given.items():
         if name not in types:
             raise UsageError(f"{form.name} has no field {name!r}; it has {', '.join(types)}")
+        marked = [each.field(name) for each in places]
+        require_markers(marked, name, text)
         with sending_to(client, asked.id.wf_run_id):
             request.results[name].CopyFrom(await typed(client, name, text, TypeDefinition(primitive_type=types[name])))
+        require_markers(marked, name, request.results[name])
     if missing := [field.name for field in form.fields if field.required and field.name not in given]:
         raise UsageError(f"{form.name} also requires {', '.join(missing)}: write {missing[0]}=VALUE")
     await client.call("CompleteUserTaskRun", request, Empty)

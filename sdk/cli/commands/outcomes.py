@@ -15,7 +15,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.envelopes import opened, sending_to
+from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import event_content
 from konik.sdk.cli.output import is_terminal, printable
@@ -29,7 +29,7 @@ from konik.sdk.errors import KonikError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
 from konik.sdk.values.conversion import from_value, to_value
-from konik.sdk.values.envelopes import envelopes_in
+from konik.sdk.values.envelopes import envelopes_in, opened
 from konik.sdk.values.narrowing import is_dict, is_list
 
 HOLD_POLL_S = 2.0

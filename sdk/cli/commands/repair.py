@@ -13,6 +13,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of, typed
+from konik.sdk.cli.markers import places_in, require_markers
 from konik.sdk.client import repairs
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.input_types import variable_types
@@ -66,6 +67,7 @@ async def assignment(client: Client, spec: WfSpec, given: dict[str, str]) -> Rep
         python_type = python_types.get(name)
         is_none = text == "null" and python_type is not None and python_type.is_optional
         value = VariableValue() if is_none else await typed(client, name, text, declared[name], python_type)
+        require_markers(places_in(spec, ("input", name)), name, value)
         action.assign.variables[name].CopyFrom(value)
     repairs.require_fit(spec, action.assign.variables, {})
     return action

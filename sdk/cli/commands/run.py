@@ -16,6 +16,7 @@ from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import copied, sending_to, starting
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import event_content, inputs_of, typed
+from konik.sdk.cli.markers import places_in, require_markers
 from konik.sdk.cli.output import printable
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.input_types import input_types
@@ -118,6 +119,7 @@ async def request_of(
         if name not in declared:
             raise UsageError(f"{workflow} has no input {name!r}; it has {', '.join(asked or declared)}")
         value = await typed(client, name, text, declared[name].type_def, python_types.get(name))
+        require_markers(places_in(spec, ("input", name)), name, value)
         request.variables[name].CopyFrom(value)
     missing = [each.var_def.name for each in variables if each.required and each.var_def.name not in request.variables]
     if complete and missing:

@@ -21,7 +21,9 @@ from konik.sdk.cli.filters import equalities, input_values, period, refuse_doubl
 from konik.sdk.cli.output import REFRESH_S, Format, Output, Watch, as_dict, coloured, print_all, watch
 from konik.sdk.cli.values import moment, shortened, took
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.client.machine_version import require_version
+from konik.sdk.client.marked_places import unsearchable
 from konik.sdk.client.recordings import changed_variables
 from konik.sdk.client.searches import every_page, search_request
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound
@@ -146,6 +148,8 @@ async def _latest_where(
     The two are the same for a searchable parameter that the workflow never assigns, so the index is tried first.
     """
     spec = await latest_spec(client, search.wf_spec_name)
+    if (problem := unsearchable(Contract.of(spec).types, where)) is not None:
+        raise UsageError(problem)
     variables = {each.var_def.name for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs}
     names = {name for name in where if name in variables or "." not in name}
     indexed = {field.path for field in spec.input_index.fields} - changed_variables(spec)
