@@ -10,7 +10,7 @@ feed was not complete during its life, it is kept.
 """
 
 import asyncio
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import aclosing, suppress
 from datetime import timedelta
@@ -53,12 +53,18 @@ BATCH_MAX: Final = 200
 
 _KINDS: Final[list[Kind]] = ["wf_run", "external_event", "deleted"]
 
+_YOUNG: Final = "too young (the minimum age counts from the end of the hour in which an object was written)"
+_IN_USE: Final = "still in use"
+_UNTRACED: Final = "whose runs the change feed does not show"
+_RELEASED: Final = "released by a schedule or a key, for a later pass"
+
 
 async def collect_objects(client: Client, *, min_age: timedelta = MIN_AGE, follow: bool = True) -> int:
     """Removes the tenant's `Stored` values that no run, schedule or event can use any more.
 
     It runs until it is cancelled, also through outages. With `follow=False` it makes one pass, and returns how many
-    objects it has removed. Objects younger than `min_age` stay, because their run may be about to start.
+    objects it has removed. It logs how many it has kept, and why. An object stays for `min_age` after the end of the
+    hour in which it was written, because its run may be about to start.
 
     Raises SettingError if the location was collected for another cluster, and ValueAccessError if there is none.
     """
@@ -157,9 +163,11 @@ class _Collector:
         async for holds in self._batches(self._records.all_holds()):
             gone = {root for root in {each.root for each in holds} if root and not await self._has_runs(root)}
             await _in_threads(partial(self._store.remove, each.path) for each in holds if each.root in gone)
+        kept = Counter[str]()
         for kind in ("runs", "schedules", "events"):
             async for paths in self._batches(self._store.paths(f"{segment(self._tenant)}/{kind}")):
-                await self._collect(paths)
+                kept += await self._collect(paths)
+        log.info("Objects kept: %s", ", ".join(f"{count} {why}" for why, count in kept.most_common()) or "none")
 
     async def _batches(self, found: Iterator[T]) -> AsyncIterator[list[T]]:
         """Reads the feed between batches, so that a long sweep causes no gap."""
@@ -168,38 +176,53 @@ class _Collector:
             if object_names.now() >= self._read_until_s + POLL_INTERVAL_S:
                 await self.read_feed()
 
-    async def _collect(self, paths: Iterable[str]) -> None:
-        old = defaultdict[Owner, list[ObjectName]](list)
+    async def _collect(self, paths: Iterable[str]) -> Counter[str]:
+        """Returns how many objects it has kept for each reason."""
+        old, kept = defaultdict[Owner, list[ObjectName]](list), Counter[str]()
         for path in paths:
             name = object_names.parse(path.partition(".")[0])  # A writer that crashed has left a file with a suffix.
             if name is not None and name.hour_s + HOUR_S + self._min_age_s <= object_names.now():
                 old[name.owner].append(name._replace(path=path))
+            elif name is not None:
+                kept[_YOUNG] += 1
         for owner, names in old.items():
             if owner.kind != "runs":
-                await self._collect_shared(owner, names)
-            elif not await self._has_runs(owner.names[0]) and not await self._has_events(owner.names[0]):
+                kept += await self._collect_shared(owner, names)
+            elif await self._has_runs(owner.names[0]) or await self._has_events(owner.names[0]):
+                kept[_IN_USE] += len(names)
+            else:
                 await _in_threads(partial(self._store.remove, each.path) for each in names)
                 self._on_removed(owner, len(names))
+        return kept
 
-    async def _collect_shared(self, owner: Owner, names: list[ObjectName]) -> None:
+    async def _collect_shared(self, owner: Owner, names: list[ObjectName]) -> Counter[str]:
         complete_s = max(self._subscribed_s, await asyncio.to_thread(self._records.last_gap_s)) + CLOCK_SKEW_S_MAX
         offered_s = await self._offered_from_s(owner)
         notes = await asyncio.to_thread(self._records.notes, owner)
         hidden = await asyncio.to_thread(self._records.notes, any_key(self._tenant, owner.names[0]))
+        kept = Counter[str]()
         for name in names:
             releases = [each for each in notes if each.released == name.file]
             released_s = max((each.hour_s + HOUR_S + CLOCK_SKEW_S_MAX for each in releases), default=None)
             # An event that a held run declines returns to its key, so a hold also undoes the release.
             if name.hour_s >= offered_s or (owner.kind == "events" and _is_held(name, notes, hidden)):
                 await _in_threads(partial(self._store.remove, each.path) for each in releases)
+                kept[_IN_USE] += 1
             elif name.hour_s < complete_s:
                 log.info("%s is kept, because the change feed does not show all runs that have it", name.path)
+                kept[_UNTRACED] += 1
             elif released_s is None:
                 await asyncio.to_thread(self._records.note_release, name, object_names.now())
-            elif released_s <= self._read_until_s and not (owner.kind == "schedules" and _held_by(notes, released_s)):
+                kept[_RELEASED] += 1
+            elif owner.kind == "schedules" and _held_by(notes, released_s):
+                kept[_IN_USE] += 1
+            elif released_s > self._read_until_s:
+                kept[_RELEASED] += 1
+            else:
                 for path in (*(each.path for each in releases), name.path):
                     await asyncio.to_thread(self._store.remove, path)
                 self._on_removed(owner, 1)
+        return kept
 
     def _on_removed(self, owner: Owner, count: int) -> None:
         self.removed += count

@@ -17,7 +17,7 @@ app = typer.Typer(no_args_is_help=True, add_completion=False, help="Maintain the
 
 @app.command()
 def collect(
-    min_age: Annotated[str, typer.Option(help="Keep younger objects, whose run may not have started yet.")] = (
+    min_age: Annotated[str, typer.Option(help="At least 10m, from the end of the hour of an object's writing.")] = (
         f"{MIN_AGE.days}d"
     ),
     once: Annotated[bool, typer.Option("--once", help="Make one pass and exit.")] = False,

@@ -75,14 +75,16 @@ def test_inputs_are_converted_by_their_types_and_other_values_on_request(konik, 
     assert {each.parent.name for each in files(tmp_path / "objects")} == {run, "ada"}
 
 
-def test_a_retry_has_its_own_copy_of_a_file_when_the_first_run_is_collected(konik, tmp_path, monkeypatch):
+def test_a_retry_has_its_own_copy_of_a_file_when_the_first_run_is_collected(konik, tmp_path, monkeypatch, caplog):
     (tmp_path / "scan").write_text("x" * 2_000_000)
     first = konik("run", "echo", f"scan=@{tmp_path / 'scan'}")
     second = konik("retry", first)
     konik("delete", first, "--yes")
     monkeypatch.setattr(object_names, "now", lambda: time.time() + 3 * 86_400)
 
+    caplog.set_level("INFO", "konik.sdk.client.collector")
     assert konik("objects", "collect", "--once") == "removed 0 objects"
+    assert "Objects kept: 2 too young" in caplog.text
     assert konik("objects", "collect", "--once", "--min-age", "2d").endswith("removed 1 object")
     assert konik("result", second) == "x" * 2_000_000
 

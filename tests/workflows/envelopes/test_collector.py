@@ -109,6 +109,22 @@ async def test_a_result_that_starts_another_run_is_kept_for_each_of_them(world, 
     assert [each.name for each in (objects / "default").iterdir()] == ["collector"]
 
 
+async def test_a_sweep_says_how_many_objects_it_has_kept_and_why(world, caplog):
+    world = await world(returns)
+    world.cluster.start(returns, b"old")
+    world.cluster.skip(2 * DAY)
+    for scan in (b"new", b"newer"):
+        world.cluster.start(returns, scan)
+    world.cluster.skip(timedelta(minutes=11))
+    caplog.set_level("INFO", collector.log.name)
+
+    assert await collect_objects(world.client, min_age=timedelta(minutes=10), follow=False) == 0
+    assert caplog.messages[-1] == (
+        "Objects kept: 2 too young (the minimum age counts from the end of the hour in which an object was written), "
+        "1 still in use"
+    )
+
+
 async def test_the_feed_prompts_a_removal_without_a_sweep(world, monkeypatch):
     world = await world(returns)
     world.cluster.start(returns, b"scan")
