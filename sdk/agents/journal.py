@@ -21,6 +21,7 @@ from contextvars import ContextVar
 from hashlib import blake2b
 from typing import Annotated, Any, Final, Literal, NoReturn, Self, TypedDict, TypeVar
 
+from konik.sdk.agents.supervision import CONTROL_ERRORS, AgentLoop, current_loop
 from konik.sdk.errors import WorkerError
 from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.streams import Stream
@@ -131,7 +132,7 @@ class Journal:
         return f"{digest}.{self._repeats[digest]}"
 
     async def begin(self, kind: Kind, name: str, *request: object) -> "Call":
-        """Returns a call, to be used in `with`. It waits for ever if the call belongs to the next attempt."""
+        """Returns a call, to be used in `async with`. It waits for ever if the call belongs to the next attempt."""
         call = Call(self, kind, name, self.identify(kind, *request))
         call.record = self.unmatched.pop(call.id, None)
         if call.record is None:
@@ -142,6 +143,8 @@ class Journal:
                     await self._stop(NextPermit(0))
             if self._stop_reason is not None:
                 await self._stop(self._stop_reason)
+            if (error := current_loop().control_error) is not None:
+                await self.on_call_failed(call, error)
             self._running.add(call)
         return call
 
@@ -157,6 +160,16 @@ class Journal:
             self._running = {each for each in self._running if each.id != record["id"]}
             await self._stop(error)
         self._has_stored_call |= record["kind"] != "graph"
+
+    async def on_call_failed(self, call: "Call", error: BaseException | None) -> None:
+        """Raises one of the `CONTROL_ERRORS` from `supervise`, bypassing the framework. Ignores other errors."""
+        if isinstance(error, CONTROL_ERRORS):
+            loop = current_loop()
+            loop.control_error = loop.control_error or error
+            self._running.discard(call)
+            self._changed.set()
+            await self._until(lambda: loop.is_cancelled)
+            raise asyncio.CancelledError
 
     def on_call_ended(self, call: "Call") -> None:
         """Any thread may call this."""
@@ -181,20 +194,35 @@ class Journal:
         except CancelledError:
             raise asyncio.CancelledError from None  # `except Exception` must not catch it.
 
-    async def supervise(self, agent: Coroutine[Any, Any, T]) -> T:
-        """Runs an agent's loop until it ends, or the attempt has to end. Calls that are running finish first."""
-        running = self._loop.create_task(agent)
-        running.add_done_callback(lambda _: self._changed.set())
+    async def supervise(self, agent: Coroutine[Any, Any, T], output_errors: tuple[type[Exception], ...]) -> T:
+        """Runs an agent's loop until it ends, or the attempt has to end. Calls that are running finish first.
+
+        `output_errors` quote the model's answer. The first class replaces them if that answer is sealed.
+        """
+        loop = AgentLoop(agent)
+        loop.task.add_done_callback(lambda _: self._changed.set())
+
+        def has_ended() -> bool:
+            return loop.task.done() or loop.control_error is not None or self._stop_reason is not None
+
         try:
-            await self._until(lambda: (running.done() or self._stop_reason is not None) and not self._running)
-            if running.done() and not self._is_over:  # Another agent of the task may have ended the attempt.
-                return running.result()
+            await self._until(lambda: has_ended() and not self._running)
+            if loop.control_error is not None:
+                raise loop.control_error
+            if loop.task.done() and not self._is_over:  # Another agent of the task may have ended the attempt.
+                return loop.task.result()
             raise self._checked_stop_reason()
+        except output_errors as error:
+            if Marking.SEALED not in self._marking:
+                raise
+            raise output_errors[0](
+                f"the agent has failed with {type(error).__name__}, as it does if the model's output is invalid; "
+                "the details are left out because the task has sealed values"
+            ) from None
         finally:
-            running.cancel()
             self._is_over = self._stop_reason is not None
             self._changed.set()
-            await asyncio.gather(running, return_exceptions=True)
+            await loop.cancel()
 
     def _checked_stop_reason(self) -> BaseException:
         assert self._stop_reason is not None
@@ -235,6 +263,15 @@ class Call:
     def __exit__(self, *error: object) -> None:
         _is_in_call.reset(self._token)
         self._journal.on_call_ended(self)
+
+    async def __aenter__(self) -> Self:
+        return self.__enter__()
+
+    async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        try:
+            await self._journal.on_call_failed(self, error)
+        finally:
+            self.__exit__()
 
     async def store(self, data: object, shown: str, arguments: str = "") -> None:
         """Stores the result as `data`, which must be JSON."""

@@ -1,20 +1,21 @@
 """Runs a LangGraph graph in a task. It needs the extra `langgraph`."""
 
-import json
 from collections.abc import Callable, Mapping
 from typing import Any, cast
 
+from langchain_core.exceptions import OutputParserException
 from langchain_core.messages import BaseMessage
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
 from langgraph.pregel import Pregel  # pyright: ignore[reportMissingTypeStubs]
 from langgraph.types import Command, Interrupt
+from pydantic import ValidationError
 from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.journal import Journal, to_json
 from konik.sdk.agents.langgraph_calls import NodeCalls
 from konik.sdk.agents.langgraph_saver import Saver
-from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, approvals_of
+from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, approvals_of, state_of
 from konik.sdk.errors import WorkerError
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.task_context import task_context
@@ -34,16 +35,18 @@ async def run(
 ) -> Turn[Any, str]:
     """Runs the graph until it ends or calls `interrupt`. A retry of the task repeats no node or call that is stored.
 
-    A string is added to the graph's `messages`, and a dict is its input. The output is the text of the last message,
-    or the values of a graph that has no messages. `resume` converts an approval to what `interrupt` returns.
+    A string is added to the graph's `messages`, and a dict is its input. The output is the `structured_response`,
+    or else the text of the last message, or else the graph's values. `resume` converts an approval to what `interrupt`
+    returns.
 
     It continues the `previous` turn. The model's text is written to `stream`.
     The other options, such as `context`, go to `graph.astream`.
     """
     state = previous and previous.state
-    saved = json.loads(state or "{}")
-    waiting: list[str] = saved.get("waiting", [])
-    answers = dict(zip(waiting, map(resume, approvals_of(message, previous, waiting)), strict=True))
+    saved = state_of(previous, "LangGraph", "checkpoints")
+    waiting = [ToolCall(*each) for each in saved.get("waiting", ())]
+    approvals = approvals_of(message, previous, waiting)
+    answers = {call.id: resume(approval) for call, approval in zip(waiting, approvals, strict=True)}
     journal = await Journal.open()
     calls = NodeCalls(journal, stream, saved.get("calls"), answers)
     saver = Saver(journal, journal.identify(message, state), calls, saved.get("checkpoints", []))
@@ -62,7 +65,7 @@ async def run(
             async for _ in cast(Any, graph).astream(given, config, **fixed, **options):
                 pass
 
-    await journal.supervise(advance())
+    await journal.supervise(advance(), (OutputParserException, ValidationError))
     snapshot = await graph.aget_state(config)
     if not snapshot.interrupts:
         if snapshot.next:
@@ -74,12 +77,15 @@ async def run(
         for each in node.interrupts
         if each in snapshot.interrupts
     }
-    paused = {"waiting": list(pending), "checkpoints": saver.latest(is_paused=True), "calls": calls.unfinished()}
+    asked = [(each.id, each.name, each.arguments) for each in pending.values()]
+    paused = {"waiting": asked, "checkpoints": saver.latest(is_paused=True), "calls": calls.unfinished()}
     return Turn(None, list(pending.values()), to_json(paused))
 
 
 def _output(graph: Pregel[Any, Any, Any, Any], values: Any) -> object:
     match values:
+        case {"structured_response": response} if response is not None:
+            return response
         case {"messages": [*_, BaseMessage() as last]}:
             return str(last.text)
         case _ if not isinstance(graph.output_channels, str):

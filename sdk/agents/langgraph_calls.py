@@ -34,6 +34,7 @@ from langgraph.types import _interrupt_id  # pyright: ignore[reportPrivateUsage]
 from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.journal import Call, Journal, Record, describe_answer, is_in_call, to_json, write
+from konik.sdk.agents.supervision import shielded
 from konik.sdk.language.streams import Stream
 
 _SERIALIZER = JsonPlusSerializer()
@@ -66,6 +67,8 @@ class NodeCalls:
         self._records: dict[str, list[Record]] = {}
         self._texts: dict[str, str] = {}
         """Both by the id of the node's execution."""
+        self.has_failed_node = False
+        self.failed_calls = 0
         self._is_over = False
         journal.unmatched |= self._earlier
 
@@ -196,21 +199,33 @@ def _call(calls: NodeCalls, method: str, function: Any, target: Any, input: Any,
             result = load(call.record["data"])
         else:
             with calls.running(call, target, options) as changed:
-                result = function(target, input, **changed)
+                try:
+                    result = function(target, input, **changed)
+                except Exception as error:
+                    calls.journal.wait_for(calls.journal.on_call_failed(call, error))
+                    raise
         calls.journal.wait_for(calls.finish(call, target, input, options["config"], result))
         return result
 
 
 async def _acall(calls: NodeCalls, method: str, function: Any, target: Any, input: Any, options: dict[str, Any]) -> Any:
-    options = options | {"config": ensure_config(options.get("config"))}
-    with await calls.begin(target, method, input, options) as call:
-        if call.record is not None:
-            result = load(call.record["data"])
-        else:
-            with calls.running(call, target, options) as changed:
-                result = await function(target, input, **changed)
-        await calls.finish(call, target, input, options["config"], result)
-        return result
+    options, failed_before = options | {"config": ensure_config(options.get("config"))}, calls.failed_calls
+
+    async def make_call() -> Any:
+        async with await calls.begin(target, method, input, options) as call:
+            if call.record is not None:
+                result = load(call.record["data"])
+            else:
+                with calls.running(call, target, options) as changed:
+                    result = await function(target, input, **changed)
+            await calls.finish(call, target, input, options["config"], result)
+            return result
+
+    try:  # A cancellation that follows no failure is the graph's own timeout, which must work.
+        return await shielded(make_call(), when=lambda: calls.has_failed_node or calls.failed_calls > failed_before)
+    except Exception:
+        calls.failed_calls += 1
+        raise
 
 
 def _wrap_methods() -> None:

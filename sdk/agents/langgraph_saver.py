@@ -108,6 +108,7 @@ class Saver(BaseCheckpointSaver[int]):
     ) -> None:
         channels = {channel for channel, _ in writes}
         if ERROR in channels:  # The next attempt runs the node again.
+            self._calls.has_failed_node |= any(isinstance(value, Exception) for _, value in writes)
             return
         change = {
             "ns": _namespace(config),

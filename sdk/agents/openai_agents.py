@@ -4,7 +4,7 @@ The SDK's hooks cannot supply a result, so the runner gets shallow copies of the
 """
 
 import copy
-import json
+import functools
 import weakref
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field, replace
@@ -23,13 +23,15 @@ from openai.types.responses import Response, ResponseFunctionToolCall
 from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.journal import Call, Journal, describe_answer, is_in_call, to_json
-from konik.sdk.agents.turns import ToolCall, Turn, approvals_of
+from konik.sdk.agents.supervision import CONTROL_ERRORS, shielded
+from konik.sdk.agents.turns import ToolCall, Turn, approvals_of, state_of
 from konik.sdk.errors import WorkerError
 from konik.sdk.language.streams import Stream
 
 __all__ = ["run"]
 
 _OTHER_LOCAL_TOOLS = (agents.ApplyPatchTool, agents.ComputerTool, agents.CustomTool, agents.LocalShellTool)
+_OUTPUT_ERRORS = (agents.ModelBehaviorError, agents.ModelRefusalError)
 
 
 async def run(
@@ -51,12 +53,12 @@ async def run(
     journal = await Journal.open()
     copies = _Copies(journal, journal.identify(message, state), stream)
     agent, options["run_config"] = copies.agent(agent), copies.config(options.get("run_config"))
-    saved = json.loads(state or "{}")
+    saved = state_of(previous, "the OpenAI Agents SDK", "items", "paused")
     given: Any
     if "paused" in saved:
         given = await RunState.from_json(agent, saved["paused"], context_override=options.get("context"))
         waiting = given.get_interruptions()
-        approvals = approvals_of(message, previous, [each.call_id or "" for each in waiting])
+        approvals = approvals_of(message, previous, _pending(waiting))
         for item, approval in zip(waiting, approvals, strict=True):
             if approval.approved:
                 given.approve(item)
@@ -66,12 +68,21 @@ async def run(
     else:
         approvals_of(message, previous, [])
         given = [*saved.get("items", ()), *ItemHelpers.input_to_new_input_list(cast(Any, message))]
-    result = await journal.supervise(agents.Runner.run(agent, given, **options))
+    try:
+        result = await journal.supervise(agents.Runner.run(agent, given, **options), _OUTPUT_ERRORS)
+    except agents.UserError as error:  # The runner wraps the errors of a tool's hooks and guardrails.
+        if isinstance(error.__cause__, CONTROL_ERRORS):
+            raise error.__cause__ from None
+        raise
     if not result.interruptions:
         return Turn(result.final_output, [], to_json({"items": result.to_input_list(mode="normalized")}))
     paused = result.to_state()
-    pending = [ToolCall(e.call_id or "", e.name or "", e.arguments or "{}") for e in paused.get_interruptions()]
+    pending = _pending(paused.get_interruptions())
     return Turn(None, pending, to_json({"paused": paused.to_json(context_serializer=lambda _: {})}))
+
+
+def _pending(waiting: list[agents.ToolApprovalItem]) -> list[ToolCall]:
+    return [ToolCall(each.call_id or "", each.name or "", each.arguments or "{}") for each in waiting]
 
 
 @dataclass
@@ -122,7 +133,7 @@ class _Copies:
             items = ItemHelpers.input_to_new_input_list(kwargs["input"])
             results = list(takewhile(lambda each: each.get("type") == "function_call_output", reversed(items)))
             name = str(getattr(model, "model", type(model).__name__))
-            with await self.journal.begin("model", name, self.scope, results) as call:
+            async with await self.journal.begin("model", name, self.scope, results) as call:
                 if call.record is not None:
                     response = _load(call.record["data"])
                 elif self.stream is None:
@@ -163,13 +174,16 @@ class _Copies:
             return tool
 
         async def on_invoke_tool(context: ToolContext[Any], arguments: str) -> Any:
+            return await shielded(call_tool(context, arguments))
+
+        async def call_tool(context: ToolContext[Any], arguments: str) -> Any:
             request = (self.scope, context.tool_call_id, tool.name, arguments)
             sent, scope = cast(ResponseFunctionToolCall, context.tool_call), get_agent_tool_state_scope(context)
-            with await self.journal.begin("tool", tool.name, *request) as call:
+            async with await self.journal.begin("tool", tool.name, *request) as call:
                 if call.record is not None:
                     drop_agent_tool_run_result(sent, scope_id=scope)
                     return call.record["data"]
-                result = await invoke_function_tool(function_tool=tool, context=context, arguments=arguments)
+                result = await _invoke(tool, context, arguments)
                 # An agent that serves as a tool can pause for an approval. It has no result yet.
                 if not getattr(peek_agent_tool_run_result(sent, scope_id=scope), "interruptions", None):
                     await call.store(_tool_output(tool, result), str(result), arguments)
@@ -193,6 +207,27 @@ class _Provider(ModelProvider):
 
     def get_model(self, model_name: str | None) -> Model:
         return cast(Model, self.copies.model(self.provider.get_model(model_name)))
+
+
+async def _invoke(tool: FunctionTool, context: ToolContext[Any], arguments: str) -> Any:
+    """Calls a tool. Raises the `CONTROL_ERRORS`, which the tool's `failure_error_function` turns into a result."""
+    raised: list[Exception] = []
+    if function := getattr(tool.on_invoke_tool, "_invoke_tool_impl", None):
+
+        @functools.wraps(function)
+        async def observed(*args: Any) -> Any:
+            try:
+                return await function(*args)
+            except CONTROL_ERRORS as error:
+                raised.append(error)
+                raise
+
+        tool = copy.copy(tool)  # The copy has an invoker of its own.
+        cast(Any, tool.on_invoke_tool)._invoke_tool_impl = observed
+    result = await invoke_function_tool(function_tool=tool, context=context, arguments=arguments)
+    if raised:
+        raise raised[0]
+    return result
 
 
 def _tool_output(tool: FunctionTool, result: object) -> object:

@@ -11,7 +11,7 @@ from pydantic_ai import DeferredToolRequests, ModelRetry, RunContext, ToolDenied
 from pydantic_ai.agent import AbstractAgent
 from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
 from pydantic_ai.conversation import Conversation
-from pydantic_ai.exceptions import ToolFailed
+from pydantic_ai.exceptions import ToolFailed, UnexpectedModelBehavior
 from pydantic_ai.messages import (
     ModelMessage,
     ModelMessagesTypeAdapter,
@@ -33,7 +33,8 @@ from pydantic_ai.toolsets import AbstractToolset, ToolsetTool, WrapperToolset
 from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.journal import Journal, describe_answer, to_json
-from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, approvals_of
+from konik.sdk.agents.supervision import shielded
+from konik.sdk.agents.turns import ToolApproval, ToolCall, Turn, approvals_of, state_of
 from konik.sdk.errors import WorkerError
 from konik.sdk.language.streams import Stream
 
@@ -56,9 +57,10 @@ async def run(
     The other options, such as `deps`, go to `agent.run`.
     """
     state = previous and previous.state
+    state_of(previous, "pydantic-ai", "messages")
     conversation = _CONVERSATION.validate_json(state) if state else Conversation()
     requests = conversation.deferred_tool_requests or DeferredToolRequests()
-    if approvals := approvals_of(message, previous, [call.tool_call_id for call in requests.approvals]):
+    if approvals := approvals_of(message, previous, _pending(requests)):
         options.setdefault("usage", conversation.usage)  # Usage limits count one message, not the whole conversation.
         decisions = zip(requests.approvals, approvals, strict=True)
         options["deferred_tool_results"] = requests.build_results(
@@ -67,15 +69,20 @@ async def run(
     journal = await Journal.open()
     durability = _Durability(journal, journal.identify(message, state), stream)
     options["capabilities"] = [*(options.get("capabilities") or ()), durability]
-    result = await journal.supervise(agent.run(message, message_history=conversation.messages, **options))
+    running = agent.run(message, message_history=conversation.messages, **options)
+    result = await journal.supervise(running, (UnexpectedModelBehavior,))
     state = _CONVERSATION.dump_json(result.conversation).decode()
     if not isinstance(waiting := result.output, DeferredToolRequests):
         return Turn(result.output, [], state)
     if waiting.calls:
         raise WorkerError(f"the tool {waiting.calls[0].tool_name} was deferred, but only approvals can pause an agent")
+    # The next turn compares the calls with those in the state, so both come from its JSON.
+    return Turn(None, _pending(_CONVERSATION.validate_json(state).deferred_tool_requests or waiting), state)
+
+
+def _pending(waiting: DeferredToolRequests) -> list[ToolCall]:
     arguments = {call.tool_call_id: call.args_as_dict() for call in waiting.approvals} | waiting.validated_args
-    pending = [ToolCall(c.tool_call_id, c.tool_name, to_json(arguments[c.tool_call_id])) for c in waiting.approvals]
-    return Turn(None, pending, state)
+    return [ToolCall(c.tool_call_id, c.tool_name, to_json(arguments[c.tool_call_id])) for c in waiting.approvals]
 
 
 def _decision(approval: ToolApproval) -> bool | ToolDenied:
@@ -117,7 +124,7 @@ class _Model(WrapperModel):
         request = (messages, model_settings, model_request_parameters)
         parts = [each for each in messages[-1].parts if isinstance(each, ToolReturnPart)]
         results = [(each.tool_call_id, each.model_response_str()) for each in parts]
-        with await journal.begin("model", self.model_name, scope, results) as call:
+        async with await journal.begin("model", self.model_name, scope, results) as call:
             if call.record is not None:
                 response = cast(ModelResponse, _load(call.record["data"]))
             elif stream is None and run_context is None:
@@ -161,11 +168,14 @@ class _Toolset(WrapperToolset[Any]):
     async def call_tool(
         self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: ToolsetTool[Any]
     ) -> Any:
+        return await shielded(self._call(name, tool_args, ctx, tool))
+
+    async def _call(self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: ToolsetTool[Any]) -> Any:
         journal, scope = self.durability.journal, self.durability.scope
         response = next(each for each in reversed(ctx.messages) if isinstance(each, ModelResponse))
         # The validated arguments can differ between attempts, for instance by a default factory.
         sent = [each.args for each in response.tool_calls if each.tool_call_id == ctx.tool_call_id]
-        with await journal.begin("tool", name, scope, ctx.tool_call_id, name, sent) as call:
+        async with await journal.begin("tool", name, scope, ctx.tool_call_id, name, sent) as call:
             if call.record is not None:
                 return _outcome(call.record["data"])
             arguments = to_json(to_jsonable_python(tool_args, serialize_unknown=True, bytes_mode="base64"))

@@ -1,7 +1,9 @@
 """The values that pass between an agent's task and its workflow."""
 
-from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+import json
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any, Generic, TypeVar, cast
 
 from konik.sdk.errors import WorkerError
 
@@ -25,7 +27,7 @@ class ToolCall:
     id: str
     name: str
     arguments: str
-    """As JSON."""
+    """As JSON. Changing them is an error."""
     approval: ToolApproval | None = None
     """The workflow sets it: `call.approval = ask(ToolApproval, …)`."""
 
@@ -45,14 +47,30 @@ class Turn(Generic[Output, State]):
     """The conversation, in the framework's own format."""
 
 
-def approvals_of(message: object, previous: Turn[Any, str] | None, waiting: list[str]) -> list[ToolApproval]:
-    """Returns an approval for each of the `waiting` call ids. Raises WorkerError if the task's input does not fit."""
+def state_of(previous: Turn[Any, str] | None, framework: str, *keys: str) -> dict[str, Any]:
+    """Returns the parsed state of a turn. Raises WorkerError unless it has one of the `keys` of the framework."""
+    if previous is None or not previous.state:
+        return {}
+    with suppress(ValueError):
+        if isinstance(state := json.loads(previous.state), dict) and any(key in state for key in keys):
+            return cast("dict[str, Any]", state)
+    raise WorkerError(
+        f"the previous turn is not from {framework}, so its conversation cannot be continued; "
+        "pass it to the adapter that has returned it, or pass None to start a new conversation"
+    )
+
+
+def approvals_of(message: object, previous: Turn[Any, str] | None, waiting: list[ToolCall]) -> list[ToolApproval]:
+    """Returns an approval for each of the `waiting` calls. Raises WorkerError if the task's input does not fit."""
     if not waiting:
         if message is None:
             raise WorkerError("the agent got no message, and no tool call waits for approval; pass a message")
         return []
-    if previous is None or [call.id for call in previous.pending] != waiting:
-        raise WorkerError("the pending calls of the turn were changed; set only their approvals")
+    if previous is None or [replace(call, approval=None) for call in previous.pending] != waiting:
+        raise WorkerError(
+            "the pending calls of the turn were changed; set only their approvals. "
+            "To get other arguments, deny the call with a comment"
+        )
     if undecided := [call.name for call in previous.pending if call.approval is None]:
         raise WorkerError(f"the call of {undecided[0]} waits for approval; set the approval of each pending call")
     if message is not None:

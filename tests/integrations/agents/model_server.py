@@ -1,7 +1,7 @@
 """An OpenAI-compatible server on loopback, with the Chat Completions and the Responses API.
 
 Its model follows the user's last message. `lookup 1, refund 2; lookup 3` asks for two rounds of tool calls, and the
-answer then lists their results. Any other message is repeated back.
+answer then lists their results. A JSON object is answered with itself, and any other message is repeated back.
 """
 
 import json
@@ -62,6 +62,8 @@ def _reply(conversation: list[tuple[str, str]]) -> tuple[str, list[tuple[str, st
     """Returns the text and the tool calls."""
     asked = max(number for number, (role, _) in enumerate(conversation) if role == "user")
     message, results = conversation[asked][1], [text for role, text in conversation[asked:] if role == "tool"]
+    if message.startswith("{"):
+        return message, []
     if not re.fullmatch(r"(\w+ \d+([,;] |$))+", message):
         return f"You said: {message}", []
     done = 0

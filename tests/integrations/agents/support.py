@@ -4,6 +4,8 @@ import asyncio
 from datetime import timedelta
 from functools import partial
 
+import pytest
+
 from konik.sdk import Limit, Rate, Stream, ask, task, workflow
 from konik.sdk.agents import ToolApproval, Turn
 from konik.testing import Cluster
@@ -144,6 +146,33 @@ def with_langgraph(shop):
 
 
 FRAMEWORKS = {"pydantic-ai": with_pydantic_ai, "openai-agents": with_openai_agents, "langgraph": with_langgraph}
+
+
+def agent_with(framework, functions, *, tells_model=True, output=None, **options):
+    """An adapter whose agent has these tools. With `tells_model`, the framework gives the model a tool's exception."""
+    if framework == "pydantic-ai":
+        from pydantic_ai import Agent, NativeOutput
+
+        from konik.sdk.agents.pydantic_ai import run
+
+        output_type = NativeOutput(output) if output else str
+        return partial(run, Agent(pydantic_model(), tools=functions, output_type=output_type, **options))
+    if framework == "openai-agents":
+        from agents import Agent, OpenAIChatCompletionsModel, function_tool
+
+        from konik.sdk.agents.openai_agents import run
+
+        tools = [function_tool(each, **{} if tells_model else {"failure_error_function": None}) for each in functions]
+        model = OpenAIChatCompletionsModel("local", chat_client())
+        return partial(run, Agent(name="support", model=model, tools=tools, output_type=output))
+    from langchain_core.tools import tool
+    from langgraph.prebuilt import ToolNode, create_react_agent
+
+    from konik.sdk.agents.langgraph import run
+
+    node = ToolNode([tool(each) for each in functions], handle_tool_errors=tells_model)
+    with pytest.warns(DeprecationWarning):
+        return partial(run, create_react_agent(langchain_model(), node, response_format=output))
 
 
 def finished(adapter, message, **options):

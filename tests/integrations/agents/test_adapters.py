@@ -182,5 +182,19 @@ def test_approvals_must_fit_the_pending_calls(framework, shop):
         asyncio.run(adapter("hello", turn))
     with pytest.raises(WorkerError, match="were changed"):
         asyncio.run(adapter(None, replace(turn, pending=[])))
+    for edit in ({"arguments": '{"order":"2"}'}, {"name": "lookup"}):
+        with pytest.raises(WorkerError, match="were changed"):
+            asyncio.run(adapter(None, replace(turn, pending=[replace(turn.pending[0], **edit)])))
     assert shop.calls == []
     assert asyncio.run(adapter(None, turn)).output == "refunded 1"
+
+
+@pytest.mark.parametrize("message", ["hello", "refund 1"])
+def test_the_turn_of_another_framework_is_refused(framework, shop, message):
+    turn = asyncio.run(framework(shop)(message))
+    for other in set(FRAMEWORKS.values()) - {framework}:
+        with pytest.raises(WorkerError, match="the previous turn is not from"):
+            asyncio.run(other(shop)("again", turn))
+    for state in ("hello", "[]", "{}"):
+        with pytest.raises(WorkerError, match="the previous turn is not from"):
+            asyncio.run(framework(shop)("again", replace(turn, state=state)))

@@ -4,11 +4,12 @@ from datetime import timedelta
 from typing import Annotated
 
 import pytest
+from pydantic import BaseModel
 
 from konik.sdk import Sealed, Stored, ask, task, workflow
 from konik.sdk.agents import ToolApproval, Turn
 from konik.testing import Cluster
-from tests.integrations.agents.support import FRAMEWORKS, Shop, limited, model_calls, think
+from tests.integrations.agents.support import FRAMEWORKS, Shop, agent_with, limited, model_calls, think
 
 pytestmark = pytest.mark.thorough
 
@@ -84,3 +85,31 @@ def test_the_cluster_sees_nothing_of_a_sealed_conversation_but_what_needs_approv
     assert "31415926" in run.result and (len(shop.calls), len(server.requests)) == (2, 3)
     state = b"".join(cluster.engine.view.pairs.values())
     assert b"27182818" in state and b"31415926" not in state and b"One moment" not in state
+
+
+class Verdict(BaseModel):
+    score: int
+
+
+@task
+async def judge(message: Secret, previous: str | None) -> Turn[Annotated[Verdict, Sealed()], Secret]: ...
+
+
+@workflow
+async def court(message: Secret) -> Annotated[Verdict, Sealed()] | None:
+    return (await judge(message, None)).output
+
+
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_structured_output_is_the_turns_output(framework, server, objects):
+    cluster = cluster_with(court, judge, agent_with(framework, [], output=Verdict))
+    assert cluster.start(court, '{"score": 7}').result == Verdict(score=7)
+
+
+@pytest.mark.parametrize("answer", ['{"score": "x31415926"}', "{x31415926"])
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_the_error_for_invalid_output_does_not_quote_a_sealed_answer(framework, server, objects, answer):
+    cluster = cluster_with(court, judge, agent_with(framework, [], output=Verdict, retries=0))
+    assert cluster.start(court, answer).status == "ERROR"
+    assert b"31415926" not in b"".join(cluster.engine.view.pairs.values())
+    assert "left out because the task has sealed values" in cluster.incidents()[0].error
