@@ -6,7 +6,7 @@ from typing import Annotated
 import pytest
 from playwright.sync_api import expect
 
-from konik.sdk import SyncClient, Var, task, task_context, workflow
+from konik.sdk import RetryAfter, SyncClient, Var, task, task_context, workflow
 from tests.console.browsing import serious
 from tests.console.clusters import working
 from tests.integrations.agents.model_server import ModelServer
@@ -39,6 +39,17 @@ def count_pages(pages: int, waits: bool) -> None:
         waits = not released.wait(1)
 
 
+@task(retries=1)
+def hesitate() -> None:
+    if task_context().attempt_number < 2:
+        raise ConnectionError if task_context().attempt_number else RetryAfter(0)
+
+
+@workflow
+def postpone() -> None:
+    hesitate()
+
+
 @workflow
 async def assist(framework: str, message: str) -> str:
     return await think(framework, message)
@@ -59,8 +70,8 @@ def cluster(tmp_path_factory):
     with ModelServer() as server, pytest.MonkeyPatch.context() as patch:
         for name, value in server.environment.items():
             patch.setenv(name, value)
-        workflows = [assist, count, count_secretly]
-        with working(tmp_path_factory.mktemp("cluster"), 1, workflows, [think, count_pages]) as cluster:
+        workflows = [assist, count, count_secretly, postpone]
+        with working(tmp_path_factory.mktemp("cluster"), 1, workflows, [think, count_pages, hesitate]) as cluster:
             yield cluster
 
 
@@ -101,3 +112,12 @@ def test_those_of_a_masked_task_stay_masked_while_it_runs(page, cluster):
         finally:
             released.set()
         run.result(60)
+
+
+def test_an_attempt_that_ends_with_retry_after_is_not_shown_as_failed(page, cluster):
+    with SyncClient(cluster.addresses) as client:
+        (run := client.start(postpone)).result(60)
+    checkpoints_of(page, run, "hesitate")
+    expect(page.locator(".timeline .track span")).to_have_class(["neutral", "bad", "good"])
+    expect(page.locator(".attempt .status")).to_have_text(["success", "failed", "postponed"])
+    expect(page.locator(".attempt .trouble")).to_have_text(["ConnectionError"])

@@ -18,6 +18,7 @@ const MOODS: Record<string, string> = {
   HALTED: "still",
   HALTING: "still",
   RETRYING: "still",
+  POSTPONED: "neutral",
   CANCELLED: "neutral",
   UNASSIGNED: "still",
   EXCEPTION: "expected",

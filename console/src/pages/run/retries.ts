@@ -6,13 +6,19 @@ export interface Numbered {
   /** Counted from 1. */
   number: number;
   attempt: TaskAttempt;
+  /** POSTPONED if the task has raised `RetryAfter`, which is not a failure. */
+  status: string;
 }
 
 /** A task with unlimited retries drops its oldest attempts, and keeps their number in a placeholder. */
 export function attemptsOf({ attempts = [] }: TaskRun): Numbered[] {
   const hasPlaceholder = attempts.length > 1 && !attempts[0]!.scheduleTime;
   const dropped = hasPlaceholder ? Number(attempts[0]!.logOutput?.int ?? 0) : 0;
-  return attempts.slice(Number(hasPlaceholder)).map((attempt, index) => ({ number: dropped + index + 1, attempt }));
+  return attempts.slice(Number(hasPlaceholder)).map((attempt, index, kept) => ({
+    number: dropped + index + 1,
+    attempt,
+    status: kept[index + 1]?.delayMs === undefined ? (attempt.status ?? "TASK_SCHEDULED") : "POSTPONED",
+  }));
 }
 
 export function isRetrying(task?: TaskRun): task is TaskRun {

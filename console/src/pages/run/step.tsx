@@ -163,13 +163,12 @@ function Content({ step, isRunMasked }: { step: NodeRun; isRunMasked?: boolean }
   );
 }
 
-function Attempt({ attempt, number }: Numbered) {
+function Attempt({ attempt, number, status }: Numbered) {
   const error = errorOf(attempt);
   return (
     <div class="attempt">
       <p class="summary">
-        <b>Attempt {number.toLocaleString()}</b>{" "}
-        <Status of={attempt.status === "TASK_EXCEPTION" ? "BUSINESS_ERROR" : (attempt.status ?? "TASK_SCHEDULED")} />{" "}
+        <b>Attempt {number.toLocaleString()}</b> <Status of={status === "TASK_EXCEPTION" ? "BUSINESS_ERROR" : status} />{" "}
         <span class="faint">{attempt.startTime && <Elapsed from={attempt.startTime} to={attempt.endTime} />}</span>
       </p>
       {attempt.status === "TASK_PENDING" && attempt.dueTime && (
@@ -178,7 +177,7 @@ function Attempt({ attempt, number }: Numbered) {
         </p>
       )}
       {attempt.output && <Value of={attempt.output} masked={attempt.maskedValue} />}
-      {error && <p class="trouble">{error}</p>}
+      {error && <p class={status === "POSTPONED" ? "detail" : "trouble"}>{error}</p>}
       {attempt.taskWorkerId && <p class="detail">Worker {attempt.taskWorkerId}</p>}
       {attempt.logOutput?.str && (
         <details>

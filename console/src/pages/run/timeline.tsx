@@ -124,12 +124,12 @@ function isAwaited(step: NodeRun, history: History): boolean {
 }
 
 function spansOf(step: NodeRun, status: string, task?: TaskRun): { start: string; end?: string; status: string }[] {
-  const attempts = (task?.attempts ?? []).filter((attempt) => attempt.startTime);
+  const attempts = attemptsOf(task ?? {}).filter(({ attempt }) => attempt.startTime);
   if (attempts.length === 0 || task!.attempts!.length === 1)
     return [{ start: step.arrivalTime!, end: step.endTime, status }];
-  return attempts.map((attempt) => ({
-    start: attempt.startTime!,
-    end: attempt.endTime,
-    status: step.failures && attempt === attempts.at(-1) ? status : (attempt.status ?? "TASK_SCHEDULED"),
+  return attempts.map((each) => ({
+    start: each.attempt.startTime!,
+    end: each.attempt.endTime,
+    status: step.failures && each === attempts.at(-1) ? status : each.status,
   }));
 }

@@ -14,7 +14,7 @@ import { link } from "../../routes";
 import { assigneeOf } from "../user_tasks";
 import { type History, isOpen, itemOf, nodeOf, numberOf, taskOf, threadNumberOf } from "./history";
 import { awaitsPermit, PermitWait } from "./permits";
-import { currentAttempt, errorOf, isRetrying } from "./retries";
+import { attemptsOf, currentAttempt, errorOf, isRetrying } from "./retries";
 
 /** The open steps of the threads in the picture. A group is left out while one of its branches says more. */
 export function openSteps(history: History): NodeRun[] {
@@ -184,7 +184,13 @@ function TaskWait({ name, task, end }: { name: string; task?: TaskRun; end?: str
       </p>
       {isRetrying(task) && (
         <p>
-          Last error: <span class="trouble">{errorOf(task.attempts!.at(-2)!)}</span>
+          {attemptsOf(task).at(-2)?.status === "POSTPONED" ? (
+            errorOf(task.attempts!.at(-2)!)
+          ) : (
+            <>
+              Last error: <span class="trouble">{errorOf(task.attempts!.at(-2)!)}</span>
+            </>
+          )}
         </p>
       )}
     </>
