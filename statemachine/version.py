@@ -222,6 +222,12 @@ ERROR_ATTRIBUTES: Final = Change(3)
 """An exception has the attributes that its `__init__` has set, or that have arrived with its failure."""
 UNLISTED_MEMBERS: Final = Change(3)
 """`UUID.time` and `Decimal.rotate` are unsupported. Python has them, so they raise no AttributeError."""
+MISSING_MEMBERS: Final = Change(3)
+"""A dict or a list raises AttributeError for every public name that Python's lacks."""
+UNPRINTED_GROUPS: Final = Change(3)
+"""`repr` of an ExceptionGroup that has travelled is unsupported, because its exceptions have not."""
+EXPLAINED_LOSSES: Final = Change(3)
+"""A branch that its group aborts is told whether another one has won or failed."""
 ANNOUNCED_STOPS: Final = Change(3)
 """A node tells the others when it stops. No entry depends on this: the health check asks it of a peer's version."""
 COMPUTED_GROUPS: Final = Change(3)
