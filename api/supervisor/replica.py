@@ -8,6 +8,8 @@ from collections.abc import Coroutine
 from typing import Any
 
 from konik.api import runtime
+from konik.api.supervisor import memory
+from konik.cluster.background import keep_running
 from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import SystemClock
 from konik.cluster.config import Config
@@ -24,6 +26,7 @@ from konik.cluster.partitions.placement import duties, founding
 from konik.cluster.partitions.split.coordinator import Coordinator
 from konik.cluster.partitions.split.forker import Forker
 from konik.cluster.replica.replica import Replica
+from konik.cluster.replica.reserve import Reserve
 from konik.cluster.streams.buffer import Buffer
 from konik.cluster.tickets.channels import serve_tickets
 from konik.statemachine.topology.routing import DEFINITIONS, SINGLE
@@ -35,7 +38,7 @@ class HostedReplica:
     def __init__(self, config: Config, number: int) -> None:
         """Opens the partition's data directory. `config` has the settings of the node. Raises what `Replica` raises."""
         self._config = config
-        self.replica = Replica(layout.partition_config(config, number), fatal=runtime.fatal)
+        self.replica = Replica(layout.partition_config(config, number), runtime.fatal, memory.share(config))
         if number != DEFINITIONS:
             self.replica.transport.connection_errors.expects_new_nodes = True  # Its leader admits replicas by itself.
         self.local = LocalPartition(self.replica, number)
@@ -46,8 +49,9 @@ class HostedReplica:
         self.local.operations[NODE_FACTS] = Surveyor(self.partitions, config).answer
         recovery.register(self.local)
         serve_tickets(self.local)
+        self._buffer = Buffer()
         if number == DEFINITIONS:
-            Buffer().serve(self.local)
+            self._buffer.serve(self.local)
             announcements = Announcements(config.node)
             self.local.operations.update(announcements.operations)
             self.replica.transport.on_lost = announcements.on_disconnected
@@ -70,6 +74,9 @@ class HostedReplica:
         if founder is not None:
             self._in_background(founder.run())
         self._in_background(self._keep_placing())
+        self._in_background(memory.follow_share(self._config, lambda: self.partitions.routing, self._limit_memory))
+        reserve = Reserve(self.replica, has_ballast=self.local.number == DEFINITIONS)
+        self._tasks.append(keep_running(reserve.run, "disk reserve"))
 
     async def listen(self) -> None:
         """Accepts links from the node's other processes."""
@@ -87,6 +94,10 @@ class HostedReplica:
         self._links.close()
         self.partitions.close()
         await self.replica.close()
+
+    def _limit_memory(self, memory_bytes: int) -> None:
+        self.replica.limit_memory(memory_bytes)
+        self._buffer.size_max = self.replica.services.memory.stream_chunks
 
     def _send(self, partition: int, method: str, request: bytes, done: Done) -> None:
         self.partitions[partition].submit_internal(method, request, done)
