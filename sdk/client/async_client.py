@@ -36,6 +36,7 @@ from konik.sdk.client.feed_reader import Readers
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
 from konik.sdk.client.machine_version import require_version
+from konik.sdk.client.marked_places import require_searchable
 from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.repairs import Step
 from konik.sdk.client.runs import Run
@@ -46,7 +47,6 @@ from konik.sdk.clock import Clock
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, NotFound, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id
-from konik.sdk.language.completion import parse_token
 from konik.sdk.language.forms import complete_form, form_name, open_forms
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import Limit, Rate
@@ -318,6 +318,7 @@ class Client(Connection):
         FailedPrecondition if an earlier version did not index the input.
         """
         require_workflow(workflow)
+        require_searchable(workflow, filters.get("where") or ())
         request = search_request(workflow.name, **filters)
         returns = workflow.returns
         return (Run(self, id, returns, workflow) async for id in matching_ids(self, request))
@@ -380,13 +381,13 @@ class Client(Connection):
     async def complete(self, token: str, result: object = None, *, task: "Task[Any] | None" = None) -> None:
         """Finishes the task that has handed out this token, as if it had returned `result`, or raised it.
 
-        With `task`, the result is checked against that task's annotation and converted by it. Repeating a call does
-        nothing. Raises NotFound for an unknown token, FailedPrecondition if the task has finished in another way, and
+        With `task`, the result is checked against that task's annotation and converted by it. A result with a `Stored`
+        or `Sealed` part requires it. Repeating a call does nothing.
+
+        Raises NotFound for an unknown token, FailedPrecondition if the task has finished in another way, and
         InvalidArgument or ValueConversionError for a result that does not fit. The task then keeps waiting.
         """
-        run = parse_token(token)[0].wf_run_id
-        request = await owners.for_run(self, run, lambda: completion.request(token, result, task))
-        await self.call("CompleteTask", request, Empty)
+        await completion.complete(self, token, result, task)
 
     def _read_stream(self, request: ReadStreamRequest, timeout_s: float) -> AsyncGenerator[StreamPieces]:
         return stream_calls.read(self, request, timeout_s, self._timeout_s)
