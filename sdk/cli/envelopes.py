@@ -1,6 +1,6 @@
 """`Stored` and `Sealed` values on the command line, where the Python types of their content are not known."""
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator
 from contextlib import AbstractContextManager, asynccontextmanager, suppress
 from pathlib import Path
 from uuid import uuid4
@@ -18,9 +18,9 @@ from konik.sdk.values import transfers
 from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.shape import Document
-from konik.sdk.values.envelopes import envelopes_in
+from konik.sdk.values.envelopes import envelopes_in, with_parts
 from konik.sdk.values.markers import MARKINGS, Marking
-from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
+from konik.sdk.values.narrowing import is_plain_dict
 from konik.sdk.values.object_names import Owner
 
 
@@ -75,7 +75,7 @@ def enclosed(document: Document) -> Document:
         case [(key, {"value": content, **others})] if key in MARKINGS and not others:
             return enclose(MARKINGS[key], lambda: enclosed(content))
         case _:
-            return _with_parts(document, enclosed)
+            return with_parts(document, enclosed)
 
 
 def copied(value: VariableValue) -> VariableValue:
@@ -91,14 +91,3 @@ def copied(value: VariableValue) -> VariableValue:
     for part in (*fields, *(each.value for each in copy.map.entries), *copy.array.items):
         part.CopyFrom(copied(part))
     return copy
-
-
-def opened(document: Document) -> Document:
-    """Replaces each envelope by its content. Raises ValueAccessError."""
-    return opened(content_of(document)) if marking_of_envelope(document) else _with_parts(document, opened)
-
-
-def _with_parts(document: Document, change: Callable[[Document], Document]) -> Document:
-    if is_plain_dict(document):
-        return {key: change(item) for key, item in document.items()}
-    return list(map(change, document)) if is_plain_list(document) else document
