@@ -161,7 +161,9 @@ class TaskContext:
             return self._parts.run_async(self._parts.begin(key, step, args, kwargs))
         if self._is_async:
             raise WorkerError(
-                f"an `async def` task would block its worker here; write `async def {step.__name__}`, too"
+                "an `async def` task can only checkpoint an `async def` function, not a plain function or a lambda; "
+                "pass one and await the checkpoint. If the caller is a plain function, such as an agent's tool, "
+                "make it `async def` too"
             )
         return self._parts.run(self._parts.begin(key, step, args, kwargs))
 
