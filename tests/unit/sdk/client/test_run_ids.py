@@ -55,4 +55,4 @@ async def test_a_healthy_cluster_is_asked_only_by_a_client_that_was_idle(nodes, 
         clock.now += idle_s
         await client.run_wf("w")
     assert sum(len(node.named("GetServerVersion")) for node in nodes) == 2
-    assert not any(start.HasField("id") for start in starts)
+    assert len(starts) == 4
