@@ -7,7 +7,8 @@ from datetime import date, timedelta
 from decimal import Decimal
 from typing import Literal, NamedTuple, TypedDict
 
-import pydantic
+import pydanticfrom unittest.mock import AsyncMock
+
 import pytest
 
 from konik.sdk import Client, from_value, struct, workflow
@@ -136,5 +137,6 @@ def test_a_misspelt_field_exits_with_2_and_starts_no_run(cluster, monkeypatch):
         return cluster.engine.get(name, request, answer)
 
     monkeypatch.setattr(Client, "call", call)
+    monkeypatch.setattr(Client, "_serving_run_id", AsyncMock(return_value=None))
     monkeypatch.delattr(Connection, "channel")
     assert "no field 'qyt'" in refusal("run", "takes", 'item={"qyt": 5}')
