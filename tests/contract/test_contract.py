@@ -42,7 +42,6 @@ ADDITIONS = {
     "recovery_pb2",
     "repairs_pb2",
     "retracing_pb2",
-    "recovery_pb2",
     "routing_pb2",
     "runs_pb2",
     "schedule_control_pb2",
