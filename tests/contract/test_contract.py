@@ -39,7 +39,6 @@ ADDITIONS = {
     "limits_pb2",
     "overview_pb2",
     "permits_pb2",
-    "recovery_pb2",
     "repairs_pb2",
     "retracing_pb2",
     "routing_pb2",
