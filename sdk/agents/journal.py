@@ -194,11 +194,8 @@ class Journal:
         except CancelledError:
             raise asyncio.CancelledError from None  # `except Exception` must not catch it.
 
-    async def supervise(self, agent: Coroutine[Any, Any, T], output_errors: tuple[type[Exception], ...]) -> T:
-        """Runs an agent's loop until it ends, or the attempt has to end. Calls that are running finish first.
-
-        `output_errors` quote the model's answer. The first class replaces them if that answer is sealed.
-        """
+    async def supervise(self, agent: Coroutine[Any, Any, T]) -> T:
+        """Runs an agent's loop until it ends, or the attempt has to end. Calls that are running finish first."""
         loop = AgentLoop(agent)
         loop.task.add_done_callback(lambda _: self._changed.set())
 
@@ -212,13 +209,6 @@ class Journal:
             if loop.task.done() and not self._is_over:  # Another agent of the task may have ended the attempt.
                 return loop.task.result()
             raise self._checked_stop_reason()
-        except output_errors as error:
-            if Marking.SEALED not in self._marking:
-                raise
-            raise output_errors[0](
-                f"the agent has failed with {type(error).__name__}, as it does if the model's output is invalid; "
-                "the details are left out because the task has sealed values"
-            ) from None
         finally:
             self._is_over = self._stop_reason is not None
             self._changed.set()

@@ -3,13 +3,11 @@
 from collections.abc import Callable, Mapping
 from typing import Any, cast
 
-from langchain_core.exceptions import OutputParserException
 from langchain_core.messages import BaseMessage
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
 from langgraph.pregel import Pregel  # pyright: ignore[reportMissingTypeStubs]
 from langgraph.types import Command, Interrupt
-from pydantic import ValidationError
 from pydantic_core import to_jsonable_python
 
 from konik.sdk.agents.journal import Journal, to_json
@@ -65,7 +63,7 @@ async def run(
             async for _ in cast(Any, graph).astream(given, config, **fixed, **options):
                 pass
 
-    await journal.supervise(advance(), (OutputParserException, ValidationError))
+    await journal.supervise(advance())
     snapshot = await graph.aget_state(config)
     if not snapshot.interrupts:
         if snapshot.next:

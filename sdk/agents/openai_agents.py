@@ -31,7 +31,6 @@ from konik.sdk.language.streams import Stream
 __all__ = ["run"]
 
 _OTHER_LOCAL_TOOLS = (agents.ApplyPatchTool, agents.ComputerTool, agents.CustomTool, agents.LocalShellTool)
-_OUTPUT_ERRORS = (agents.ModelBehaviorError, agents.ModelRefusalError)
 
 
 async def run(
@@ -69,7 +68,7 @@ async def run(
         approvals_of(message, previous, [])
         given = [*saved.get("items", ()), *ItemHelpers.input_to_new_input_list(cast(Any, message))]
     try:
-        result = await journal.supervise(agents.Runner.run(agent, given, **options), _OUTPUT_ERRORS)
+        result = await journal.supervise(agents.Runner.run(agent, given, **options))
     except agents.UserError as error:  # The runner wraps the errors of a tool's hooks and guardrails.
         if isinstance(error.__cause__, CONTROL_ERRORS):
             raise error.__cause__ from None

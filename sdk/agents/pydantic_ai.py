@@ -11,7 +11,7 @@ from pydantic_ai import DeferredToolRequests, ModelRetry, RunContext, ToolDenied
 from pydantic_ai.agent import AbstractAgent
 from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
 from pydantic_ai.conversation import Conversation
-from pydantic_ai.exceptions import ToolFailed, UnexpectedModelBehavior
+from pydantic_ai.exceptions import ToolFailed
 from pydantic_ai.messages import (
     ModelMessage,
     ModelMessagesTypeAdapter,
@@ -69,8 +69,7 @@ async def run(
     journal = await Journal.open()
     durability = _Durability(journal, journal.identify(message, state), stream)
     options["capabilities"] = [*(options.get("capabilities") or ()), durability]
-    running = agent.run(message, message_history=conversation.messages, **options)
-    result = await journal.supervise(running, (UnexpectedModelBehavior,))
+    result = await journal.supervise(agent.run(message, message_history=conversation.messages, **options))
     state = _CONVERSATION.dump_json(result.conversation).decode()
     if not isinstance(waiting := result.output, DeferredToolRequests):
         return Turn(result.output, [], state)
