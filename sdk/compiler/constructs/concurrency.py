@@ -21,7 +21,7 @@ from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, Scope, is_none, type_of
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translator import Translator, expression
-from konik.sdk.compiler.types import common, generic
+from konik.sdk.compiler.types import class_of, common, generic
 from konik.sdk.language import primitives
 
 _LOOP_SIGNATURE = Signature(
@@ -71,7 +71,7 @@ def _branches(bodies: Sequence[Callable[[], None]], to: Translator) -> tuple[lis
         with new_thread(next_name(to), to) as thread:
             body()
         threads.append(thread.name)
-        branches.append(sharing.Branch(sharing.accesses_since(start, thread, to)))
+        branches.append(sharing.Branch(thread, sharing.accesses_since(start, thread, to)))
     return threads, branches
 
 
@@ -220,10 +220,12 @@ def _fan_out(
     with new_thread(next_name(to), to) as thread:
         with to.within(scope=Scope(outer.source, bindings, outer, thread, outer.prefix and f"%{thread.name}.")):
             item = ["item", listed, ["index"]]
-            to.emit(["assign", names.loop_target(target, iterable, item, to), item])
+            to.emit(["assign", own := names.loop_target(target, iterable, item, to), item])
             yield listed
+    is_distinct = class_of(type_of(iterable)) in (dict, set, frozenset, range)
+    own_item = own if is_distinct and isinstance(target, ast.Name) and bindings[target.id] == 1 else None
     accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not listed]
-    _check_sharing([sharing.Branch(accesses, is_repeated=True)], gathered, to)
+    _check_sharing([sharing.Branch(thread, accesses, True, own_item)], gathered, to)
     group = Node()
     group.start_multiple_threads.thread_spec_name = thread.name
     step = to.step("parallel", group, items)

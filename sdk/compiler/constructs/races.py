@@ -175,7 +175,7 @@ def _computed_race(options: Sequence[ast.Call | Functions], node: ast.Call, to: 
         own = option.values if isinstance(option, Functions) else None
         accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not own]
         threads.append(thread.name)
-        branches.append(sharing.Branch(accesses, is_repeated=own is not None))
+        branches.append(sharing.Branch(thread, accesses, is_repeated=own is not None))
         types.append(type_of(found))
     sharing.check(branches, to)
     step = concurrency.group_step(threads, "first", node, to)

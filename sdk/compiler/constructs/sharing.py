@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from konik.sdk.compiler.constructs import lost_updates
 from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.translator import Access, Translator
 
@@ -18,9 +19,12 @@ COLLECT = "Collect the results with `[… for … in parallel(…)]`, and combin
 class Branch(NamedTuple):
     """What the code of one thread does to the variables of the threads above it."""
 
+    thread: Thread
     accesses: list[Access]
     is_repeated: bool = False
     """Whether several threads run this code at once."""
+    own_item: Variable | None = None
+    """A variable that has another value in each of those threads."""
 
 
 def accesses_since(start: int, thread: Thread, to: Translator) -> list[Access]:
@@ -58,6 +62,8 @@ def check(branches: Sequence[Branch], to: Translator, *, may_assign: bool = Fals
                 f"this reads {_name(each)!r} before its step, so it would overwrite what other branches change "
                 "meanwhile. Assign the step's result to a name first",
             )
+    if shared and not may_assign:
+        _refuse_lost_updates(branches, shared, to)
     if shared:
         to.needs.add("changing a variable from concurrent branches")
         to.has_shared_objects = True
@@ -76,6 +82,32 @@ def _refuse_assignments(branches: Sequence[Branch]) -> None:
         for each in branch.accesses:
             if assigners[each.variable] - {index}:
                 raise _depends_on_timing(each)
+
+
+def _refuse_lost_updates(branches: Sequence[Branch], shared: set[Variable], to: Translator) -> None:
+    writes = [lost_updates.writes_of(each.thread, each.own_item, shared, to) for each in branches]
+    for index, branch in enumerate(branches):
+        others = {each for n, found in enumerate(writes) if n != index or branch.is_repeated for each in found}
+        for write in writes[index]:
+            if lost_updates.is_lost(write, others):
+                at = _access_of(write, branch)
+                name = write.path[0].name.rpartition(".")[2]
+                raise at.source.error(
+                    at.node,
+                    f"this writes a value that depends on {name!r} from before a step, and other branches change "
+                    f"{name!r} meanwhile. Assign the step's result to a name first, and read {name!r} after it",
+                )
+
+
+def _access_of(write: lost_updates.Write, branch: Branch) -> Access:
+    """The change that is nearest to the start of the write's statement."""
+
+    def distance(access: Access) -> tuple[bool, bool, int]:
+        lines = getattr(access.node, "lineno", 0) - (write.place.line if write.place else 0)
+        return write.place is None or access.source.file != write.place.file, lines < 0, abs(lines)
+
+    changes = [each for each in branch.accesses if each.is_change]
+    return min([each for each in changes if each.variable is write.path[0]] or changes or branch.accesses, key=distance)
 
 
 def _is_assignment(access: Access) -> bool:

@@ -174,7 +174,7 @@ def _run_tasks(group: TaskGroup, node: ast.Call, to: Translator) -> None:
             is_this = ["compare", "==", ["item", entry, _SITE], number]
             is_last = site is group.sites[-1]
             selection.body += body if is_last else [context.place, ir.If(is_this, [*body, ir.Return(selection)])]
-            branches.append(sharing.Branch(sharing.accesses_since(start, thread, to), is_repeated=True))
+            branches.append(sharing.Branch(thread, sharing.accesses_since(start, thread, to), is_repeated=True))
         to.emit(selection)
     sharing.check(branches, to, may_assign=True)
     start_node = Node()

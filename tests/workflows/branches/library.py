@@ -40,6 +40,9 @@ def double(n: int) -> int:
 async def fetch(text: str) -> str:
     return text.upper()
 
+def put(table, value):
+    table['a'] = value
+
 async def after(seconds, value=None):
     await asyncio.sleep(seconds)
     if isinstance(value, Exception):

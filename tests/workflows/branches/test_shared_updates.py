@@ -5,6 +5,7 @@ import pytest
 from konik.sdk import workflow
 from konik.testing import Cluster
 from tests.workflows.branches.library import flow_of, require_refusal, require_version_3, same_as_python
+from tests.workflows.values import with_slow
 
 LOOP = """
     done, squares, seen = 0, {}, []
@@ -128,6 +129,52 @@ REFUSED = [
 @pytest.mark.parametrize(("body", "marked", "message"), REFUSED)
 def test_an_update_that_would_be_lost_or_missed_is_refused(body, marked, message):
     require_refusal(body, marked, message)
+
+
+SHARED = "t, box, ns = {'a': 0, 'b': 0}, Box([]), [0]\n"
+EACH = SHARED + "for n in parallel([1, 2, 3]):\n  "
+LOST = [
+    (EACH + "t['c'] = t.get('c', 0) + double(n)", "t['c']"),
+    (EACH + "t['a'] = t['a'] + double(n)", "t['a']"),
+    (EACH + "t['a'] = double(t['a'] + n)", "t['a']"),
+    (EACH + "t[n % 2] = t.get(n % 2, 0) + double(n)", "t[n % 2]"),
+    (EACH + "box.items = [*box.items, double(n)]", "box.items"),
+    (EACH + "t.update(a=t['a'] + double(n))", "t.update(a=t['a'] + double(n))"),
+    (EACH + "ns.append(ns[-1] + double(n))", "ns.append(ns[-1] + double(n))"),
+    (EACH + "old = t['a']\n  new = double(n)\n  t['a'] = old + new", "t['a']"),
+    (EACH + "mine = t\n  mine['a'] = mine['a'] + double(n)", "mine['a']"),
+    (EACH + "old = 0\n  for _ in 'ab':\n    t['a'] = old + double(n)\n    old = t['b'] + t['a']", "t['a']"),
+    (EACH + "with parallel():\n    double(n)\n    t['a'] = t['a'] + double(n)", "t['a']"),
+    (EACH + "put(t, t['a'] + double(n))", "put(t, t['a'] + double(n))"),
+    ("def old(t):\n  return t['a'] + double(1)\n" + EACH + "t['a'] = old(t)", "t['a']"),
+    (SHARED + "with parallel():\n  t['a'] = double(1)\n  t['b'] = double(t['a'])", "t['b']"),
+    (SHARED + "first(lambda: ns.append(1), lambda: ns.append(len(ns) + double(1)))", "ns.append(len(ns) + double(1))"),
+]
+
+
+@pytest.mark.parametrize(("body", "marked"), LOST)
+def test_a_value_from_before_a_step_is_not_written_back(body, marked):
+    require_refusal(body, marked, "from before a step")
+
+
+KEPT = [
+    EACH + "new = double(n)\n  t['a'] = t['a'] + new",
+    EACH + "t['a'] = double(n) + t['a']",
+    EACH + "ns.append(0)\n  ns.append(double(ns.pop()))",
+    EACH + "old = t['a']\n  new = double(n)\n  old = t['a']\n  t['a'] = old + new",
+    EACH + "t['b'] = double(t['a'])",
+    EACH + "put(t, double(t['b']))",
+    EACH + "t.setdefault('c', []).append(double(n))",
+    "def add(items, n):\n  items.append(double(n))\n" + EACH + "add(ns, n)",
+    SHARED + "for key in parallel(t):\n  t[key] = double(t[key] + 1)",
+    SHARED + "for i in parallel(range(len(ns))):\n  ns[i] = double(ns[i] + 1)",
+    SHARED + "with parallel():\n  t['a'] = double(t['a'] + 1)\n  t['b'] = double(t['b'] + 2)",
+]
+
+
+@pytest.mark.parametrize("body", with_slow(KEPT, 2))
+def test_an_update_that_cannot_be_lost_is_accepted(body):
+    same_as_python(body + "\nreturn [{str(key): each for key, each in t.items()}, ns]")
 
 
 def test_shared_updates_need_language_version_3():
