@@ -29,6 +29,7 @@ from konik.sdk.compiler.constructs.functions import new_scope
 from konik.sdk.compiler.identity import Identities
 from konik.sdk.compiler.input_index import input_index
 from konik.sdk.compiler.ir import Place, Thread, Variable
+from konik.sdk.compiler.libraries import refusing_at_users_line
 from konik.sdk.compiler.masking import holds_mask
 from konik.sdk.compiler.module import Module, content_type, unique
 from konik.sdk.compiler.operands import Known
@@ -215,6 +216,17 @@ def _translate_once(
     context = Context(scope, thread, thread.body, (Activation(tree, body, result, returns),))
     to = Translator(source.function, context, module, has_shared_objects=has_shared_objects)
     to.threads.append(thread)
+    with refusing_at_users_line(source, to.definitions.sources):
+        return to, _translate_workflow(source, deadline, hints, to)
+
+
+def _translate_workflow(
+    source: Source, deadline: timedelta | None, hints: Mapping[str, Any], to: Translator
+) -> dict[Variable, inspect.Parameter]:
+    """Returns the inputs."""
+    (thread,), (activation,), scope = to.threads, to.context.calls, to.context.scope
+    tree, body, result, returns = source.tree, activation.inlined, activation.result, activation.returns
+    assert body is not None
     inputs = {scope.variable(name): each for name, each in inspect.signature(source.function).parameters.items()}
     for variable in inputs:
         to.check_round_trip(hints[variable.name], parameter_at(tree, variable.name))
@@ -242,7 +254,7 @@ def _translate_once(
     exit = restarts.add_exits(thread, exit, {each.name: each for each in inputs}, to)
     compensation.guard(thread, exit, to)
     members.resolve(to)
-    return to, inputs
+    return inputs
 
 
 def _with_exceptions(module: str, to: Translator) -> str:

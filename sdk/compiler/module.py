@@ -41,6 +41,11 @@ class NotData(Exception):
     """The object exists only at compile time, like a task or a module. A run cannot hold it."""
 
 
+def has_private_class(value: object) -> bool:
+    """Whether the name of its class, such as `_localized_month`, would mean nothing to the user."""
+    return type(value).__name__.startswith("_")
+
+
 class Module:
     """What becomes `WfSpec.module`."""
 
@@ -309,4 +314,5 @@ def _is_generated(member: object) -> bool:
         return inspect.ismethoddescriptor(member) and hasattr(member, "__objclass__") or inspect.isbuiltin(member)
     file = function.__code__.co_filename
     is_of_attrs = function.__globals__.get("__name__") == "attr._make"  # It gives its methods the class's module.
-    return not is_by_user(function) or is_of_attrs or file == "<string>" or file.startswith("<attrs generated")
+    is_of_library = not is_by_user(function) or is_of_attrs or function.__module__ == "django.db.models.enums"
+    return is_of_library or file == "<string>" or file.startswith("<attrs generated")

@@ -27,7 +27,7 @@ from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.envelopes import Envelopes, check_use, mismatch
 from konik.sdk.compiler.ir import Block, Code, Thread, Variable
 from konik.sdk.compiler.masking import Masking
-from konik.sdk.compiler.module import Module, NotData
+from konik.sdk.compiler.module import Module, NotData, has_private_class
 from konik.sdk.compiler.operands import Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.source import Source, heading_of
 from konik.sdk.compiler.types import Annotation, class_of, conflicts, is_immutable, named
@@ -285,6 +285,9 @@ class Translator:
         try:
             return self.module.constant(operand.value)
         except NotData as error:
+            if has_private_class(operand.value) and isinstance(node, ast.Name | ast.Attribute):
+                advice = "Copy the values that you need into a constant of the module, or move this code into a @task"
+                raise self.refuse(node, f"a run cannot hold {ast.unparse(node)}. {advice}") from None
             message = f"a run cannot hold {error}. Use it directly, choose between such objects with `if`, or move "
             raise self.refuse(node, message + "this code into a @task") from None
 

@@ -116,7 +116,9 @@ def attribute_names(kind: type) -> set[str]:
     """The names that a class declares, or that its `__init__` may assign, without those of Konik's own classes."""
     found = set[str]()
     for base in kind.__mro__:
-        if base is not BaseException and not base.__module__.startswith("konik."):
+        if base is BaseExceptionGroup:
+            found.add("message")  # Its `exceptions` do not travel.
+        elif base is not BaseException and not base.__module__.startswith("konik."):
             found.update(name for name, member in vars(base).items() if not inspect.isfunction(member))
             found.update(inspect.get_annotations(base))
             if inspect.isfunction(initializer := vars(base).get("__init__")):

@@ -10,7 +10,7 @@ import inspect
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property
-from types import FunctionType
+from types import DynamicClassAttribute, FunctionType
 from typing import Any
 
 from konik.sdk.compiler import catalog
@@ -18,7 +18,8 @@ from konik.sdk.compiler.class_options import FURTHER_OPERATORS, OPERATORS
 from konik.sdk.compiler.constructs import initializers, sequences
 from konik.sdk.compiler.constructs.functions import function_id, is_users
 from konik.sdk.compiler.constructs.options import Options, is_assigned_by
-from konik.sdk.compiler.module import NotData, content_type, own_members, unique
+from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.module import NotData, content_type, has_private_class, own_members, unique
 from konik.sdk.compiler.operands import Known
 from konik.sdk.compiler.source import parameters_of, signature_of, source_of
 from konik.sdk.compiler.translator import MemberUse, NeedsInlining, Translator
@@ -204,16 +205,37 @@ def _add(kind: type, name: str, to: Translator) -> None:
         entry.setdefault("properties", {})[name] = method_id(kind, member.fget, to)
     elif isinstance(member, staticmethod | classmethod | FunctionType):
         entry.setdefault("methods", {})[name] = method_id(kind, member, to)
+    elif isinstance(member, DynamicClassAttribute) and issubclass(kind, enum.Enum):
+        to.module.require_extension()
+        entry.setdefault("properties", {})[name] = _enum_property(kind, name, member.fget, to)
     elif is_record(kind) and record_of(kind).validator is not None and is_assigned_by(kind, name):
         raise WorkflowError(f"{kind.__name__}.{name} is no field, so a run lacks the instance's value. Annotate it")
     else:
-        try:
-            body = [["return", to.module.constant(member)]]
-        except NotData as error:
-            raise WorkflowError(f"{kind.__name__}.{name} is {error}, which a run cannot hold") from None
-        id = unique(f"{kind.__name__}.{name}", to.module.functions)
-        to.module.functions[id] = {"parameters": ["self"], "body": body}
-        entry.setdefault("properties", {})[name] = id
+        entry.setdefault("properties", {})[name] = _getter(kind, name, _constant(kind, name, member, to), to)
+
+
+def _enum_property(kind: type[enum.Enum], name: str, getter: Any, to: Translator) -> str:
+    """A library's property, such as the `label` of Django's choices, reads private attributes. A table replaces it."""
+    if is_users(getter, to) or issubclass(kind, enum.Flag):
+        return method_id(kind, getter, to)
+    table = ["dict", *([each.name, _constant(kind, name, getattr(each, name), to)] for each in kind)]
+    return _getter(kind, name, ["item", table, ["attribute", Variable("self", None, kind), "name"]], to)
+
+
+def _constant(kind: type, name: str, value: object, to: Translator) -> Code:
+    try:
+        return to.module.constant(value)
+    except NotData as error:
+        cause = "" if has_private_class(value) else f" ({error})"
+        raise WorkflowError(
+            f"a run cannot hold the value of {kind.__name__}.{name}{cause}. Read it in a @task"
+        ) from None
+
+
+def _getter(kind: type, name: str, result: Code, to: Translator) -> str:
+    id = unique(f"{kind.__name__}.{name}", to.module.functions)
+    to.module.functions[id] = {"parameters": ["self"], "body": [["return", result]]}
+    return id
 
 
 def method_id(kind: type, member: Any, to: Translator) -> str:
@@ -265,6 +287,11 @@ def _check(use: MemberUse, to: Translator) -> None:
     spelled = f".{use.name}" if use.keywords is None else f".{use.name}()"
     if owner is not None and is_record(owner) and owner in to.module.class_ids and not hasattr(owner, use.name):
         raise use.source.error(use.node, f"{owner.__name__} has no attribute {use.name!r}")
+    if owner is not None and issubclass(owner, BaseExceptionGroup) and use.name in _OF_GROUPS:
+        advice = "Catch each exception inside its coroutine, or use gather() with return_exceptions=True"
+        raise use.source.error(
+            use.node, f"a run keeps only the text of an ExceptionGroup, so it has no {spelled}. {advice}"
+        )
     if owner is not None and issubclass(owner, BaseException):
         advice = "Use str(error) or error.args, catch a class that has it, or annotate it in that class"
         raise use.source.error(use.node, f"a workflow cannot read {spelled} of an exception. {advice}")
@@ -273,6 +300,7 @@ def _check(use: MemberUse, to: Translator) -> None:
 
 
 _MOVE = "Move this into a @task"
+_OF_GROUPS = ("exceptions", "split", "subgroup")
 
 
 def _is_hopeless(owner: type | None, name: str) -> bool:

@@ -133,7 +133,8 @@ def joined(one: Annotation, other: Annotation, to: Translator) -> Annotation:
 
 def refuse_member(owner: Operand, name: str, node: ast.AST, to: Translator) -> None:
     if functions_of(type_of(owner)):
-        raise to.refuse(node, f"a function from a table can only be called. Write .{name} where the table is defined")
+        advice = "Write .options(…) where the table is defined" if name == "options" else "Use its key in the table"
+        raise to.refuse(node, f"a function from a table can only be called, so a run has no .{name} of it. {advice}")
 
 
 def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand], to: Translator) -> Operand:

@@ -3,6 +3,7 @@
 import ast
 import inspect
 import math
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
@@ -216,11 +217,26 @@ def _child_id(id: Operand, node: ast.Call, to: Translator) -> Code:
         return str(id.value)
     if class_of(id.type) is not UUID:
         to.check_type(id, str, node, "the id of a child workflow")
+    if found := re.search(r"[^-A-Za-z0-9]", _literal_parts(id.code)):
+        raise to.refuse(node, f"a child's id cannot contain {found[0]!a}. Use ASCII letters, digits and inner hyphens")
     given = to.local()
     text = ["choose", ["isinstance", given, ["uuid.UUID"]], ir.call("str", given), given]
     generated = ["attribute", ir.call("uuid.uuid4"), "hex"]
     code = ["choose", ["compare", "is", to.let(given, id.code), None], generated, text]
     return to.code(to.save(Computed(code, str), is_lasting=True), node)
+
+
+def _literal_parts(code: Code) -> str:
+    """The characters that an f-string or a concatenation has in every run."""
+    match code:
+        case str():
+            return code
+        case ["fstring", *parts] | ["binary", "+", *parts]:
+            return "".join(map(_literal_parts, parts))
+        case ["field", str(constant), None, None]:
+            return constant
+        case _:
+            return ""
 
 
 def call_child(workflow: Callee, node: ast.Call, to: Translator) -> Operand:

@@ -27,7 +27,7 @@ CASES = {
         "a is already a child of this run. Choose another id",
     ),
     "malformed": (
-        "named.options(id=f'a_{double(1)}')()",
+        "named.options(id='_'.join(['a', str(double(1))]))()",
         "TaskFailed: a child's id has up to 200 ASCII letters, digits and inner hyphens, unlike 'a_2'",
     ),
 }
@@ -129,6 +129,9 @@ def test_a_run_that_is_masked_as_a_whole_computes_no_id():
 REFUSED = [
     ("named.options(id=card[:4])()", "named.options(id=card[:4])()", "computed from masked data"),
     ("named.options(id='a b')()", "named.options(id='a b')", "letters, digits and inner hyphens"),
+    ("named.options(id='a_b')()", "named.options(id='a_b')", "letters, digits and inner hyphens"),
+    ("named.options(id=f'a_{double(1)}')()", "named.options(id=f'a_{double(1)}')", "cannot contain '_'"),
+    ("named.options(id=run_id()[:4] + '.b')()", "named.options(id=run_id()[:4] + '.b')", "cannot contain '.'"),
     ("named.options(id=7)()", "named.options(id=7)", "a string or a UUID"),
     ("named.options(id='a', if_exists='use')()", "named.options(id='a', if_exists='use')", "has two options"),
 ]
