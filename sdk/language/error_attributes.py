@@ -23,7 +23,8 @@ _ABSENT: Final = object()
 
 def attributes_of(error: BaseException) -> str:
     """Returns the public attributes as a JSON object, or "" if there are none."""
-    entries = [f"{json.dumps(name)}:{_text(value)}" for name, value in public_attributes(error).items()]
+    values = public_attributes(error) | _property_owners(type(error))
+    entries = [f"{json.dumps(name)}:{_text(value)}" for name, value in values.items()]
     entries.sort(key=lambda each: (len(each), each))
     while sum(len(each) + 1 for each in entries) >= TEXT_BYTES_MAX:
         entries = [_INCOMPLETE, *(each for each in entries[:-1] if each != _INCOMPLETE)]
@@ -36,6 +37,16 @@ def public_attributes(error: BaseException) -> dict[str, object]:
     names -= {*dir(BaseException), *(_REPORTED if isinstance(error, TaskException) else ())}
     values = {name: _stored(error, name) for name in names if name.isidentifier() and not name.startswith("_")}
     return {name: value for name, value in values.items() if value is not _ABSENT}
+
+
+def _property_owners(kind: type) -> dict[str, object]:
+    """Under `name()`, the class that defines each public property. A workflow may know only a base class."""
+    members = {name: (base, member) for base in reversed(kind.__mro__) for name, member in vars(base).items()}
+    return {
+        f"{name}()": base.__name__
+        for name, (base, member) in members.items()
+        if isinstance(member, property) and not name.startswith("_") and not base.__module__.startswith("konik.")
+    }
 
 
 def _stored(error: BaseException, name: str) -> object:

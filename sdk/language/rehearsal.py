@@ -11,6 +11,7 @@ import inspect
 import itertools
 import math
 import random
+from collections import deque
 from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar, copy_context
@@ -414,7 +415,7 @@ def as_step(name: str, function: Callable[..., Any], policy: RetryPolicy) -> Cal
         parameters = inspect.signature(function).parameters if kwargs else ()
         named = [kwargs[each] for each in parameters if each in kwargs]
         (_rehearsal.get() or Rehearsal()).calls.append((name, *copy.deepcopy((*args, *named))))
-        return copy.deepcopy((args, kwargs))
+        return _as_sent((args, kwargs))
 
     @functools.wraps(function)
     def step(*args: Any, **kwargs: Any) -> Any:
@@ -433,6 +434,17 @@ def as_step(name: str, function: Callable[..., Any], policy: RetryPolicy) -> Cal
                 return await function(*given, **named)
 
     return async_step if inspect.iscoroutinefunction(function) else step
+
+
+def _as_sent(arguments: Any) -> Any:
+    """Returns a deep copy. A deque travels as a list, so its copy has no `maxlen`."""
+    copies: dict[int, Any] = {}
+    copied = copy.deepcopy(arguments, copies)
+    for each in copies.values():
+        if type(each) is deque:
+            items = cast("deque[object]", each)
+            items.__init__(list(items))  # type: ignore[misc]
+    return copied
 
 
 @contextmanager

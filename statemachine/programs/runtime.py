@@ -97,6 +97,7 @@ class Runtime(Meter):
         "definitions",
         "frame",
         "host",
+        "is_logging",
         "logs",
         "place",
         "slots",
@@ -111,6 +112,8 @@ class Runtime(Meter):
         self.decimal_context = definitions.decimal_context
         self.definitions = definitions
         self.host = host
+        self.is_logging = False
+        """Whether a log line is being computed. An approximate text is better there than a failed run."""
         self.logs: list[LogLine] = []
         self.place = ""
         self.slots: dict[tuple[int, str], Slot] = {}

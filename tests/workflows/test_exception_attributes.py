@@ -135,7 +135,7 @@ def test_a_value_that_cannot_travel_is_unsupported_and_not_that_of_the_class(rai
     flow = flow_of(PRELUDE, "n: int", f"try:\n  {raiser}(n)\nexcept ApiError as e:\n  return repr(e.body)")
     cluster = Cluster(flow)
     for n in (6, 7):
-        assert outcome_of(cluster.start(flow, n)).startswith("Unsupported: reading ApiError.body, which is no short")
+        assert outcome_of(cluster.start(flow, n)).startswith("Unsupported: ApiError.body has not arrived")
 
 
 @pytest.mark.parametrize(
@@ -163,7 +163,7 @@ def test_a_worker_reports_public_attributes_up_to_a_limit_and_calls_no_property(
     vars(error).update({"_token": "secret", "code": 7, **{f"part{n}": "x" * 400 for n in range(9)}})
     text = attributes_of(error)
     assert len(text) <= TEXT_BYTES_MAX == limits.FAILURE_ATTRIBUTES_BYTES_MAX
-    assert json.loads(text).keys() == {"*", "code", "part0", "part1", "part2", "part3"}
+    assert json.loads(text).keys() == {"*", "code", "costly()", "part0", "part1", "part2", "part3"}
 
 
 @pytest.mark.parametrize(
@@ -211,3 +211,36 @@ def test_a_migration_reads_an_attribute_that_the_old_code_ignored(raiser):
     cluster.deploy(new, force=True)
     run.migrate()
     assert run.variables()["seen"] == "/a"
+
+
+SUBCLASSES = """
+import http
+
+class Gateway(ApiError): ...
+
+class Overriding(ApiError):
+    @property
+    def is_ours(self):
+        return True
+
+class Bare(Exception):
+    @property
+    def is_ours(self):
+        return str(self) == "ours"
+
+class BelowBare(Bare): ...
+
+@task(retries=0)
+def subclass(n: int) -> None:
+    raise [Gateway(503), BelowBare("ours"), Bare("theirs"), Overriding(503), Gateway(http.HTTPStatus.GONE)][n]
+"""
+
+
+def test_a_property_is_inherited_by_a_subclass_that_the_workflow_does_not_name():
+    body = "try:\n  subclass(n)\nexcept (ApiError, Bare) as e:\n  return str(e.is_ours)"
+    flow = flow_of(PRELUDE + SUBCLASSES, "n: int", body)
+    assert assert_same(flow, [(0,), (1,), (2,)]) == ["False", "True", "False"]
+    cluster = Cluster(flow)
+    overridden, member = (outcome_of(cluster.start(flow, n)) for n in (3, 4))
+    assert overridden.startswith("Unsupported: Overriding.is_ours may differ from ApiError.is_ours")
+    assert member.startswith("Unsupported: Gateway.status_code has not arrived") and "enum member" in member

@@ -141,3 +141,10 @@ def test_a_traceback_starts_in_the_task(caplog):
     flow = flow_of("@task(retries=0)\ndef crash(*, n: int) -> None:\n    raise ValueError(n)", "", "crash(n=1)")
     Cluster(flow).start(flow)
     assert re.findall(r", in (\w+)", caplog.text) == ["crash"]
+
+
+def test_a_nested_row_stays_a_dict_and_lacks_the_fields():
+    body = "item = Item(**row)\nreturn str(item.tags[0].size if item.count else item.tags[0].sku)"
+    flow = flow_of(PRELUDE, "row: dict", body)
+    rows = [({"sku": "a", "count": count, "tags": [tag]},) for count, tag in ((0, {"sku": "b"}), (1, []))]
+    assert assert_same(flow, rows)[0] == "AttributeError: 'dict' object has no attribute 'sku'"

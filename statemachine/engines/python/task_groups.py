@@ -10,6 +10,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.plan.compiled import NodePlan
 
 _CLASSES: Final = ("ExceptionGroup", "BaseExceptionGroup", "Exception", "BaseException")
+_MESSAGE: Final = "unhandled errors in a TaskGroup"
 
 
 def collects(node: NodePlan, failure: Failure) -> bool:
@@ -29,7 +30,8 @@ def raised_at(node: NodePlan, failure: Failure, node_run: NodeRun | None = None)
         failure_name=failure.failure_name,
         message=failure.message,
         classes=_CLASSES,
-        text=f"unhandled errors in a TaskGroup ({count} sub-exception{'' if count == 1 else 's'})",
+        attributes=f'{{"message":"{_MESSAGE}"}}',
+        text=f"{_MESSAGE} ({count} sub-exception{'' if count == 1 else 's'})",
         content=VariableValue(),  # Tells programs that the text is not the exception's one argument.
         place=failure.place,
     )

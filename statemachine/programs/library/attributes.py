@@ -78,9 +78,9 @@ def is_instance(runtime: Runtime, value: Value, classes: tuple[type, ...], names
 
 
 def _no_attribute(runtime: Runtime, value: Value, name: str) -> Raised:
-    """Python knows more attributes than the tables do, so AttributeError is only certain in two cases.
+    """Python knows more attributes than the tables do, so AttributeError is not always certain.
 
-    These are None, and a built-in class that lacks a name which the tables have for another class.
+    It is for None, a dict, a list, and a built-in class that lacks a name which the tables have for another class.
     """
     require_open(value)
     has_own_class = isinstance(value, Record | EnumMember | Error | UserClass | BuiltInClass | Zone | TableFunction)
@@ -88,6 +88,8 @@ def _no_attribute(runtime: Runtime, value: Value, name: str) -> Raised:
     is_listed = name in library.methods or name in library.attributes
     if (type(value), name) in _UNLISTED and version.UNLISTED_MEMBERS.is_in(runtime.language):
         is_listed = False
+    if type(value) in (Dict, List) and name != "fromkeys" and version.MISSING_MEMBERS.is_in(runtime.language):
+        is_listed = True  # The tables have all their other members.
     if not name.startswith("__") and (value is None or (not has_own_class and is_listed)):
         return raised("AttributeError", f"'{type_name(value)}' object has no attribute '{name}'")
     return unsupported(f"{type_name(value)}.{name}")
@@ -101,9 +103,8 @@ def get_attribute(runtime: Runtime, value: Value, name: str) -> Value:
     if type(value) is Error and name not in _OF_EVERY_ERROR and version.ERROR_ATTRIBUTES.is_in(runtime.language):
         if (own := exception_attributes.find(runtime, value, name)) is not GAP:
             return own
-        is_exact = isinstance(cls, ExceptionClass) and cls.ancestry[0] in value.classes[:1]
-        if not is_exact or not exception_attributes.are_known(runtime, value):
-            cls = None  # The instance or a subclass may have another value.
+        if not isinstance(cls, ExceptionClass) or not _has_member_of(runtime, value, cls, name):
+            cls = None
     if cls is not None and name in cls.properties:
         return runtime.call(cls.properties[name], [value], {})
     library = LIBRARIES[runtime.language]
@@ -117,6 +118,18 @@ def get_attribute(runtime: Runtime, value: Value, name: str) -> Value:
     if (cls is not None and name in cls.methods) or type(plain(runtime, value)) in library.methods.get(name, ()):
         raise unsupported(f"using the method {name} without calling it")
     raise _no_attribute(runtime, value, name)
+
+
+def _has_member_of(runtime: Runtime, error: Error, cls: ExceptionClass, name: str) -> bool:
+    """Whether the class's constant or property applies. The instance or a subclass may have another value."""
+    if exception_attributes.inherits(runtime, error, name, cls.ancestry):
+        return True
+    is_exact = cls.ancestry[0] in error.classes[:1]
+    if not is_exact and name in cls.properties:
+        own = class_name(runtime, error.classes[0])
+        message = f"{own}.{name} may differ from {cls.name}.{name}, and the workflow does not know {own}"
+        raise raised("Unsupported", f"{message}. Name that class in an `except` clause")
+    return is_exact and exception_attributes.are_known(runtime, error)
 
 
 def set_attribute(runtime: Runtime, target: Value, name: str, value: Value) -> None:

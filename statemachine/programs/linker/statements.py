@@ -307,7 +307,11 @@ def _log(linking: Linking, level_node: Node, source: Node) -> Code:
 
     def run(frame: Frame) -> None:
         runtime = frame.runtime
-        text = to_str(runtime, compute(frame))
+        was_logging, runtime.is_logging = runtime.is_logging, True
+        try:
+            text = to_str(runtime, compute(frame))
+        finally:
+            runtime.is_logging = was_logging
         if len(runtime.logs) < LOG_LINES_MAX:
             if len(runtime.logs) == LOG_LINES_MAX - 1:
                 text = "Further log lines before the next step are left out."

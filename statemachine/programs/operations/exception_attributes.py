@@ -10,7 +10,8 @@ from typing import Final
 from konik.api.pb.node_run_pb2 import Failure
 from konik.statemachine import limits
 from konik.statemachine.programs import documents
-from konik.statemachine.programs.errors import Error, InvalidProgram, unsupported
+from konik.statemachine.programs.class_names import bare
+from konik.statemachine.programs.errors import Error, InvalidProgram, raised, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values.kinds import Expired, type_name
@@ -43,11 +44,21 @@ def find(meter: Meter, error: Error, name: str) -> Value:
         return GAP
     value = loaded(error.attributes).get(meter, name)
     if type(value) is Expired:
-        raise unsupported(
-            f"reading {error.classes[0]}.{name}, which is no short string, number, bool or None, after it has left "
-            "its task or workflow"
+        raise raised(
+            "Unsupported",
+            f"{error.classes[0]}.{name} has not arrived from its task or workflow. Only None, a bool, a number and a "
+            "short string do. In place of an enum member, let the exception keep its .value",
         )
     return value
+
+
+def inherits(meter: Meter, error: Error, name: str, ancestry: tuple[str, ...]) -> bool:
+    """Whether the worker has reported that one of these classes defines the exception's property."""
+    if error.attributes is None:
+        return False
+    meter.spend(len(ancestry))
+    owner = loaded(error.attributes).get(meter, f"{name}()")
+    return type(owner) is str and owner in map(bare, ancestry)
 
 
 def are_known(meter: Meter, error: Error) -> bool:

@@ -7,7 +7,7 @@ from typing import Final
 
 from konik.statemachine import version
 from konik.statemachine.programs.class_names import bare
-from konik.statemachine.programs.errors import Error, type_error, unsupported
+from konik.statemachine.programs.errors import Error, raised, type_error, unsupported
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.operations.exception_arguments import known_arguments
 from konik.statemachine.programs.operations.sorting import sort
@@ -120,6 +120,11 @@ def _compound_repr(runtime: Runtime, value: Value, enclosing: tuple[Value, ...])
         name = member_name(runtime, value)
         return f"<{value.cls.name}{'' if name is None else '.' + name}: {to_repr(runtime, value.value)}>"
     if type(value) is Error:
+        is_emptied = value.failure and "BaseExceptionGroup" in value.classes
+        if is_emptied and not runtime.is_logging and version.UNPRINTED_GROUPS.is_in(runtime.language):
+            raise raised(
+                "Unsupported", "repr() of an ExceptionGroup needs its exceptions, which a run lacks. Use str()"
+            )
         if (arguments := known_arguments(runtime, value)) is not None:
             return f"{class_name(runtime, value.classes[0])}({listed(arguments)})"
         text = _error_str(runtime, value)  # For a key, a container or several arguments, this is their repr.

@@ -72,3 +72,26 @@ def test_functions_that_a_run_cannot_keep_are_refused(body, marked, message):
 def test_the_graph_shows_the_counts_and_they_need_language_version_3():
     assert "times parallel-1, 1 times parallel-2" in drawing(flow_of(ANY_KEY, "keys: str").compile())
     require_version_3(CASES["partial"][0], "first")
+
+
+@pytest.mark.parametrize(
+    ("other", "reason"),
+    [("double(1)", "another branch of first() has finished first"), ("1 // double(0)", "another branch has failed")],
+)
+def test_an_aborted_branch_is_told_why(other, reason):
+    body = f"""
+    told = []
+    def wait():
+        try:
+            paid.wait("key")
+        except Aborted as error:
+            told.append(str(error))
+            raise
+    try:
+        first(wait, lambda: {other})
+    except ZeroDivisionError:
+        pass
+    return told
+    """
+    flow = flow_of(body)
+    assert Cluster(flow).start(flow).result == [reason]

@@ -1,6 +1,7 @@
 """`asyncio.TaskGroup`. The explorer has it with pauses, aborts, deadlines, compensations and repairs."""
 
 import asyncio
+import logging
 from datetime import timedelta
 
 import pytest
@@ -191,3 +192,20 @@ def test_the_graph_shows_a_task_group_and_it_needs_language_version_3():
     body = CASES["results"][0]
     assert "for each task" in outline(request := flow_of(body).compile()) and "task group" in drawing(request)
     require_version_3(body, "asyncio.TaskGroup")
+
+
+CAUGHT = "try:\n " + GROUP + "group.create_task(after(1, KeyError(1)))\nexcept ExceptionGroup as error:\n  "
+
+
+def test_the_exceptions_of_a_group_are_refused():
+    require_refusal(CAUGHT + "return len(error.exceptions)", "error.exceptions", "inside its coroutine")
+
+
+def test_a_group_has_its_message_and_only_a_log_line_shows_its_repr():
+    flow = flow_of(CAUGHT + "logging.error('%r', error)\n  seen = error.message\n  return repr([error])")
+    flow.function.__globals__["logging"] = logging
+    cluster = Cluster(flow)
+    run = cluster.start(flow)
+    cluster.skip(timedelta(seconds=1))
+    assert run.variables()["seen"] == "unhandled errors in a TaskGroup"
+    assert run.read().failure.text.startswith("repr() of an ExceptionGroup")

@@ -4,6 +4,7 @@ Aborts that arrive before the thread has raised the first one count as one. A la
 can catch an abort, or lose it to an exception in its clean-up.
 """
 
+from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
@@ -73,7 +74,16 @@ def follow_group(run: Run, member: ThreadRun, group_node: NodeRun) -> None:
     group = group_node.start_multiple_threads.group
     if group.stopping and (not member.aborted or member.repeated_stops < group.repeated_stops):
         member.repeated_stops = group.repeated_stops
-        abort_thread(run, member, reason_for_children(group_node), by_parent=True)
+        abort_thread(run, member, _reason_for_members(run, group_node), by_parent=True)
+
+
+def _reason_for_members(run: Run, group_node: NodeRun) -> str:
+    group = group_node.start_multiple_threads.group
+    is_decided = group.HasField("deciding_thread") and not group_node.HasField("cancellation")
+    if not is_decided or not version.EXPLAINED_LOSSES.is_active(run.context.txn):
+        return reason_for_children(group_node)
+    has_won = run.thread(group.deciding_thread).status == COMPLETED
+    return "another branch of first() has finished first" if has_won else "another branch has failed"
 
 
 def abort_thread(run: Run, thread: ThreadRun, reason: str, *, by_parent: bool) -> None:
