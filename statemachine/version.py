@@ -228,6 +228,8 @@ UNPRINTED_GROUPS: Final = Change(3)
 """`repr` of an ExceptionGroup that has travelled is unsupported, because its exceptions have not."""
 EXPLAINED_LOSSES: Final = Change(3)
 """A branch that its group aborts is told whether another one has won or failed."""
+UNCHECKED_DEFAULTS: Final = Change(3)
+"""A program that builds a model does not check a default against its constraints, as pydantic does not."""
 ANNOUNCED_STOPS: Final = Change(3)
 """A node tells the others when it stops. No entry depends on this: the health check asks it of a peer's version."""
 COMPUTED_GROUPS: Final = Change(3)
