@@ -232,7 +232,8 @@ def _memory(config: Config) -> Iterator[Finding]:
     if replicas > 1 or config.separate_gateway:
         share = resources.process_share(config.memory_bytes, replicas + 1)
         found = f"{share >> 20} MiB for each of {replicas + 1} processes"
-        yield Finding("memory", found, resources.shortfall(config.memory_bytes, replicas + 1))
+        advice = None if config.replicas_max is None else resources.shortfall(config.memory_bytes, replicas + 1)
+        yield Finding("memory", found, advice)
 
 
 def _ports(config: Config) -> Iterator[Finding]:
