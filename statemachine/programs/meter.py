@@ -55,6 +55,7 @@ class Meter:
     """Counts the fuel and the stack of a session. Work is charged before it is done."""
 
     __slots__ = (
+        "checks_constraints",
         "decimal_context",
         "fuel",
         "granted",
@@ -71,6 +72,8 @@ class Meter:
         """The language version of the running program."""
         self.decimal_context: decimal.Context | None = None
         """That of the running program's module, unless it is the default."""
+        self.checks_constraints = True
+        """False while the codec reads the default of a model's field."""
         self.fuel = fuel
         """What is left, apart from `withheld`."""
         self.withheld = 0

@@ -148,3 +148,17 @@ def test_a_nested_row_stays_a_dict_and_lacks_the_fields():
     flow = flow_of(PRELUDE, "row: dict", body)
     rows = [({"sku": "a", "count": count, "tags": [tag]},) for count, tag in ((0, {"sku": "b"}), (1, []))]
     assert assert_same(flow, rows)[0] == "AttributeError: 'dict' object has no attribute 'sku'"
+
+
+def test_a_default_is_not_checked_against_its_constraint():
+    prelude = """
+class Unset(pydantic.BaseModel):
+    sku: str
+    count: int = pydantic.Field(default=0, gt=0)
+    tags: list[str] = pydantic.Field(default_factory=list, min_length=1)
+    size: typing.Annotated[int, pydantic.Field(gt=0)] | None = 0
+"""
+    body = "made = [Unset(**row), Unset(sku=row['sku'])]\npause()\nreturn repr(made)"
+    assert (
+        "count=0, tags=[], size=0" in assert_same(flow_of(PRELUDE + prelude, "row: dict", body), [({"sku": "a"},)])[0]
+    )

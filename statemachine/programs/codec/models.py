@@ -15,7 +15,7 @@ from konik.statemachine import version
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
 from konik.statemachine.programs.codec.messages import Document
-from konik.statemachine.programs.codec.records import RecordType, within
+from konik.statemachine.programs.codec.records import RecordType, WireField, within
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
 from konik.statemachine.programs.codec.wire_type import LAX, PYDANTIC, Dialect, Tolerance, WireType, attempt
@@ -67,7 +67,7 @@ class CheckedType(WireType):
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.enter(1)
         value = self.inner.read(document, meter, dialect, tolerance)
-        if type(value) is not Opaque:  # The worker that receives it checks it.
+        if meter.checks_constraints and type(value) is not Opaque:  # The worker that gets an opaque one checks it.
             self.check(value, meter)
         meter.leave(1)
         return value
@@ -151,11 +151,22 @@ def build(of: RecordType, given: dict[str, Value], meter: Meter) -> Record:
             elif not field.has_default:
                 raise unsupported("leaving out a field that has no default")
             else:
-                values[field.name] = of.default(field, meter)
+                values[field.name] = _default(of, field, meter)
         except Raised as refusal:
             raise within(refusal, f"{of.name}.{field.name}", meter) from None
     meter.leave()
     return Record(meter, of.cls, values)
+
+
+def _default(of: RecordType, field: WireField, meter: Meter) -> Value:
+    """A factory is code of the user's, so the models that it builds are checked."""
+    if field.factory is not None or not version.UNCHECKED_DEFAULTS.is_in(meter.language):
+        return of.default(field, meter)
+    meter.checks_constraints = False
+    try:
+        return of.default(field, meter)
+    finally:
+        meter.checks_constraints = True
 
 
 def _coerce(of: WireType, value: Value, meter: Meter, strict: bool) -> Value:
