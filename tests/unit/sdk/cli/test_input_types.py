@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 from datetime import date, timedelta
 from decimal import Decimal
 from typing import Literal, NamedTuple, TypedDict
+from unittest.mock import AsyncMock
 
-import pydanticfrom unittest.mock import AsyncMock
-
+import pydantic
 import pytest
 
 from konik.sdk import Client, from_value, struct, workflow
