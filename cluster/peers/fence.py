@@ -1,4 +1,4 @@
-"""Keeps the replicas from before a partition's recovery out of its Raft group, and keeps them from forming their own."""
+"""Keeps the replicas from before a partition's recovery out of its Raft group, and from forming their own."""
 
 from collections.abc import Callable
 from typing import Final
