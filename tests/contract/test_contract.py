@@ -39,6 +39,7 @@ ADDITIONS = {
     "limits_pb2",
     "overview_pb2",
     "permits_pb2",
+    "recovery_pb2",
     "repairs_pb2",
     "retracing_pb2",
     "routing_pb2",
