@@ -8,39 +8,50 @@ from tests.chaos.machines import Machines
 from tests.processes.server_processes import PORTS, Node
 
 SECONDS_MAX = 600.0
+LOOPBACK = f"127.0.0.1:{PORTS[0]}"
+
+SET_REPLICAS = """
+import sys, time, grpc
+from konik.api.pb.cluster_pb2 import RebalancePlan, RebalanceRequest as Request
+with grpc.insecure_channel(sys.argv[1]) as channel:
+    call = channel.unary_unary("/konik.v1.Cluster/Rebalance", Request.SerializeToString, RebalancePlan.FromString)
+    for count in map(int, sys.argv[2:]):
+        plan = call(Request(action=Request.SET_REPLICAS, replicas=count), timeout=30)
+        assert plan.required_moves, plan
+        while plan.required_moves:
+            time.sleep(0.5)
+            plan = call(Request(), timeout=30)
+"""
+"""The command would call the leader's own address, where an anonymous caller is no operator."""
 
 
-class _Commands(Fault):
-    """Runs commands on a node's own machine. They hit no node, so no call may fail."""
+class _Operation(Fault):
+    """Runs Python on a node's own machine. It hits no node, so no call may fail."""
 
     is_planned = True
     seconds_min = seconds_max = long_seconds = 0.0
-    commands: tuple[str, ...]
+    arguments: tuple[str, ...]
 
     def choose_victims(self) -> list[Node]:
         return []
 
     def start(self) -> None:
-        for command in self.commands:
-            # Only the leader's own machine may change the replicas anonymously, and a move leaves it in office.
-            node = self.machines.cluster.leader()
-            konik = (*self.machines.network.command(node.name), sys.executable, "-m", "konik.sdk.cli")
-            arguments = (*command.split(), "--yes", "--server", f"127.0.0.1:{PORTS[0]}")
-            done = subprocess.run([*konik, *arguments], capture_output=True, text=True, timeout=SECONDS_MAX)
-            assert done.returncode == 0, done.stderr
+        command = [*self.machines.network.command(self.leader.name), sys.executable, *self.arguments]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS_MAX)
+        assert done.returncode == 0, done.stderr
 
     def heal(self) -> None:
         """Nothing is left to do."""
 
 
-class PlainSplit(_Commands):
+class PlainSplit(_Operation):
     name = "split without a fault"
-    commands = ("partition split 0",)
+    arguments = ("-m", "konik.sdk.cli", "partition", "split", "0", "--yes", "--server", LOOPBACK)
 
 
-class MoveReplicas(_Commands):
+class MoveReplicas(_Operation):
     name = "replicas added and removed"
-    commands = ("partition replicas 5", "partition replicas 3")
+    arguments = ("-c", SET_REPLICAS, LOOPBACK, "5", "3")
 
 
 def planned(machines: Machines) -> list[type[Fault]]:
