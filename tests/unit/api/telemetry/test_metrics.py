@@ -47,7 +47,7 @@ async def test_every_figure_of_a_node_is_described_and_none_that_it_does_not_hav
     try:
         labelled = {**node.metrics.labelled(), **Expiry(config).figures()}
         of_the_gateway = {"partitions", "replica_up", "problem", "health_nodes_answered"}
-    assert node.metrics().keys() | labelled.keys() | of_the_gateway == FIGURES.keys()
+        assert node.metrics().keys() | labelled.keys() | of_the_gateway == FIGURES.keys()
     finally:
         await node.close()
 
