@@ -1,0 +1,102 @@
+"""The runbook full-disk cures a cluster whose runs have filled its disks, after another file has taken the rest."""
+
+import shutil
+from collections.abc import Iterator
+from contextlib import ExitStack
+from itertools import count
+from pathlib import Path
+
+import grpc
+import pytest
+from littlehorse.model import DeleteWfRunRequest, LHStatus, RunWfRequest, WfRunId
+from littlehorse.workflow import WorkflowThread
+
+from tests.operations.machines import Machines, blocks
+from tests.processes.published_client import PublishedClient, value
+from tests.processes.server_processes import eventually
+from tests.processes.small_disks import NotPermitted, SmallDisk
+
+pytestmark = pytest.mark.thorough
+
+NAMES = ("konik-1", "konik-2", "konik-3")
+SERVER = "--server konik-1.example.org:2023"
+PAYLOAD = "x" * 50_000
+RUNS_MAX = 3_000
+"""Their inputs alone are larger than a disk."""
+
+
+@pytest.fixture
+def disks(tmp_path: Path) -> Iterator[list[SmallDisk]]:
+    with ExitStack() as mounted:
+        try:
+            yield [mounted.enter_context(SmallDisk(tmp_path / "var" / name)) for name in NAMES]
+        except NotPermitted as refusal:
+            pytest.skip(str(refusal))
+
+
+def orders(wf: WorkflowThread) -> None:
+    wf.declare_str("payload")
+
+
+def packs(wf: WorkflowThread) -> None:
+    wf.execute("pack")
+
+
+async def pack() -> None:
+    pass
+
+
+def refusal_of_start(client: PublishedClient, id: str) -> grpc.RpcError | None:
+    try:
+        client.stub.RunWf(RunWfRequest(wf_spec_name="orders", id=id, variables={"payload": value(PAYLOAD)}), timeout=30)
+    except grpc.RpcError as refusal:
+        assert refusal.code() is grpc.StatusCode.RESOURCE_EXHAUSTED, refusal
+        return refusal
+    return None
+
+
+def test_full_disk(tmp_path: Path, disks: list[SmallDisk]) -> None:
+    delete, compact, _ = blocks("full-disk")
+    with Machines(tmp_path) as machines:
+        machines.start()
+        with PublishedClient(machines.nodes["konik-1"].client) as client:
+            client.deploy("orders", orders)
+            client.put_task_def("pack")
+            client.deploy("packs", packs)
+            waiting = client.run("packs")
+
+            refusal = next(filter(None, (refusal_of_start(client, f"order-{number}") for number in range(RUNS_MAX))))
+            assert "nearly full" in refusal.details() and "full-disk" in refusal.details()
+            for disk in disks:
+                disk.fill()
+            for node in machines.running:
+                eventually(lambda node=node: node.logged("releasing the ballast"), "it uses its ballast")
+            assert "disk-full" in machines.type(f"! konik health {SERVER}")
+
+            assert client.stub.GetWfRun(WfRunId(id="order-0")).status == LHStatus.COMPLETED
+            client.stub.DeleteWfRun(DeleteWfRunRequest(id=WfRunId(id="order-0")), timeout=30)
+            client.work(pack, "pack")
+            assert client.ended(waiting).status == LHStatus.COMPLETED
+            assert refusal_of_start(client, "refused") is not None
+
+            machines.follow(delete.replace("=30d", "=0s"))
+            ask = delete.splitlines()[-1]
+            eventually(lambda: "BULK_JOB_COMPLETED" in machines.follow(ask), "the runs are deleted", 120)
+            before = [shutil.disk_usage(disk.place).free for disk in disks]
+            printed = machines.follow(compact)
+            assert [line.partition(": from ")[0] for line in sorted(printed.splitlines())] == [
+                f"partition 0 on {name}" for name in NAMES
+            ]
+            assert all(shutil.disk_usage(disk.place).free > free for disk, free in zip(disks, before, strict=True))
+            numbers = count()
+            eventually(lambda: refusal_of_start(client, f"new-{next(numbers)}") is None, "runs start again")
+
+        for disk in disks:
+            disk.make_room()
+        eventually(lambda: "disk-full" not in machines.type(f"konik health {SERVER} || true"), "it is healthy")
+        for node in machines.running:
+            node.kill()
+        machines.start()
+        for node in machines.running:
+            with PublishedClient(node.client) as client:
+                assert client.stub.GetWfRun(waiting.id).status == LHStatus.COMPLETED
