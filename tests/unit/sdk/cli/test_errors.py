@@ -68,6 +68,7 @@ ANY_TEXT = {
     "--cluster-id",
     "--group",
     "--id",
+    "--ignore",  # A newer node can report kinds of problems that this command does not know.
     "--name",
     "--principal",
     "--queue",
@@ -174,7 +175,7 @@ def test_an_option_that_there_is_not(said: Any, path: tuple[str, ...]) -> None:
     "path", [pytest.param(path, id=" ".join(path)) for path, command in COMMANDS.items() if not takes_any(command)]
 )
 def test_an_argument_too_many(said: Any, path: tuple[str, ...]) -> None:
-    code, line = said(*path, *needed(COMMANDS[path]), "one", "more")
+    code, line = said(*path, *needed(COMMANDS[path]), "3", "more")
     assert code == 2 and "more" in line
 
 

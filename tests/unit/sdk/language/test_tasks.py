@@ -62,7 +62,7 @@ def test_a_task_is_still_the_function() -> None:
 
 
 def variadic(*args: int) -> None: ...
-def keyword_only(*, x: int) -> None: ...
+def any_keywords(**x: int) -> None: ...
 @no_type_check
 def unannotated(x): ...  # noqa: ANN001
 def two_contexts(a: TaskContext, b: TaskContext) -> None: ...
@@ -84,7 +84,7 @@ class Greeter:
 MISTAKES: list[tuple[Any, str]] = [
     (unannotated, "no annotation"),
     (variadic, "fixed list"),
-    (keyword_only, "fixed list"),
+    (any_keywords, "fixed list"),
     (two_contexts, "more than one TaskContext"),
     (untypable, "no VariableType"),
     (ambiguous, "no single VariableType"),
