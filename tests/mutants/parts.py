@@ -25,7 +25,7 @@ PARTITIONS = "unit/cluster/recovery/test_partitions.py::"
 _JOURNAL = (
     Mutant(
         "every commit of the log is synced",
-        "konik.cluster.journal.journal",
+        "konik.cluster.journal.environment",
         "sync=True, metasync=True",
         "sync=False, metasync=False",
         JOURNAL + "test_a_commit_is_on_the_disk_when_it_returns",

@@ -1,5 +1,6 @@
 """`konik compact` returns the disk space of deleted runs to the file system."""
 
+import re
 from typing import Annotated
 
 import typer
@@ -26,6 +27,8 @@ def compact(
     A replica needs free space for a copy of the data that remains. If it lacks that, the command says how much is
     missing, continues with the others, and exits with 1. It is safe to interrupt and to repeat.
     """
+    if node is not None and not re.fullmatch(r"[-A-Za-z0-9.]+", node):
+        raise typer.BadParameter(f"{node!r} is not a node id; `konik member list` shows them", param_hint="--node")
     replicas = _replicas(ask(server, certificates, cluster_status), node, partition)
     if not ask(server, certificates, lambda client: _compact_all(client, replicas)):
         raise typer.Exit(1)
