@@ -4,7 +4,7 @@ Every process of a node can report for the whole node, so the check needs neithe
 """
 
 import asyncio
-from collections.abc import Awaitable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -88,16 +88,17 @@ class Surveyor:
         members, table = tuple(partitions.nodes(DEFINITIONS)), partitions.routing.table
         facts, offsets = dict[str, NodeFacts](), dict[str, int]()
 
-        async def collect(node: str, asking: Awaitable[NodeFacts | None]) -> None:
+        async def collect(node: str, relay: str | None = None) -> None:
+            asking = self._facts_of(node) if relay is None else self._ask_through(relay, node)
             if (found := await asking) is not None:
                 facts[node] = found
                 if found.is_complete:
                     offsets[node] = found.time_ms - _now_ms()
 
-        await asyncio.gather(*(collect(x, self._own_facts() if x == me else self._facts_of(x)) for x in members))
+        await asyncio.gather(*map(collect, members))
         # Only its answer tells a node that is cut off from this one from a frozen node, which stays connected too.
         relays = {node: relay for node in members if node not in facts and (relay := _connected_to(node, facts, me))}
-        await asyncio.gather(*(collect(node, self._ask_through(relay, node)) for node, relay in relays.items()))
+        await asyncio.gather(*(collect(node, relay) for node, relay in relays.items()))
         relayed = frozenset(relays.keys() & facts.keys())
         return Survey(me, members, table, dict(sorted(facts.items())), _now_ms(), offsets, relayed)
 
@@ -139,6 +140,8 @@ class Surveyor:
         await asyncio.gather(*map(add, held_replicas(self._partitions, node)))
 
     async def _facts_of(self, node: str) -> NodeFacts | None:
+        if node == self._config.node:
+            return await self._own_facts()
         if (facts := await self._ask(DEFINITIONS, node)) is not None:
             return facts
         partitions = self._partitions
