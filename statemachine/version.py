@@ -160,8 +160,6 @@ STORED_ADVICE: Final = Change(3)
 """The error for a value that is too large names `Stored`. A program asks for it with its language version."""
 NAMED_MARKERS: Final = Change(3)
 """The error for a plain value in place of a `Stored` or `Sealed` one names that type."""
-CHECKED_INPUTS: Final = Change(3)
-"""A start or a schedule of a `@workflow` is refused if the run could not read one of its inputs."""
 REPLICA_PLACEMENT: Final = Change(3)
 """The cluster stores its number of replicas, which nodes are dead, and which members were removed."""
 PARTITION_RECOVERY: Final = Change(3)
@@ -204,6 +202,8 @@ PACKED_VALUES: Final = Change(3)
 """A JSON value that arrives stays text until a program looks inside. See `programs/values/packed.py`."""
 EXPLAINED_REPORTS: Final = Change(3)
 """The error for a report that is too large says what the limit applies to."""
+CHECKED_INPUTS: Final = Change(3)
+"""A start or a schedule of a `@workflow` is refused if the run could not read one of its inputs."""
 DUMPED_TUPLES: Final = Change(3)
 """`model_dump` gives a plain tuple for a named tuple."""
 INTERSECTED_ITEMS: Final = Change(3)

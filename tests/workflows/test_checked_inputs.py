@@ -86,6 +86,6 @@ def test_a_schedule_with_such_an_input_is_refused(engine):
         engine.call("ScheduleWf", request)
 
 
-def test_before_the_version_is_active_the_run_starts_and_fails(engine, monkeypatch):
+def test_in_an_earlier_language_version_the_run_starts_and_fails(engine, monkeypatch):
     monkeypatch.setattr(version, "CHECKED_INPUTS", version.Change(version.KNOWN + 1))
     assert "ValueError" in start(engine, day="20260105").failure.classes

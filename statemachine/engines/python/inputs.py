@@ -47,8 +47,10 @@ def check(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> N
     rest to the run.
     """
     module = plan.programs.module
+    if not version.CHECKED_INPUTS.is_in(module.definitions.language):
+        return  # A stored workflow may catch that error, or never use the input.
     names = [name for name, value in given.items() if not _fits_as_it_is(module.definitions, name, value)]
-    if not names or not version.CHECKED_INPUTS.is_active(context.txn):
+    if not names:
         return
     session = Session(module, GivenInputs(context, given))
     session.meter.refill(limits.FUEL_PER_INPUT_CHECK)
