@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal
 
+import grpc
 import pytest
 from google.protobuf.json_format import MessageToJson
 from littlehorse.model import (
@@ -148,12 +149,18 @@ def test_a_completed_run_has_its_result_and_variables(client):
 
 @pytest.mark.parametrize(
     ("lines", "status", "message"),
-    [([{"price": 101}], LHStatus.EXCEPTION, "over 100"), ([{"amount": 1}], LHStatus.ERROR, "Line.price")],
+    [([{"price": 101}], LHStatus.EXCEPTION, "over 100"), ([{"price": "NaN"}], LHStatus.ERROR, "InvalidOperation")],
 )
 def test_a_failed_run_says_why(client, lines, status, message):
     run = client.ended(start(client, lines))
     assert run.status == status and message in run.thread_runs[0].error_message
     read_everything(client, run)
+
+
+def test_an_input_that_does_not_fit_starts_no_run(client):
+    with pytest.raises(grpc.RpcError, match="Line.price") as refused:
+        start(client, [{"amount": 1}])
+    assert refused.value.code() is grpc.StatusCode.INVALID_ARGUMENT
 
 
 def test_a_waiting_run_and_an_aborted_one_can_be_read(client, konik):

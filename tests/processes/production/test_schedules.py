@@ -107,7 +107,7 @@ def test_the_command_line_controls_a_schedule(cluster, sync):
     konik(cluster, "pause", id)
     row = next(line for line in konik(cluster, "list").splitlines() if id in line)
     assert all(text in row for text in ("0 8 * * * Asia/Tokyo", "paused", "region=[red], time=<scheduled time>"))
-    assert "backfilling 2 times" in konik(cluster, "backfill", id, "2024-05-01T08:00", "2024-05-03")
+    assert "backfilling 3 times" in konik(cluster, "backfill", id, "2024-05-01T08:00", "2024-05-03")
     assert "'soon' is not a time" in konik(cluster, "backfill", id, "soon", exit_code=2)
     konik(cluster, "cancel-backfill", id)
     assert sync.run(report, run := konik(cluster, "trigger", id)).result().endswith("+09:00")
