@@ -12,6 +12,7 @@ from konik.api.pb.security_pb2 import ACL_TASK, RUN, PutPrincipalRequest, PutTen
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.sdk import (
     CompleteLater,
+    Event,
     FailedPrecondition,
     Failure,
     InvalidArgument,
@@ -19,6 +20,9 @@ from konik.sdk import (
     NotFound,
     PermissionDenied,
     ValueConversionError,
+    first,
+    interrupt,
+    sleep,
     task,
     task_context,
     timeout,
@@ -76,10 +80,33 @@ def hurried(source: str) -> str:
         return "too late"
 
 
+given_up, noted = Event("given-up", str), Event("noted", str)
+
+
+@workflow
+def raced(source: str) -> str:
+    return first(lambda: transcode(source).url, lambda: given_up.wait(source))
+
+
+@workflow
+def handled(source: str) -> str:
+    @interrupt(noted)
+    def on_note(note: str) -> None:
+        sleep(timedelta(minutes=5))
+
+    return transcode(source).url
+
+
+@workflow
+def undone(source: str) -> None:
+    undo(transcode, source)
+    given_up.wait(source)
+
+
 @pytest.fixture
 def cluster():
     tokens.clear()
-    made = Cluster(publish, limited, hurried, retries=True)
+    made = Cluster(publish, limited, hurried, raced, handled, undone, retries=True)
     yield made
     assert not made.engine.unexpected
 
@@ -192,6 +219,62 @@ def test_a_deadline_does_not_wait_for_the_completion(cluster):
     run = cluster.start(hurried, "a")
     cluster.skip(timedelta(minutes=5))
     assert run.result == "too late"
+
+
+def test_a_task_that_loses_a_race_ends_at_once(cluster):
+    run = cluster.start(raced, "a")
+    cluster.send(given_up, "a", "given up")
+    assert run.result == "given up"
+    with pytest.raises(FailedPrecondition, match="was cancelled"):
+        cluster.complete(tokens[0], Video("b"))
+
+
+def test_a_result_during_a_handler_waits_for_its_end(cluster):
+    run = cluster.start(handled, "a")
+    cluster.interrupt(run, noted, "note")
+    cluster.complete(tokens[0], Video("b"))
+    assert run.status == "RUNNING"
+    cluster.skip(timedelta(minutes=5))
+    assert run.result == "b"
+
+
+def test_a_compensation_waits_for_its_completion_through_a_second_abort(cluster):
+    run = cluster.start(undone, "a")
+    for _ in range(2):
+        cluster.abort(run)
+    assert run.status == "RUNNING"
+    cluster.complete(tokens[0], Video("b"))
+    assert (run.failure, run.read().compensations_succeeded, len(tokens)) == ("aborted", 1, 1)
+
+
+def test_a_rewind_makes_a_new_call_with_another_token(cluster):
+    run = cluster.start(limited, "a")
+    run.rewind(transcode)
+    old, new = tokens
+    with pytest.raises(FailedPrecondition, match="was cancelled"):
+        cluster.complete(old, Video("old"))
+    cluster.complete(new, Video("new"))
+    assert run.result == "new"
+
+
+def test_a_token_outlasts_a_migration(cluster):
+    @workflow(name="limited")
+    def edited(source: str) -> str:
+        return transcode.options(limit=jobs)(source).url.upper()
+
+    run = cluster.start(limited, "a")
+    cluster.deploy(edited, migrate=True)
+    cluster.complete(tokens[0], Video("b"))
+    assert (run.result, len(tokens)) == ("B", 1)
+
+
+def test_deleting_the_run_frees_the_permit_and_removes_the_deadline(cluster):
+    deleted, waiting = cluster.start(limited, "a"), cluster.start(limited, "b")
+    cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=deleted.id))
+    cluster.skip(timedelta(seconds=1))
+    cluster.complete(tokens[1], Video("b"))
+    assert waiting.result == "b"
+    assert not any(deleted.id.id.encode() in key for key in cluster.engine.view.pairs if key[:1] == keys.TIMER)
 
 
 def test_a_waiting_task_holds_its_permit(cluster):
