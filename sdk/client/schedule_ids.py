@@ -1,4 +1,4 @@
-"""Finds the schedule that the same call has made before a class of its inputs was changed.
+"""Finds the schedule that the same call has made before the bytes of its inputs changed.
 
 The cluster derives a missing id from the bytes of the inputs, and those change when a class gains, loses or reorders
 its fields. It cannot look for an equal schedule itself, because schedules are spread over the partitions by their ids.
@@ -6,6 +6,7 @@ its fields. It cannot look for an equal schedule itself, because schedules are s
 
 import re
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from typing import Any, get_type_hints
 
 from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
@@ -13,6 +14,7 @@ from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.narrowing import is_dict, is_list
 from konik.sdk.values.typedefs import LATEST
 
 
@@ -33,6 +35,35 @@ def keep(request: ScheduleWfRequest, stored: Iterable[ScheduledWfRun], function:
         if not is_hidden(value) and not is_same_struct:
             request.variables[name].CopyFrom(value)
             _remove_types(request.variables[name])
+
+
+def keep_rounded(request: ScheduleWfRequest, stored: Iterable[ScheduledWfRun]) -> bool:
+    """Like `keep`, for a schedule whose Decimals the command line of release 0.2.0 has sent as floats.
+
+    Returns whether it has changed the request. Otherwise the same command would add a second schedule.
+    """
+    given = {name: from_value(value) for name, value in request.variables.items()}
+    for each in stored:
+        visible = {name: from_value(value) for name, value in each.variables.items() if not is_hidden(value)}
+        if _is_like(each, request) and all(_is_rounded(visible[name], given[name]) for name in visible):
+            if changed := [name for name in visible if visible[name] != given[name]]:
+                for name in changed:
+                    request.variables[name].CopyFrom(each.variables[name])
+                    _remove_types(request.variables[name])
+                return True
+    return False
+
+
+def _is_rounded(old: Any, new: Any) -> bool:
+    """Whether two documents are equal, except that the old one may have a float for a Decimal's string."""
+    if is_dict(old) and is_dict(new):
+        return old.keys() == new.keys() and all(_is_rounded(old[key], new[key]) for key in old)
+    if is_list(old) and is_list(new):
+        return len(old) == len(new) and all(map(_is_rounded, old, new))
+    if isinstance(old, float) and isinstance(new, str):
+        with suppress(ValueError):
+            return old == float(new)
+    return bool(old == new)
 
 
 def _remove_types(value: VariableValue) -> None:

@@ -1,6 +1,7 @@
 """`konik schedule` manages cron schedules that start runs."""
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import Annotated, TypeVar
@@ -16,14 +17,18 @@ from konik.sdk.cli.commands.run import Inputs, Workflow, request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, printable
-from konik.sdk.client import time_zones
+from konik.sdk.client import schedule_ids, time_zones
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.schedules import Schedule, Timing, list_schedules, schedule_owner
-from konik.sdk.errors import NotFound, WorkflowError
+from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError
 from konik.sdk.values.transfers import owned_by
 
 T = TypeVar("T")
+
+KEEPS_ROUNDED = (
+    "This schedule exists, and keeps its rounded numbers. To give it all digits, stop it and start it again."
+)
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="Start runs on a cron schedule.")
 
@@ -78,6 +83,10 @@ def start(
                 raise
             request.ClearField("options")
             typer.echo("The cluster is older than Konik 0.2.0. After an outage it starts every missed run.", err=True)
+        if request.HasField("options") and schedule_ids.may_change(request):
+            with suppress(PermissionDenied):
+                if schedule_ids.keep_rounded(request, await list_schedules(client, request.wf_spec_name)):
+                    typer.echo(KEEPS_ROUNDED, err=True)
         return await client.call("ScheduleWf", request, ScheduledWfRun)
 
     typer.echo(printable(ask_cluster(server, certificates, put).id.id))
