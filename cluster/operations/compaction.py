@@ -57,7 +57,7 @@ class Compactions:
         return latest.exception() is None and latest.result().phase in (Phase.MEASURING, Phase.COPYING)
 
     async def _start(self) -> Compaction:
-        """The log shrinks first, because that needs little space, and makes some for the copy of the state."""
+        """The log shrinks first, because that needs little space and frees space for the copy of the state."""
         replica = self._replica
         await self._frontend.is_current(CATCH_UP_SECONDS_MAX)
         await _called_back(replica.fresh_checkpoints.when_taken)

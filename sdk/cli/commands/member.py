@@ -35,8 +35,8 @@ def list_members(server: Server = None, certificates: Certificates = None) -> No
             member.node, member.address, "yes" if member.votes else "not yet, it is catching up", member.state
         )
     console().print(table)
-    for stranger in found.ignored:
-        typer.echo(f"ignored: {stranger}", err=True)
+    for answer in found.ignored:
+        typer.echo(f"ignored: {answer}", err=True)
 
 
 @app.command()

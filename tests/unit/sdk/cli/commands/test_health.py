@@ -6,7 +6,7 @@ import grpc
 import pytest
 
 from konik.api.pb.cluster_pb2 import LEADER, HealthReport, Problem
-from tests.unit.sdk.cli.commands.test_strangers import answer, konik, members, serve
+from tests.unit.sdk.cli.commands.test_foreign_nodes import answer, konik, members, serve
 
 pytestmark = pytest.mark.asyncio
 

@@ -46,18 +46,18 @@ async def shown(*servers):
 
 @pytest.mark.parametrize(("disks", "ids"), [(("", ""), ("", "")), ("xy", ("dev", "dev")), (("", ""), "xy")])
 async def test_a_node_of_another_cluster_is_ignored_even_with_a_members_name(nodes, disks, ids):
-    a, b, stranger = nodes
+    a, b, foreign = nodes
     ours = members({"a": a, "b": b}, disks[0])
     serve(a, answer("a", ours, LEADER, cluster_id=ids[0]))
     serve(b, answer("b", ours, cluster_id=ids[0]))
-    theirs = members({"b": stranger, "z": stranger}, disks[1])
-    serve(stranger, answer("b", theirs, LEADER, term=50, commit_index=999, cluster_id=ids[1]))
-    roles, leader, ignored = await shown(a, stranger)
+    theirs = members({"b": foreign, "z": foreign}, disks[1])
+    serve(foreign, answer("b", theirs, LEADER, term=50, commit_index=999, cluster_id=ids[1]))
+    roles, leader, ignored = await shown(a, foreign)
     assert (roles, leader) == ({"a": "leader", "b": "follower"}, "a")
-    assert ignored.startswith(f"{stranger.address} is b of another cluster")
+    assert ignored.startswith(f"{foreign.address} is b of another cluster")
 
 
-async def test_a_stranger_at_a_members_address_does_not_answer_for_it(nodes):
+async def test_a_foreign_node_at_a_members_address_does_not_answer_for_it(nodes):
     a, b, _ = nodes
     serve(a, answer("a", members({"a": a, "b": b}, "x"), LEADER))
     serve(b, answer("b", members({"b": b}, "y"), LEADER, term=50))
