@@ -26,9 +26,7 @@ from konik.sdk.values.transfers import owned_by
 
 T = TypeVar("T")
 
-KEEPS_ROUNDED = (
-    "This schedule exists, and keeps its rounded numbers. To give it all digits, stop it and start it again."
-)
+KEEPS_ROUNDED = "This schedule exists, and keeps its rounded numbers. For all digits, stop it and start it again."
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="Start runs on a cron schedule.")
 
