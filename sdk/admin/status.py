@@ -27,6 +27,7 @@ from konik.api.pb.splits_pb2 import Split
 from konik.sdk.admin.answers import is_empty, is_same_cluster, latest, votes_in
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, Unavailable
+from konik.sdk.transport.channels import host_and_port, is_loopback
 from konik.sdk.transport.diagnosis import no_answer
 from konik.sdk.transport.statuses import from_status
 
@@ -235,11 +236,13 @@ def _of_one_cluster(asked: _Answers, first: NodeStatus) -> tuple[dict[str, NodeS
 
 
 def _member(member: Member, heard: dict[str, NodeStatus]) -> MemberStatus:
-    """Uses the answer at the member's advertised address. Failing that, uses its answer at another address."""
-    for route, answer in ((member.address, heard.get(member.address)), *heard.items()):
-        if answer is not None and answer.node == member.node:  # several members may advertise one load balancer
-            return MemberStatus(member.node, member.address, member.votes and _votes(answer), answer, route)
-    return MemberStatus(member.node, member.address, member.votes, None)
+    """Prefers an answer at a loopback address, where anonymous callers are operators, and then the advertised one."""
+    # Several members may advertise one load balancer.
+    routes = [address for address, answer in heard.items() if answer.node == member.node]
+    if not routes:
+        return MemberStatus(member.node, member.address, member.votes, None)
+    route = max(routes, key=lambda address: (is_loopback(host_and_port(address)[0]), address == member.address))
+    return MemberStatus(member.node, member.address, member.votes and _votes(heard[route]), heard[route], route)
 
 
 def _votes(answer: NodeStatus) -> bool:

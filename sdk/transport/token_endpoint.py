@@ -1,6 +1,5 @@
 """Requests access tokens from an identity provider's token endpoint, with Authlib."""
 
-import ipaddress
 import ssl
 from contextlib import suppress
 from http import HTTPStatus
@@ -15,6 +14,7 @@ from urllib3.exceptions import InvalidHeader
 from urllib3.util import Retry
 
 from konik.sdk.errors import TokenError
+from konik.sdk.transport.channels import is_loopback
 
 TIMEOUT_S: Final = 10.0
 
@@ -64,7 +64,8 @@ class TokenEndpoint:
             session.mount("https://", _SystemTrust())
             session.hooks["response"].append(self._on_response)
             try:
-                session.trust_env = not _is_loopback(self._url)  # a proxy cannot reach this machine's loopback
+                # A proxy cannot reach this machine's loopback.
+                session.trust_env = not is_loopback(urlsplit(self._url).hostname or "")
                 token = session.fetch_token(
                     self._url, grant_type="client_credentials", auth=credentials, **self._parameters
                 )
@@ -105,14 +106,6 @@ class _SystemTrust(HTTPAdapter):
     def build_connection_pool_key_attributes(self, request: Any, verify: Any, cert: Any = None) -> Any:
         host, pool = super().build_connection_pool_key_attributes(request, verify, cert)
         return host, {**pool, "ssl_context": ssl.create_default_context()}
-
-
-def _is_loopback(url: str) -> bool:
-    host = urlsplit(url).hostname or ""
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
 
 
 def _error_text(response: requests.Response) -> str:

@@ -10,35 +10,23 @@ from tests.processes.server_processes import PORTS, Node
 SECONDS_MAX = 600.0
 LOOPBACK = f"127.0.0.1:{PORTS[0]}"
 
-SET_REPLICAS = """
-import sys, time, grpc
-from konik.api.pb.cluster_pb2 import RebalancePlan, RebalanceRequest as Request
-with grpc.insecure_channel(sys.argv[1]) as channel:
-    call = channel.unary_unary("/konik.v1.Cluster/Rebalance", Request.SerializeToString, RebalancePlan.FromString)
-    for count in map(int, sys.argv[2:]):
-        plan = call(Request(action=Request.SET_REPLICAS, replicas=count), timeout=30)
-        assert plan.required_moves, plan
-        while plan.required_moves:
-            time.sleep(0.5)
-            plan = call(Request(), timeout=30)
-"""
-"""The command would call the leader's own address, where an anonymous caller is no operator."""
-
 
 class _Operation(Fault):
-    """Runs Python on a node's own machine. It hits no node, so no call may fail."""
+    """Runs commands on the leader's machine. It hits no node, so no call may fail."""
 
     is_planned = True
     seconds_min = seconds_max = long_seconds = 0.0
-    arguments: tuple[str, ...]
+    commands: tuple[str, ...]
 
     def choose_victims(self) -> list[Node]:
         return []
 
     def start(self) -> None:
-        command = [*self.machines.network.command(self.leader.name), sys.executable, *self.arguments]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS_MAX)
-        assert done.returncode == 0, done.stderr
+        konik = (*self.machines.network.command(self.leader.name), sys.executable, "-m", "konik.sdk.cli")
+        for command in self.commands:
+            arguments = [*konik, *command.split(), "--yes", "--server", LOOPBACK]
+            done = subprocess.run(arguments, capture_output=True, text=True, timeout=SECONDS_MAX)
+            assert done.returncode == 0, done.stderr
 
     def heal(self) -> None:
         """Nothing is left to do."""
@@ -46,12 +34,12 @@ class _Operation(Fault):
 
 class PlainSplit(_Operation):
     name = "split without a fault"
-    arguments = ("-m", "konik.sdk.cli", "partition", "split", "0", "--yes", "--server", LOOPBACK)
+    commands = ("partition split 0",)
 
 
 class MoveReplicas(_Operation):
     name = "replicas added and removed"
-    arguments = ("-c", SET_REPLICAS, LOOPBACK, "5", "3")
+    commands = ("partition replicas 5 --wait", "partition replicas 3 --wait")
 
 
 def planned(machines: Machines) -> list[type[Fault]]:

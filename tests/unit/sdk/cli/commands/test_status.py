@@ -5,7 +5,8 @@ from rich.console import Console
 
 from konik.api.pb.cluster_pb2 import FOLLOWER, LEADER, Member, NodeStatus
 from konik.api.pb.splits_pb2 import Split
-from konik.sdk.admin.status import ClusterStatus, MemberStatus, NoSuchPartition
+from konik.sdk import Client
+from konik.sdk.admin.status import ClusterStatus, MemberStatus, NoSuchPartition, cluster_status
 from konik.sdk.cli.commands.status import _tables, as_dict
 
 PLACEMENTS = (["a", "b", "c"], ["b", "c"])
@@ -70,3 +71,22 @@ def test_behind_a_load_balancer_the_reached_replica_speaks_for_the_others():
     a, c = (MemberStatus(node, "", True, None, witness=reached) for node in "ac")
     found = ClusterStatus((a, MemberStatus("b", "", True, reached, "route"), c))
     assert roles(found)[1] == {"b": "follower", "c": "leader"}
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize(
+    ("given", "route"),
+    [
+        ("localhost:2023", "localhost:2023"),
+        ("[::1]:2023", "[::1]:2023"),
+        ("127.0.0.1:2025", "127.0.0.1:2025"),
+        ("balancer.example.org:2023", "a.example.org:2023"),
+    ],
+)
+async def test_a_loopback_address_is_kept_because_anonymous_operators_need_it(monkeypatch, given, route):
+    async def call(client, address, timeout_s):
+        return NodeStatus(node="a", members=[Member(node="a", address="a.example.org:2023", votes=True)])
+
+    monkeypatch.setattr("konik.sdk.admin.status._call", call)
+    async with Client(given) as client:
+        assert (await cluster_status(client)).member("a").route == route
