@@ -1,20 +1,28 @@
 """`konik health` names a problem with its runbook, and the runbook's commands end it."""
 
 import json
+import os
+import shutil
 import signal
+import sys
+import time
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
+from konik.api.pki import ca
+from konik.cluster.replica.metrics import LAST_BACKUP
 from tests.chaos import stepped_server
 from tests.chaos.network import Network
 from tests.chaos.privileges import permitted_or_skipped
 from tests.operations.machines import Machines, blocks
 from tests.processes.health import until_problems
 from tests.processes.server_processes import eventually
+from tests.releases.history import release
 
 pytestmark = pytest.mark.thorough
 
@@ -22,6 +30,16 @@ NAMES = ("konik-1", "konik-2", "konik-3", "konik-4")
 PEER_PORT, HTTP_PORT = 2011, 1822
 PARTITIONED = "partitions = 2\nmin_election_timeout_s = 0.75\nmax_election_timeout_s = 1.5\n"
 START_SECONDS_MAX = 120.0
+DAY = timedelta(days=1)
+
+IMPATIENT = """
+from konik.cluster.operations.health import rules
+from konik.sdk.cli.main import main
+rules.UPGRADE_PAUSE_SECONDS_MAX = 1
+main()
+"""
+IMPATIENT_SERVER = (sys.executable, "-c", IMPATIENT, "server")
+"""A node for which an upgrade has stalled after a second, instead of an hour."""
 
 
 def addresses(machines: Machines) -> list[str]:
@@ -143,3 +161,48 @@ def test_unreachable_link(tmp_path: Path, network: Network) -> None:
         machines.follow(f"# on {', '.join(holders)}\n{repair}")
         until_problems(addresses(machines))
         assert readiness(machines, gateway) == (200, "OK!\n")
+
+
+def test_old_backup(tmp_path: Path) -> None:
+    with Machines(tmp_path) as machines:
+        machines.start()
+        [block] = blocks("backup")
+        machines.follow(block)
+        until_problems(addresses(machines))
+        [record] = tmp_path.glob(f"var/*/data/{LAST_BACKUP}")
+        then = time.time() - 3 * DAY.total_seconds()
+        os.utime(record, (then, then))
+        assert runbooks(machines, "backup-old") == {"backup-old": "backup"}
+        (tmp_path / "konik.backup").unlink()
+        machines.follow(block)
+        until_problems(addresses(machines))
+
+
+def test_certificate_that_expires_soon(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with Machines(tmp_path) as machines:
+        files = tmp_path / "cluster"
+        monkeypatch.setattr(ca, "YEAR", 10 * DAY)
+        made = ca.issue_for_node(files / "certificates", "konik-2", [machines.host("konik-2")])
+        shutil.copytree(made, files / "konik-2" / "tls", dirs_exist_ok=True)
+        machines.start()
+        assert runbooks(machines, "certificate-expires konik-2") == {"certificate-expires": "expired-certificate"}
+        machines.follow(*blocks("expired-certificate"))
+        until_problems(addresses(machines))
+
+
+def test_stalled_upgrade(tmp_path: Path) -> None:
+    with Machines(tmp_path) as machines:
+
+        def upgrade(name: str) -> None:
+            machines.nodes[name].command = IMPATIENT_SERVER
+            machines.follow(f"# on {name}\nsystemctl stop konik\nsystemctl start konik")
+            machines.whole(3)
+
+        for node in machines.nodes.values():
+            node.command = str(release().konik), "server"
+        machines.start()
+        upgrade("konik-1")
+        upgrade("konik-2")
+        assert runbooks(machines, "mixed-versions") == {"mixed-versions": "upgrade"}
+        upgrade("konik-3")
+        until_problems(addresses(machines))
