@@ -128,6 +128,15 @@ def test_no_entry_computes_much_more_than_a_slice_and_the_limit_stays_the_same(m
     assert begin(cluster, spinning, "alone").variables["count"] == sliced
 
 
+def test_the_tenant_rests_after_the_last_slice_as_after_the_one_before():
+    cluster, rests_ms = Cluster(summing), []
+    begin(cluster, summing)
+    while paused_computations(cluster):
+        next_entry(cluster)
+        rests_ms.append(cluster.engine.next_due_ms() - cluster.engine.now_ms)
+    assert rests_ms[-1] >= rests_ms[-2] > 1
+
+
 def test_a_tenant_finishes_one_computation_before_it_starts_the_next():
     cluster = Cluster(summing)
     runs = [begin(cluster, summing, id) for id in "abc"]

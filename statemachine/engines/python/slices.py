@@ -83,8 +83,9 @@ def compute(run: Run, number: int, programs: Evaluator, work: Callable[[Evaluato
     if programs.meter.used > limits.FUEL_PER_SLICE:
         run.allowance = 0  # A rollback would lose this work.
         if allowance > limits.FUEL_PER_SLICE:
-            context.fuel -= min(allowance - limits.FUEL_PER_SLICE, programs.meter.used)  # The slices were charged.
             backlog.rest_after_slice(context, programs.meter.used)
+            # The session's commit charges all of its fuel, also that of the earlier slices.
+            context.fuel -= min(allowance - limits.FUEL_PER_SLICE, programs.meter.used)
     return result
 
 
