@@ -112,7 +112,7 @@ def open_tasks(engine):
     return [each for _, each in invariants.objects(engine.view, TASK_RUNS) if each.status in OPEN]
 
 
-@pytest.mark.parametrize(("flow", "calls"), zip(FLOWS, [1, 1, 2, 4, 1, 1], strict=True))
+@pytest.mark.parametrize(("flow", "calls"), list(zip(FLOWS, [1, 1, 2, 4, 1, 1], strict=True)))
 def test_attempts_and_reminders_that_fall_due_in_a_pause_start_when_it_ends(flow, calls):
     cluster, run = paused(flow)
     assert (run.status, cluster.calls) == ("HALTED", [])

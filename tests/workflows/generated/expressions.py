@@ -109,7 +109,7 @@ EXPRESSIONS = {
             "replace({line}, amount={int} % 97)",
             "restock({line})",
             "Line({str}[:5], **dict(amount={int} % 97))",
-            "Line(**{dict})",
+            "Line(**(table | {dict}))",  # The compiler would refuse a literal with the wrong keys.
         ],
     ),
     "size": (["Size.SMALL", "Size.LARGE"], ["Size({int} % 3)", "(Size.LARGE if {bool} else Size.SMALL)"]),
