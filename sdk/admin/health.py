@@ -13,7 +13,7 @@ from konik.sdk.errors import Unavailable, Unimplemented
 from konik.sdk.transport.statuses import from_status
 
 HEALTH = "/konik.v1.Cluster/Health"
-TIMEOUT_S = 30.0
+TIMEOUT_S = 60.0
 """A node takes several seconds to confirm a new problem, and longer if it waits for dead machines."""
 
 PARTITION_UNAVAILABLE = "partition-unavailable"

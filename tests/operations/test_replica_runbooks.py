@@ -53,7 +53,7 @@ def test_under_replicated(tmp_path: Path) -> None:
         dead.kill()
         wait_for_exit(children)
         eventually(lambda: any(node.logged("a node is dead") for node in machines.running), "the leader notices")
-        assert "only 2 live nodes" in machines.follow(f"konik partition replicas {SERVER}")
+        assert "only 2 nodes can hold them" in machines.follow(f"konik partition replicas {SERVER}")
 
         add_spare, rebalance = blocks("under-replicated")
         machines.init("konik-1", "konik-3", "konik-4")

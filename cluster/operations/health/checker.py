@@ -23,6 +23,9 @@ LASTING_SECONDS_MIN: Final = 3.0
 SURVEY_SECONDS: Final = 1.0
 """The pause between two surveys. A report is reused for as long, so that callers cannot flood the cluster."""
 
+ROUNDS_MAX: Final = 2
+"""A failure can look like another one at first. The problems that appear during a round therefore get their own."""
+
 RECENT_SECONDS_MAX: Final = 60.0
 """How long a report may stand in for a check that is still running."""
 
@@ -72,19 +75,21 @@ class Checker:
         is_recent = self._now() - self._reported_at <= RECENT_SECONDS_MAX
         known = {_key(each) for each in self._report.problems if is_recent}
         survey, found = await self._look()
-        suspects, since = set(found), self._now()
-        while suspects - known:
-            await self._sleep(SURVEY_SECONDS)
-            has_lasted = self._now() - since >= lasting_s
-            survey, found = await self._look()
-            suspects &= found.keys()
-            if has_lasted:
-                break
+        for _ in range(ROUNDS_MAX):
+            suspects, since = set(found), self._now()
+            while suspects - known:
+                await self._sleep(SURVEY_SECONDS)
+                has_lasted = self._now() - since >= lasting_s
+                survey, found = await self._look()
+                suspects &= found.keys()
+                if has_lasted:
+                    break
+            known = suspects
         self.unserved = {node: frozenset(each.unserved) for node, each in survey.facts.items() if each.is_complete}
         self._reported_at = self._now()
         self._report = HealthReport(
             node=survey.node,
-            problems=[problem for key, problem in found.items() if key in suspects],
+            problems=[problem for key, problem in found.items() if key in known],
             restarting=sorted(survey.restarting),
             answered=list(survey.facts),
         )

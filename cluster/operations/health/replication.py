@@ -8,7 +8,7 @@ from konik.api.pb.splits_pb2 import Split
 from konik.cluster.operations.health import kinds
 from konik.cluster.operations.health.facts import Survey
 from konik.cluster.operations.health.kinds import ProblemKind
-from konik.statemachine.topology.routing import DEFINITIONS
+from konik.statemachine.topology.routing import DEFINITIONS, replicas_of
 
 FORK_SECONDS_MAX: Final = 30
 """How long the new partition of a split may take to start."""
@@ -115,7 +115,7 @@ class _Partition:
         if node not in self._voters or node not in _voters(status):
             state = "is catching up" if status.applied_index else "is empty"
             return _Fault(kinds.REPLICA_WITHOUT_VOTE, f"the replica on {node} {state} and has no vote")
-        if replica.disk_trouble:
+        if replica.disk_trouble and not replica.is_current:
             return _Fault(kinds.DISK_FULL, f"the disk of {node} is full")
         if replica.is_current or not self._is_available:
             return None
@@ -137,10 +137,25 @@ class _Partition:
         if unplanned:
             count = f"{len(self._holders) - len(self._faults)} of {len(self._holders)}"
             yield kinds.UNDER_REPLICATED(f"{name} has {count} working replicas: {causes}", partition=number)
+        else:
+            yield from self._unfinished_removal()
         for node, facts in self._survey.facts.items():
             if number in facts.unserved and node not in restarting:
                 message = f"{node} cannot route calls to {name}, which other nodes can"
                 yield kinds.GATEWAY_CUT_OFF(message, node, partition=number)
+
+    def _unfinished_removal(self) -> Iterator[Problem]:
+        """A node gives up its replicas before it leaves, and stays a member if the command is interrupted."""
+        survey = self._survey
+        wanted = min(replicas_of(survey.table), len(survey.members))
+        leaving = [node for node in survey.table.draining if node in survey.members and node not in self._holders]
+        if leaving and self._number != DEFINITIONS and len(self._holders) < wanted:
+            node = leaving[0]
+            message = (
+                f"{self._name} has {len(self._holders)} of {wanted} replicas, and the removal of {node} is unfinished; "
+                f"finish it with `konik member remove {node}`, or cancel it with `konik member add {node}`"
+            )
+            yield kinds.UNDER_REPLICATED(message, partition=self._number)
 
     def _unavailable(self, causes: str) -> Problem:
         """A partition with a majority of working replicas needs no recovery, so it gets another runbook."""

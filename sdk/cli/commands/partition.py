@@ -143,7 +143,12 @@ def _describe_replicas(plan: RebalancePlan, status: ClusterStatus) -> str:
     if plan.required_moves:
         return f"{wanted} replicas for each partition; moves left: {plan.required_moves}"
     if nodes < wanted:
-        return f"{wanted} replicas for each partition, but the cluster has only {nodes} live nodes to hold them"
+        away = [
+            f"; {node.node} {'is being removed' if node.draining else 'counts as dead'}"
+            for node in plan.nodes
+            if node.draining or node.dead
+        ]
+        return f"{wanted} replicas for each partition, but only {nodes} nodes can hold them{''.join(away)}"
     if short := [str(each.partition) for each in status.partitions[1:] if len(each.nodes) < wanted]:
         return (
             f"{wanted} replicas for each partition, but these have fewer: {', '.join(short)}. Check that they have a "

@@ -47,6 +47,15 @@ async def test_elections_are_not_reported():
     assert not (await checker.check()).problems
 
 
+async def test_a_failure_is_reported_although_its_diagnosis_changes_during_the_check():
+    """The other nodes still count a frozen node as connected for a moment."""
+    frozen, silent = Sketch(), Sketch()
+    del frozen.facts["b"]
+    silent.kill("b")
+    checker, _, _ = checker_of(frozen, silent)
+    assert [each.kind for each in (await checker.check()).problems] == ["node-down", *["under-replicated"] * 2]
+
+
 async def test_a_problem_is_confirmed_once_and_ends_at_once():
     checker, clock, times = checker_of(*[leaderless()] * 5, Sketch())
     assert (await checker.check()).problems and times[-1] - times[0] >= LASTING_SECONDS_MIN

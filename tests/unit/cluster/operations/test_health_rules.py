@@ -101,6 +101,21 @@ def test_a_move_is_no_problem(cluster):
     assert cluster.problems() == {}
 
 
+def test_an_unfinished_removal_is_named_if_it_has_cost_a_replica():
+    cluster = Sketch("abc", ["ac"])
+    assert cluster.problems() == {}  # A new node's replicas come one after the other.
+    cluster.table.draining.append("b")
+    message = cluster.problems()["under-replicated 1"].message
+    assert message.startswith("partition 1 has 2 of 3 replicas") and "`konik member add b`" in message
+
+
+def test_a_replica_on_a_full_disk_counts_until_it_stops_replicating(cluster):
+    cluster.facts["b"].replicas[1].disk_trouble = "the disk is full"
+    assert list(cluster.problems()) == ["disk-full b"]
+    cluster.facts["b"].replicas[1].is_current = False
+    assert list(cluster.problems()) == ["disk-full b", "under-replicated 1"]
+
+
 def test_a_new_node_may_take_some_time_to_get_its_vote(cluster):
     for member in cluster.listings("e", [0]):
         member.votes = False
@@ -126,7 +141,7 @@ def test_disks_clocks_links_and_certificates(cluster):
     cluster.offsets["a"] = -2_000
     cluster.facts["e"].certificate, cluster.facts["e"].certificate_expires_ms = "e.pem", NOW_MS + 13 * DAY_MS
     cluster.facts["d"].certificate, cluster.facts["d"].certificate_expires_ms = "d.pem", NOW_MS + 15 * DAY_MS
-    expected = "disk-full b, under-replicated 1, disk-low c, disk-slow d, link-slow a e, clock-wrong a"
+    expected = "disk-full b, disk-low c, disk-slow d, link-slow a e, clock-wrong a"
     assert ", ".join(cluster.problems()) == f"{expected}, certificate-expires e"
 
 
