@@ -53,7 +53,7 @@ def test_an_operator_creates_a_subscription_sees_its_backlog_and_deletes_it(tmp_
             change.ack()
         del changes
         assert change.root_id == ids[0] and "runs wf_run, deleted 2 " in konik("list")
-        assert "'run' is not a kind of change" in konik("set", "runs", "--kind", "run", exit_code=1)
+        assert "'run' is not a kind of change" in konik("set", "runs", "--kind", "run", exit_code=2)
         assert "--max-bytes" in konik("set", "runs", "--max-bytes", "much", exit_code=2)
         konik("delete", "runs")
         assert "there is no subscription runs" in konik("delete", "runs", exit_code=1)

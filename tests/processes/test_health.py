@@ -54,6 +54,7 @@ def test_a_rolling_upgrade_from_the_last_release_causes_no_problem(tmp_path):
     old = (str(release().konik), "server")
     with PartitionedCluster(tmp_path, partitions=2, command=lambda node: old, **PATIENT) as cluster:
         server = "--server", cluster.bootstrap().addresses[0]
+        eventually(lambda: konik("status", *server).returncode == 0, "each partition has a leader")
         assert json.loads(done("status", "-o", "json", *server))["problems"] is None
         first, *others = cluster.nodes
         with staying_healthy(cluster.addresses) as reports:
