@@ -244,9 +244,9 @@ class PermissionDenied(RequestError):
 
 
 class ResourceExhausted(RequestError):
-    """The request exceeds a quota or a size limit."""
+    """The request exceeds a quota or a size limit, or the cluster lacks the space for it."""
 
-    hint = "send fewer or smaller requests; the message names the limit"
+    hint = "the message names the limit or the resource that has run out"
 
 
 class Throttled(ResourceExhausted):

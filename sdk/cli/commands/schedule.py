@@ -140,7 +140,7 @@ def trigger(schedule: Id, server: Server = None, certificates: Certificates = No
 def backfill(
     schedule: Id,
     start: Annotated[str, typer.Argument(help="The first time, in the schedule's zone: 2026-12-01, or '3d ago'.")],
-    end: Annotated[str, typer.Argument(help="The last time. A date includes its day.")] = "now",
+    end: Annotated[str, typer.Argument(help="The last time, at most now. A date includes its day.")] = "now",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
