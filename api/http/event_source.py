@@ -23,6 +23,7 @@ from konik.api.pb.streams_pb2 import (
     StreamGrant,
     StreamPieces,
 )
+from konik.cluster.clock import SystemClock
 from konik.cluster.gateway import streams
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
@@ -89,9 +90,10 @@ class EventSources:
         return grant
 
     async def _require_unexpired(self, grant: StreamGrant) -> None:
+        """Cluster time lags by design, and the node's clock may be wrong. The later of the two decides."""
         if not (now_ms := self._serving.now_ms):
             raise Rejection(Code.UNAVAILABLE, "this node does not know the time yet")
-        if now_ms >= milliseconds(grant.request.expires_at):
+        if max(now_ms, SystemClock().wall() * 1000) >= milliseconds(grant.request.expires_at):
             raise Rejection(Code.PERMISSION_DENIED, "the address has expired")
 
     async def _events(self, grant: StreamGrant, after: str) -> AsyncIterator[str]:
