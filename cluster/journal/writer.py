@@ -29,6 +29,9 @@ from konik.cluster.journal.records import CUT, entry_key, seal
 FREE_BYTES_MIN = 4 << 20
 """If less than this is free on the disk, an I/O error counts as a full disk."""
 
+RECENT_SYNCS = 9
+"""Enough that a single slow sync does not change their median."""
+
 Post = Callable[[Callable[[], None]], object]
 """Runs a callback on the loop; may be called from any thread, as asyncio's `call_soon_threadsafe`."""
 
@@ -91,6 +94,14 @@ class Statistics:
     """How long each transaction took, sync included."""
     latest_seconds: deque[float] = field(default_factory=lambda: deque(maxlen=1000))
     """The durations of the latest transactions."""
+    began: float | None = None
+    """The `time.perf_counter()` at which the running transaction began."""
+
+    def recent_seconds(self) -> float:
+        """The median time of the last few transactions, or the age of the running one if that is greater."""
+        began, recent = self.began, sorted(list(self.latest_seconds)[-RECENT_SYNCS:])
+        median = recent[RECENT_SYNCS // 2] if len(recent) == RECENT_SYNCS else 0.0
+        return median if began is None else max(median, time.perf_counter() - began)
 
     def median_seconds(self) -> float:
         """The median time of the latest transactions; 0 before the first one."""
@@ -235,6 +246,8 @@ class Writer:
                 if not is_out_of_space(error, path, FREE_BYTES_MIN):
                     raise
                 return f"the disk of {path} is full, free some space: {error}"
+            finally:
+                self.statistics.began = None
 
     def _grow(self) -> bool:
         size: int = self._environment.info()["map_size"]
@@ -244,7 +257,7 @@ class Writer:
         return larger > size
 
     def _transact(self, operations: list[Operation]) -> None:
-        began = time.perf_counter()
+        began = self.statistics.began = time.perf_counter()
         extent, entries, size = self._extent, 0, 0
         with self._environment.begin(write=True) as transaction:
             for operation in operations:

@@ -10,7 +10,6 @@ import secrets
 import shutil
 from collections.abc import Callable
 from pathlib import Path
-from statistics import median
 from typing import Any
 
 import structlog
@@ -58,9 +57,6 @@ TRANSFER_SECONDS_MAX = 0.5
 DRAIN_SECONDS_MIN, DRAIN_SECONDS_MAX = 0.1, 0.3
 """How long a stopping node refuses new calls before it closes its port. gRPC cancels calls that race the close."""
 POLL_SECONDS = 0.005
-
-RECENT_SYNCS = 9
-"""How many syncs make `recent_sync_ms`: enough that a single slow one does not count."""
 
 ROLES = {
     Role.FOLLOWER: FOLLOWER,
@@ -379,7 +375,7 @@ class Replica:
         core, journal, services = self.driver.core, self.journal.statistics, self.services
         index, sum = services.maintenance.checksums.last
         disk = shutil.disk_usage(self.config.data_dir)
-        now, syncs = self._clock.monotonic(), list(journal.latest_seconds)[-RECENT_SYNCS:]
+        now = self._clock.monotonic()
         status = NodeStatus(
             node=self.config.node,
             role=ROLES[core.role],
@@ -407,7 +403,7 @@ class Replica:
             directory=self.journal.identity.directory.hex(),
             uptime_s=now - self._started_at,
             last_backup_ms=int(last_backup(self.config) * 1000),
-            recent_sync_ms=median(syncs) * 1000 if len(syncs) == RECENT_SYNCS else 0.0,
+            recent_sync_ms=journal.recent_seconds() * 1000,
         )
         followers = core.progress
         for member in core.membership.members:

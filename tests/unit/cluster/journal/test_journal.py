@@ -27,6 +27,7 @@ from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
 from konik.cluster.syncobj import Disabled
+from tests.processes.server_processes import eventually
 
 CLUSTER, DIRECTORY = bytes(range(16)), bytes(16)
 WAIT_SECONDS_MAX = float(os.environ.get("KONIK_TEST_SECONDS_MAX", "20"))
@@ -111,6 +112,15 @@ def test_what_was_synced_is_found_again(path: Path) -> None:
         journal.write(2, HardState(2, None, 2), entries(4, 4, term=2))
         loop.until_synced(2)
     assert stored(path) == (HardState(2, None, 2), [BASE, *entries(1, 3), *entries(4, 4, term=2)])
+
+
+def test_a_write_that_hangs_counts_as_slow_before_it_ends(path: Path) -> None:
+    with running(path) as (journal, loop):
+        with journal._environment.begin(write=True):  # LMDB admits one writer.
+            journal.write(1, HardState(1, "b", 0), entries(1, 3))
+            eventually(lambda: journal.statistics.recent_seconds() > 0.01, "the write is slow")
+        loop.until_synced(1)
+        assert journal.statistics.recent_seconds() == 0
 
 
 def test_entries_replace_everything_from_the_first_ones_index_on(path: Path) -> None:
