@@ -22,8 +22,8 @@ from konik.statemachine.topology.routing import DEFINITIONS
 RESTART_SECONDS_MAX: Final = 120.0
 """A node that is not ready this long after it was stopped counts as down."""
 
-STOP_SECONDS_MAX: Final = 0.5
-"""How long a stopping node waits for the others to hear of it."""
+STOP_SECONDS_MAX: Final = 3.0
+"""How long a stopping node waits for the others to hear of it. It must first connect, which is slow under load."""
 READY_SECONDS_MAX: Final = 5.0
 
 PULSE_SECONDS: Final = 2.0
