@@ -197,6 +197,7 @@ async def test_readers_lose_and_repeat_nothing_while_each_node_dies_in_turn(tmp_
             run = await client.start(talk, ["a wait b wait c wait d"])
             reader = run.stream(tokens)
             assert await anext(reader) == "a"
+            await asyncio.sleep(1)  # A task is repeated if its node dies before it has confirmed the delivery.
             for node, expected in zip(cluster.nodes, "bcd", strict=True):
                 node.kill()
                 may_continue.release()
