@@ -9,6 +9,7 @@ import time
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ import pytest
 import yaml
 
 from konik.api.telemetry.metrics import FIGURES
+from konik.sdk import Limit, SyncClient, sleep, workflow
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster, eventually, free_ports
 
@@ -105,11 +107,23 @@ def answers(address: str, query: str) -> list[Any]:
 ONLY_IN_TROUBLE = ("certificate_expires", 'status!~"OK|CANCELLED"')
 """A cluster without certificates, where nothing fails, has no answer."""
 
+door = Limit("door", concurrent=1)
+
+
+@workflow
+def queues_up() -> None:
+    with door():
+        sleep(timedelta(hours=1))
+
 
 @pytest.mark.thorough
 @needs("prometheus")
 def test_every_panel_shows_something_of_a_cluster_that_works(prometheus: tuple[Cluster, str]) -> None:
     cluster, address = prometheus
+    with SyncClient(cluster.addresses) as own:
+        own.deploy(queues_up)
+        for _ in range(2):
+            own.start(queues_up)
     with PublishedClient(cluster.nodes[0].client) as client:
         client.put_task_def("forgotten")
         client.deploy("waits", lambda wf: wf.execute("forgotten"))
@@ -127,8 +141,8 @@ def test_every_panel_shows_something_of_a_cluster_that_works(prometheus: tuple[C
             return [query for query in asked if not answers(address, query)]
 
         def look() -> bool:
-            for workflow in ("waits", "ends", "works"):
-                client.run(workflow)
+            for name in ("waits", "ends", "works"):
+                client.run(name)
             time.sleep(0.1)
             return not empty()
 
