@@ -55,7 +55,7 @@ def what_has_changed(hand: Hand) -> Locator:
 
 def is_the_cluster_healthy(hand: Hand) -> Locator:
     hand.open("Cluster")
-    return hand.page.get_by_text("3 nodes belong to the cluster")
+    return hand.page.get_by_text("The cluster has no problems.")
 
 
 QUESTIONS = (why_did_it_fail, what_waits_for_me, which_step_is_slow, what_has_changed, is_the_cluster_healthy)

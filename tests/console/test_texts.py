@@ -16,7 +16,9 @@ from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from playwright.sync_api import Page, Route, expect
 
 from konik.api.http.connect import EVENTS, JSON, SERVED
+from konik.sdk import SyncClient
 from tests.console.browsing import PATHS, open_run
+from tests.console.test_limits import sync
 
 pytestmark = pytest.mark.thorough
 
@@ -65,6 +67,13 @@ def asked(request: Any, before: str, after: str) -> Any:
     if isinstance(request, list):
         return [asked(each, before, after) for each in request]
     return request.removeprefix(before).removesuffix(after) if isinstance(request, str) else request
+
+
+@pytest.fixture(scope="module", autouse=True)
+def limit(cluster):
+    """Without a limit, their page has no text to show."""
+    with SyncClient(cluster.addresses) as client:
+        client.deploy(sync)
 
 
 @pytest.fixture(params=AROUND)
