@@ -26,7 +26,7 @@ SUITES = {
         "tests/unit/sdk/worker/test_worker.py",
         "examples/orders",
     ),
-    ("server", "testing"): (
+    ("server", "testing", "kafka", "webhook"): (
         "tests/unit/cluster/config/test_config.py",
         "tests/unit/api/telemetry/test_logs.py",
         "tests/unit/sdk/cli/test_errors.py",
