@@ -121,6 +121,7 @@ def test_a_refused_record_stops_the_export_and_stays_in_the_subscription(kafka, 
 
 def test_a_gap_stops_the_export_until_it_is_accepted(kafka, site):
     site.client.subscribe(NAME, max_bytes=4096)
+    site.run("first")
     site.run(*(f"run-{number}" for number in range(40)))
     site.run("last")
     for _ in range(2):  # A restart does not pass it.
@@ -128,7 +129,7 @@ def test_a_gap_stops_the_export_until_it_is_accepted(kafka, site):
         assert exporter.exit_code() == 1 and "add --skip-gaps" in exporter.log
     site.export("kafka", NAME, kafka.address, "--skip-gaps").logs("ERROR gap:")
     site.catch_up(NAME)
-    assert "run-0" not in {record.key for record in consumed(kafka, site, "last")}
+    assert "first" not in {record.key for record in consumed(kafka, site, "last")}
 
 
 def test_tls_and_sasl_take_the_password_from_the_environment(kafka, site):
