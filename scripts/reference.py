@@ -138,7 +138,7 @@ def _arguments(of: Any) -> str:
     kept = [_named(each) for name, each in signature.parameters.items() if name != "self"]
     text = str(signature.replace(parameters=kept))
     text = re.sub(r"\b(?:konik\.[\w.]+|collections\.abc|typing|datetime|types)\.|~", "", text).replace("'", "")
-    text = re.sub(r"<(?:function <lambda>|[^<>]*) at 0x[0-9a-f]+>", "…", text)
+    text = re.sub(r"<(?:function <lambda>|[^<>]*) at 0x[0-9a-f]+>", "...", text)
     return text.removesuffix(" -> None") if inspect.isclass(of) else text
 
 
