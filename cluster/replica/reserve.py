@@ -103,6 +103,7 @@ def _allocate(directory: Path, size: int) -> IO[bytes] | None:
         file = tempfile.TemporaryFile(dir=directory)  # noqa: SIM115
     except OSError:
         return None
-    with suppress(AttributeError, OSError):  # macOS lacks the function, and some file systems refuse it.
-        os.posix_fallocate(file.fileno(), 0, size)
+    if hasattr(os, "posix_fallocate"):  # macOS lacks it.
+        with suppress(OSError):  # Some file systems refuse it.
+            os.posix_fallocate(file.fileno(), 0, size)
     return file

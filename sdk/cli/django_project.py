@@ -60,4 +60,6 @@ def _default_settings(script: Path) -> str | None:
         match node:
             case ast.Call(args=[ast.Constant(name), ast.Constant(str(module))]) if name == SETTINGS:
                 return module
+            case _:
+                pass
     return None

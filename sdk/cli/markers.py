@@ -20,7 +20,9 @@ from konik.sdk.values.codec.messages import document_of
 
 def places_in(spec: WfSpec | None, key: Key) -> list[MarkedPlaces]:
     """Returns the version's type for an input, an event or a form, if it has one."""
-    types = {} if spec is None else Contract.of(spec).types
+    if spec is None:
+        return []
+    types = Contract.of(spec).types
     return [MarkedPlaces(types[key])] if key in types else []
 
 

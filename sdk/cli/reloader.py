@@ -61,7 +61,7 @@ def _stop(child: BaseProcess | None, stop_s: float) -> None:
 
 def _run_child(function: Callable[[], None]) -> None:
     # Ctrl-C reaches both processes, and the parent's SIGTERM would count as a second signal, which kills at once.
-    signal.signal(signal.SIGINT, lambda *_: None)
+    signal.signal(signal.SIGINT, lambda number, frame: None)
     sys.dont_write_bytecode = True  # Cached bytecode would hide an edit of the same size within the same second.
     with in_one_line(["worker"]):
         function()

@@ -157,7 +157,8 @@ async def subscribe(client: ApiClient, name: str, kinds: Iterable[Kind] | None, 
 def kind_numbers(kinds: Iterable[Kind]) -> list[pb.ChangeKind]:
     if isinstance(kinds, str):
         raise WorkflowError(f"kinds is a list; write kinds=[{kinds!r}]")
-    chosen, choices = [kind for kind in kinds if kind != "gap"], [kind for kind in _NUMBERS if kind != "gap"]
+    chosen: list[Kind] = [kind for kind in kinds if kind != "gap"]
+    choices = [kind for kind in _NUMBERS if kind != "gap"]
     if unknown := [kind for kind in chosen if kind not in choices]:
         raise WorkflowError(f"{unknown[0]!r} is not a kind of change; choose from {', '.join(choices)}")
     if not chosen:

@@ -89,7 +89,7 @@ class _Reader:
         self.is_closed = False
         self._is_within_batch = False
         """Whether the latest batch has changes that are not yielded yet."""
-        self._positions = {ALL_SLOTS: 0}
+        self._positions: dict[Slots, int] = {ALL_SLOTS: 0}
         """The position after the latest batch of each range. The ranges cover all slots."""
         self._due = {ALL_SLOTS: 0.0}
         """The ranges that are still being read, each with the earliest time of its next poll."""

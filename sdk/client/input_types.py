@@ -223,8 +223,9 @@ class _Reader:
         key = enclosed.marking.key
         if is_dict(document) and list(document) == [key]:
             return document
-        is_bytes = enclosed.content == "bytes" and isinstance(document, str)
-        return {key: {"value": document.encode() if is_bytes else document}}
+        if enclosed.content == "bytes" and isinstance(document, str):
+            document = document.encode()
+        return {key: {"value": document}}
 
     def _mismatch(self, path: str, document: object, expected: str) -> None:
         self.problems.append(f"{path}: expected {expected}, got {json.dumps(document, ensure_ascii=False)}")

@@ -126,7 +126,7 @@ def _opened_by_call(node: ast.expr, found: Operand) -> Iterator[ast.expr]:
             pass
 
 
-def _is_users_method(code: list[Any]) -> bool:
+def _is_users_method(code: Sequence[Any]) -> bool:
     return code[0] == "method" and not any(hasattr(kind, code[2]) for kind in (str, bytes, list, dict, set))
 
 
@@ -189,8 +189,9 @@ def _fits(given: Annotation, wanted: Annotation) -> bool:
         count = max(len(typing.get_args(each)) for each in (given, wanted))
         return all(_fits(item_of(given, index), item_of(wanted, index)) for index in range(count))
     if typing.get_args(given) and typing.get_args(wanted) and not is_record(class_of(given)):
-        part = item_of if issubclass(class_of(given), Mapping) else lambda each, _: element_of(each)
-        return _fits(part(given, None), part(wanted, None))
+        if issubclass(class_of(given), Mapping):
+            return _fits(item_of(given, None), item_of(wanted, None))
+        return _fits(element_of(given), element_of(wanted))
     return _holds_envelope(wanted) or not _holds_envelope(given)
 
 

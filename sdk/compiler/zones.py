@@ -83,7 +83,7 @@ def _read(data: bytes) -> tuple[Period, list[tuple[int, Period]], str]:
         (offset, names[position:].partition(b"\0")[0].decode())
         for offset, position in zip(described[::2], described[1::2], strict=True)
     ]
-    changes = [(instant, periods[index]) for instant, index in zip(instants, indexes, strict=True)]
+    changes = [(instant, periods[int(index)]) for instant, index in zip(instants, indexes, strict=True)]
     return periods[0], changes, data.split(b"\n")[-2].decode()
 
 

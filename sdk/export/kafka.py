@@ -147,7 +147,7 @@ class _Admin:
         self._brokers = settings["bootstrap.servers"]
         self._errors: list[KafkaError] = []
         writes_nothing = {"enable.idempotence": "false", "enable.gapless.guarantee": "false"}
-        self._client = _open(AdminClient, {**settings, **writes_nothing, "error_cb": self._errors.append})
+        self._client: Any = _open(AdminClient, {**settings, **writes_nothing, "error_cb": self._errors.append})
 
     async def ensure(self, topic: str, partitions: int, config: dict[str, str]) -> None:
         """Looks the topic up first, because writing to an existing one needs no permission to create it."""

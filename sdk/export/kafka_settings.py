@@ -53,7 +53,7 @@ def _properties(file: Path) -> dict[str, str]:
         lines = read_text(file).splitlines()
     except ValueError as error:
         raise SettingError(f"{file}: {error}") from None
-    found = {}
+    found: dict[str, str] = {}
     for number, line in enumerate(map(str.strip, lines), 1):
         if line and not line.startswith("#"):
             name, equals, value = line.partition("=")

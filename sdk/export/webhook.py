@@ -46,7 +46,7 @@ class Endpoint(NamedTuple):
 
 def signers_of(secrets: str, source: str) -> list[Signer]:
     """Parses secrets that are separated by whitespace. Raises SettingError, which never quotes one."""
-    signers = []
+    signers: list[Signer] = []
     for number, secret in enumerate(secrets.split(), 1):
         encoded = secret.removeprefix("whsec_")
         try:

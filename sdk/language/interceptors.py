@@ -47,7 +47,7 @@ def enter_start(stack: ExitStack, interceptors: Iterable[Interceptor], workflow:
     for each in interceptors:
         if not isinstance(manager := cast(object, each.around_start(workflow, headers)), AbstractContextManager):
             raise _no_manager(manager, f"{type(each).__name__}.around_start must return a context manager")
-        _enter(stack, manager)
+        _enter(stack, cast(AbstractContextManager[object], manager))
     for name, value in headers.items():
         if not (isinstance(name, str) and isinstance(value, str)):
             raise SettingError(f"the header {name!r} is {type(value).__name__}; names and values must be strings")

@@ -215,7 +215,8 @@ def is_sealed(context: TaskContext) -> bool:
 
 async def stored_keys(context: TaskContext) -> list[str]:
     """Returns the keys of the checkpoints that earlier attempts have stored."""
-    return [] if context._parts is None else await context._parts.stored_keys()
+    parts = context._parts  # pyright: ignore[reportPrivateUsage]
+    return [] if parts is None else await parts.stored_keys()
 
 
 _current: ContextVar[TaskContext | None] = ContextVar("task_context", default=None)

@@ -12,7 +12,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from datetime import date
 from decimal import Decimal
 from enum import Enum
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final, Generic, TypeVar, cast
 from uuid import UUID, uuid4
 
 from google.protobuf.message import Message
@@ -135,7 +135,7 @@ class Send(Command[PutCorrelatedEventRequest]):
             raise ValueConversionError(
                 f"the key of the event {event.name} is {type(key).__name__}; pass a string, a number or a UUID"
             )
-        self._event, self._key, self._content = event, str(key), content
+        self._event, self._key, self._content = event, str(cast(object, key)), content
         self._id = uuid4().hex if id is None else id_text(id)
         if not self._id:
             raise WorkflowError(f"the id of the event {event.name} is empty. Pass None to send it without one")

@@ -5,7 +5,7 @@ from collections.abc import Generator, Iterator
 from contextlib import contextmanager, suppress
 from datetime import timedelta
 from pathlib import Path
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, cast
 
 from konik.sdk.errors import SettingError, ValueAccessError
 from konik.sdk.transport.buckets import client_options, first_line
@@ -41,7 +41,7 @@ def object_store(location: Any) -> ObjectStore:
         if not type(location).__module__.startswith("obstore"):
             raise SettingError(f"objects= takes a path, a URL or a store of obstore, not {type(location).__name__}")
         return Bucket(location, type(location).__name__)
-    text = os.fsdecode(location).removeprefix("file://")
+    text = os.fsdecode(cast(os.PathLike[str], location)).removeprefix("file://")
     if not text:
         raise SettingError("the location of stored values is empty. Give a directory or a URL")
     return Bucket(_connect(text), text) if "://" in text else Directory(Path(text).expanduser().absolute())

@@ -65,7 +65,7 @@ async def _compact(client: Client, number: int, member: MemberStatus, name: str)
     """Prints the progress, and returns the outcome."""
     if member.route is None:
         return Compaction(phase=Compaction.FAILED, reason=f"{member.address} cannot be reached from here")
-    printed_at = client.clock.monotonic()
+    printed_at, progress = client.clock.monotonic(), Compaction()
     try:
         async for progress in compact_replica(client, member.route, number):
             if client.clock.monotonic() - printed_at >= LINE_EVERY_S and progress.phase < Compaction.DONE:

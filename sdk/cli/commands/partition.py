@@ -125,7 +125,7 @@ def replicas(
 
 
 async def _follow_required(client: Client) -> RebalancePlan:
-    said = ""
+    said, plan = "", RebalancePlan()
     async for plan, status in follow_moves(client):
         if not plan.required_moves:
             break

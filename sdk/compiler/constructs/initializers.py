@@ -1,7 +1,6 @@
 """The `__init__` of an exception class, and which attributes its instances can have."""
 
 import ast
-import dataclasses
 import inspect
 import types
 from typing import Any
@@ -33,7 +32,7 @@ def obstacle(kind: type[BaseException], to: Translator) -> str | None:
         if inspect.isfunction(getattr(member, "__func__", member)):
             return name
     for index, base in enumerate(chain):
-        is_generated = dataclasses.is_dataclass(base) or hasattr(base, "__attrs_attrs__")
+        is_generated = hasattr(base, "__dataclass_fields__") or hasattr(base, "__attrs_attrs__")
         # A function is compiled once, so its `super()` must mean the same for every subclass.
         if is_generated or not is_users(vars(base)["__init__"], to) or _initializers(base) != chain[index:]:
             return "__init__"

@@ -22,7 +22,7 @@ class Slice(list[Any]):
 
 def admit_deques(to: Translator) -> None:
     bodies = [*(each.body for each in to.threads), *(each["body"] for each in to.module.functions.values())]
-    nodes = [node for body in bodies for node in effects.nodes_of(body) if isinstance(node, list)]
+    nodes: list[Any] = [node for body in bodies for node in effects.nodes_of(body) if isinstance(node, list)]
     if not any(node[:2] == ["call", _DEQUE] for node in nodes):
         return
     for node in {id(each): each for each in nodes}.values():

@@ -118,7 +118,7 @@ def refuse_sequences(statements: Sequence[ast.stmt], branches: Sequence[Branch],
     """Refuses a simple statement of `with parallel():` that reads what only the others change. It would not wait."""
     for statement, branch in zip(statements, branches, strict=True):
         changed = {each.variable for each in branch.accesses if each.is_change}
-        written = set() if hasattr(statement, "body") else set(_evaluated([statement]))
+        written = set(_evaluated([] if hasattr(statement, "body") else [statement]))
         for each in branch.accesses:
             if each.variable in shared - changed and each.node in written:
                 raise _depends_on_timing(each)

@@ -62,7 +62,7 @@ def _record(kind: type, positional: list[Operand], entries: list[Code], node: as
     checks = {"filled": list(filled), "required": required, "optional": [x for x in others if x not in required]}
     saved, row = [to.local() for _ in positional], to.local()
     first = [to.let(variable, to.code(each, node)) for variable, each in zip(saved, positional, strict=True)]
-    callee = f"{kind.__qualname__}.{'__new__' if issubclass(kind, tuple) else '__init__'}"
+    callee = f"{kind.__qualname__}.{'__new__' if tuple in kind.__mro__ else '__init__'}"
     first.append(to.let(row, ["keywords", callee, entries, checks]))
     keywords: dict[str, Operand] = {name: Computed(["item", row, name]) for name in others}
     for name in checks["optional"]:

@@ -3,7 +3,7 @@
 from django.apps import AppConfig
 
 
-class OutboxConfig(AppConfig):  # type: ignore[misc]
+class OutboxConfig(AppConfig):
     name = "konik.sdk.outbox.django"
     label = "konik"
     verbose_name = "Konik"

@@ -6,7 +6,7 @@ from django.utils import timezone
 from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, ONCE_TABLE, OUTBOX_TABLE
 
 
-class OutboxRow(models.Model):  # type: ignore[misc]
+class OutboxRow(models.Model):
     """A start or an event that has not been delivered."""
 
     created_at = models.DateTimeField(default=timezone.now)
@@ -28,7 +28,7 @@ class OutboxRow(models.Model):  # type: ignore[misc]
         return f"{self.kind} {self.name} for {self.ordering_key}"
 
 
-class OnceKey(models.Model):  # type: ignore[misc]
+class OnceKey(models.Model):
     """The record of a task's committed transaction."""
 
     digest = models.CharField(max_length=64, primary_key=True)

@@ -208,7 +208,7 @@ class RecordShape(Shape):
     def _build(self, document: Mapping[str, Document], exact: bool) -> Any:
         if self._arguments is None or not self.slots.keys() <= document.keys():
             return self._build_from_some(document, exact)
-        arguments = {}
+        arguments: dict[str, Any] = {}
         for key, keyword, slot, kind in self._arguments:
             item = document[key]
             arguments[keyword] = item if type(item) is kind else self._read_field(slot, item, exact)

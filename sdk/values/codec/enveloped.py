@@ -11,8 +11,8 @@ from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.markers import MARKINGS, Marking
 
 _CARRIERS: dict[Marking, Any] = {
-    marking: TypedDict("Envelope", {key: str})  # type: ignore[operator]
-    for key, marking in MARKINGS.items()
+    marking: TypedDict("Envelope", {marking.key: str})  # type: ignore[operator]
+    for marking in MARKINGS.values()
 }
 
 

@@ -4,7 +4,7 @@ from django.db import migrations, models
 from django.utils import timezone
 
 
-class Migration(migrations.Migration):  # type: ignore[misc]
+class Migration(migrations.Migration):
     initial = True
 
     operations = [
