@@ -59,7 +59,7 @@ MUTANTS = (
         "konik.statemachine.runs.events.broadcasts",
         "waiter.missed_broadcast = queue.broadcast.id",
         "pass",
-        SCRIPT + "[late-waiter]",
+        "workflows/test_late_waiters.py::test_a_wait_that_begins_during_a_broadcast_does_not_get_its_event",
     ),
     Mutant(
         "a stuck run is an incident",

@@ -144,13 +144,13 @@ def test_a_message_waits_until_the_receiver_has_the_version_of_its_sender(post: 
 def test_a_sender_that_was_recovered_from_an_older_state_repeats_no_number(post: Post) -> None:
     sender = post.partitions[SENDER]
     older = dict(sender.view.pairs)
-    post.send(1)
+    post.send(*range(1, 10))  # More than the messages with which a recovery begins.
     post.deliver()
     sender.view.write(dict.fromkeys(sender.view.pairs) | older)
     sender.begin_term(1_000_001)
-    post.send(2)
+    post.send(10)
     post.deliver()
-    assert post.received() == [1, 2]
+    assert post.received() == list(range(1, 11))
 
 
 def test_a_message_from_after_a_backup_is_not_taken_before_the_receivers_cut(post: Post) -> None:
