@@ -107,12 +107,12 @@ def answers(address: str, query: str) -> list[Any]:
 ONLY_IN_TROUBLE = ("certificate_expires", 'status!~"OK|CANCELLED"')
 """A cluster without certificates, where nothing fails, has no answer."""
 
-door = Limit("door", concurrent=1)
+imports = Limit("imports", concurrent=1)
 
 
 @workflow
 def queues_up() -> None:
-    with door():
+    with imports():
         sleep(timedelta(hours=1))
 
 

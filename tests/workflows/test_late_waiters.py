@@ -14,7 +14,7 @@ opened = Event("opened", str)
 
 @workflow
 def waits() -> str:
-    return opened.wait("door")
+    return opened.wait("shop")
 
 
 def test_a_wait_that_begins_during_a_broadcast_does_not_get_its_event(monkeypatch):
@@ -22,7 +22,7 @@ def test_a_wait_that_begins_during_a_broadcast_does_not_get_its_event(monkeypatc
     early = [cluster.start(waits.options(id=f"early-{number:02}")) for number in range(20)]
     monkeypatch.setattr(limits, "FORWARDED_PER_TRANSACTION_MAX", 1)
     monkeypatch.setattr(limits, "SENT_PER_ENTRY_MAX", 1)
-    event = PutCorrelatedEventRequest(key="door", external_event_def_id={"name": "opened"}, content=to_value("now"))
+    event = PutCorrelatedEventRequest(key="shop", external_event_def_id={"name": "opened"}, content=to_value("now"))
     cluster.engine.call("PutCorrelatedEvent", event)
     request = waits.request()
     request.id = "late"
