@@ -27,6 +27,7 @@ class DjangoConnections(Interceptor):
 def _in_this_thread() -> Generator[None]:
     db.reset_queries()
     for connection in db.connections.all(initialized_only=True):
+        # The stubs declare that `is_usable` returns None, but each backend returns a bool.
         if connection.connection is not None and not connection.is_usable():  # type: ignore[func-returns-value]
             connection.close()
     db.close_old_connections()
