@@ -44,6 +44,7 @@ class Fleet:
         began = time.time() - AROUND_SECONDS
         yield
         self.machines.whole(votes)
+        assert (node := self.machines.nodes[name]).is_running, node.tail()
         self._gone.append((self.address(name), began, time.time() + AROUND_SECONDS))
 
     def address(self, name: str) -> str:
@@ -118,16 +119,21 @@ def travel(machines: Machines) -> tuple[list[str], bool]:
     return table.rows, table.end(clients)
 
 
+def on_new_machines() -> tuple[list[str], bool]:
+    """As `travel`. Raises NotPermitted if this process cannot create network namespaces."""
+    with (
+        tempfile.TemporaryDirectory(prefix="konik-machines-") as directory,
+        Network([*FIRST, *LATER]) as network,
+        Machines(Path(directory), FIRST, network) as machines,
+    ):
+        return travel(machines)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.parse_args()
     try:
-        with (
-            tempfile.TemporaryDirectory(prefix="konik-machines-") as directory,
-            Network([*FIRST, *LATER]) as network,
-            Machines(Path(directory), FIRST, network) as machines,
-        ):
-            rows, is_well = travel(machines)
+        rows, is_well = on_new_machines()
     except NotPermitted as refusal:
         print(refusal, file=sys.stderr)
         return 2

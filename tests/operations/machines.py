@@ -74,6 +74,8 @@ class Machines:
     def _set_up(self, name: str) -> None:
         place, host = self.directory / "cluster" / name, self.host(name)
         file = place / "konik.toml"
+        if (new := place / "konik.toml.new").exists():  # `konik init` keeps a file that has been edited.
+            new.replace(file)
         text = file.read_text().replace("0.0.0.0", host)
         plain = f'listen = "{host}:{PLAIN}"\nallow_anonymous = true\nlog_format = "journal"\n'
         file.write_text(self._here(name, text).replace("peer_listen =", f"{plain}peer_listen =", 1))
