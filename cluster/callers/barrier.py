@@ -18,11 +18,9 @@ from konik.statemachine.topology import routes, routing
 COPY_SECONDS_MAX: Final = 15.0
 """How long a result is withheld. A partition elects a leader in far less."""
 
-_DEFINING: Final = frozenset(
-    method
-    for method, rule in routes.RULES.items()
-    if rule is routes.RULES["PutWfSpec"] and method.startswith(("Put", "Delete"))
-)
+_OF_PARTITION_0: Final = {method for method, rule in routes.RULES.items() if rule is routes.RULES["PutWfSpec"]}
+_DEFINING: Final = frozenset(_OF_PARTITION_0 - {"RegisterTaskWorker"} | {"OverrideLimit"})
+"""A command among these can change a definition. An override does so if it names no key."""
 _UNDECIDED: Final = frozenset((Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.RESOURCE_EXHAUSTED))
 """Results that say nothing about the definitions."""
 
@@ -46,7 +44,7 @@ class _Withheld:
 
 
 class Barrier:
-    """Withholds the result of a Put or Delete of a definition until every partition has the change.
+    """Withholds the result of a command that changes a definition until every partition has the change.
 
     It works on every replica of partition 0, because the acknowledgements are in the log. A refusal and an unchanged
     definition wait too: they may show an earlier change that is still on its way.

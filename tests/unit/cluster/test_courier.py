@@ -88,6 +88,23 @@ def test_a_put_fails_clearly_while_a_partition_is_down_and_takes_effect_later(le
     assert (leader.has(2), leader.results) == (True, [barrier.NOT_COPIED])
 
 
+@pytest.mark.parametrize("method", ["DeleteLimit", "OverrideLimit", "MigrateWfSpec"])
+def test_every_command_that_changes_a_definition_waits(leader: Leader, method: str) -> None:
+    leader.first.put_task_def("pack")
+    leader.courier.on_applied()
+    leader.barrier.guard(method, leader.results.append)(DONE)
+    leader.run(down=2)
+    assert leader.results == []
+    leader.run()
+    assert leader.results == [DONE]
+
+
+def test_a_worker_registers_while_a_change_is_on_its_way(leader: Leader) -> None:
+    leader.put()
+    leader.barrier.guard("RegisterTaskWorker", leader.results.append)(DONE)
+    assert leader.results == [DONE]
+
+
 def test_a_refusal_that_may_show_a_change_on_its_way_waits_too(leader: Leader) -> None:
     leader.put()
     exists, unknown = refused(Code.ALREADY_EXISTS, "exists"), NO_LEADER
