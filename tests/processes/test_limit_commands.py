@@ -10,6 +10,7 @@ from konik.sdk import Client, Limit, SyncClient, Worker, parallel, task, workflo
 from konik.sdk.cli.main import app
 from tests.processes.client_clusters import client_cluster
 from tests.processes.published_client import PublishedClient
+from tests.processes.server_processes import eventually
 
 imports, printer = Limit("imports", concurrent=1), Limit("printer", concurrent=2)
 
@@ -56,7 +57,10 @@ def test_an_operator_pauses_a_limit_sees_its_waiters_and_resumes_it(cluster):
     with SyncClient(cluster.addresses) as client:
         client.deploy(sync)
         assert konik(cluster, "limit", "set", "imports", "--concurrent", "0") == "imports: paused"
-        runs = [client.start(sync.options(id=id), "[b]acme") for id in ("first", "second")]
+        runs = []
+        for id in ("first", "second"):  # Requests from different partitions could overtake each other.
+            runs.append(client.start(sync.options(id=id), "[b]acme"))
+            eventually(lambda: client.limit(imports, "[b]acme").waiting == len(runs), f"{id} waits")
         assert "imports 1 at once paused 2" in konik(cluster, "limit", "list")
         assert "[b]acme 0 2" in konik(cluster, "limit", "show", "imports")
         assert "second a block" in konik(cluster, "limit", "show", "imports", "[b]acme")
