@@ -11,8 +11,10 @@ from pathlib import Path
 
 import grpc
 import pytest
+from google.protobuf.empty_pb2 import Empty
 from littlehorse.model import RunWfRequest, WfRunId
 
+from konik.api.auth.callers import RUN_ID
 from konik.api.pb import ids_pb2
 from konik.sdk import Client, FailedPrecondition
 from konik.sdk.admin.recovery import plan_recovery, start_recovery
@@ -176,7 +178,14 @@ def starts_without_an_id_avoid_partition_1(machines: Machines) -> None:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as response:
             return json.load(response)["id"]["id"]
 
+    def has_noticed(client: PublishedClient) -> bool:
+        """A gateway offers a run id once it knows of the failure, which takes a heartbeat longer than for a replica."""
+        _, call = client.stub.GetServerVersion.with_call(Empty(), timeout=30)
+        offered = dict(call.trailing_metadata()).get(RUN_ID)
+        return offered is not None and partition_of(offered) == 0
+
     with PublishedClient(node.client) as client:
+        eventually(lambda: has_noticed(client), "the gateway notices the failure", SECONDS_MAX, machines.logs)
         ids = [client.run(WORKFLOW).id.id for _ in starts]
     ids += asyncio.run(by_konik()) + [by_http() for _ in starts]
     assert len(set(ids)) == 3 * len(starts) and set(map(partition_of, ids)) == {0}
