@@ -7,16 +7,22 @@ import shutil
 from pathlib import Path
 from typing import Final
 
+import structlog
+
+from konik.api.pb.recovery_pb2 import PartitionRecovery
 from konik.cluster.audit import retired
 from konik.cluster.config import Config, ConfigurationError
 from konik.cluster.data_directory import AUDIT_DIRECTORY, BootstrapMode, make_data_directory
 from konik.cluster.files import sync_directory
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.split.directory import is_pending
+from konik.cluster.recovery import superseded
 from konik.statemachine.topology.routing import Routing, holders
 
 SCRATCH: Final = ".scratch"
 """The suffix of a directory that is being created or deleted."""
+
+log = structlog.get_logger()
 
 
 def placed(config: Config, routing: Routing) -> set[int]:
@@ -60,6 +66,18 @@ def create(config: Config, number: int, routing: Routing) -> BootstrapMode:
     scratch.rename(settings.data_dir)
     sync_directory(scratch.parent)
     return mode
+
+
+def give_up(config: Config, number: int, latest: PartitionRecovery) -> None:
+    """Deletes a stopped replica that has moved away, or sets it aside if the `latest` recovery has superseded it."""
+    directory = layout.data_directory(config, number)
+    if not directory.exists():
+        return  # Its own process has set it aside.
+    if superseded.may_predate(directory, config.cluster_bytes, latest):
+        superseded.set_aside(directory)
+    else:
+        delete(config, number)
+        log.info("deleted a replica that has moved to another node", partition=number)
 
 
 def delete(config: Config, number: int) -> None:

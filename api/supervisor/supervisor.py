@@ -22,6 +22,7 @@ from konik.cluster.config.resources import shortfall
 from konik.cluster.data_directory import LOG_DIRECTORY
 from konik.cluster.journal.identity import DirectoryLock, DirectoryRefused
 from konik.cluster.links.partitions import ClusterPartitions
+from konik.cluster.operations import recovery
 from konik.cluster.operations.requests import CURRENT_TABLE
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement import founding
@@ -88,15 +89,16 @@ class Supervisor:
     async def _match_table(self) -> None:
         """Creates and deletes directories, if partition 0 can confirm the table now."""
         config = self._config
-        answer = await self._partitions.replica(DEFINITIONS, config.node).operate(CURRENT_TABLE, b"")
+        first = self._partitions.replica(DEFINITIONS, config.node)
+        answer = await first.operate(CURRENT_TABLE, b"")
         if answer.code is not Code.OK:
             return
         current = routing.parse(answer.body)
         await self._prepare()
         for number in sorted(directories.surplus(config, current)):
-            await self._stop_child(number)
-            await asyncio.to_thread(directories.delete, config, number)
-            log.info("deleted a replica that has moved to another node", partition=number)
+            if (latest := await recovery.read_latest(first, number)) is not None:
+                await self._stop_child(number)
+                await asyncio.to_thread(directories.give_up, config, number, latest)
         for number in sorted(directories.missing(config, current)):
             await self._stop_child(number)  # Its directory was deleted while it ran.
             with self._reporting(f"the replica of partition {number} cannot be created"):

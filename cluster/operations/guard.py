@@ -1,7 +1,6 @@
 """Keeps the replica in a child process in step with the recoveries of its partition. See `recovery/decisions.py`."""
 
 import asyncio
-import secrets
 from collections.abc import Callable
 from functools import partial
 from time import monotonic
@@ -13,17 +12,14 @@ import structlog
 from konik.api.pb.recovery_pb2 import PartitionRecovery
 from konik.api.pb.routing_pb2 import RoutingTable
 from konik.cluster.config import Config
-from konik.cluster.files import sync_directory
 from konik.cluster.links.partitions import ClusterPartitions
-from konik.cluster.operations.recovery import ANSWER_SECONDS_MAX, ENTER_GENERATION, LATEST_RECOVERY
-from konik.cluster.operations.requests import ask
+from konik.cluster.operations.recovery import ENTER_GENERATION, read_latest
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.raft.membership import Member, Membership, unpack
-from konik.cluster.recovery import decisions, generation
+from konik.cluster.recovery import decisions, generation, superseded
 from konik.cluster.recovery.decisions import Verdict
 from konik.statemachine.entry import Result, ok
-from konik.statemachine.rejection import Rejection, failed_precondition
-from konik.statemachine.storage import keys
+from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.topology.routing import DEFINITIONS
 
 STARTING_SECONDS: Final = 0.05
@@ -34,9 +30,6 @@ LED_SECONDS: Final = 5.0
 REPLY_SECONDS: Final = 0.5
 """How long partition 0 keeps running after it was told to restart, so that its answer and the other orders arrive."""
 WARN_SECONDS: Final = 10.0
-
-SUPERSEDED: Final = ".superseded-"
-"""Follows the partition's number in the name of a directory that was set aside."""
 
 Rewrite = Callable[[], None]
 """Changes the directory of a replica that is closed."""
@@ -105,7 +98,7 @@ class Guard:
 
     async def _follow_recoveries(self) -> Rewrite:
         while True:
-            if (latest := await self._latest_recovery()) is not None:
+            if (latest := await read_latest(self._partitions[DEFINITIONS], self._local.number)) is not None:
                 before, self._verdict = self._verdict, decisions.verdict(self._cluster, self._transport.hello, latest)
                 self._set_fenced(self._verdict is not Verdict.CURRENT)
                 if self._verdict is Verdict.SURVIVOR:
@@ -116,16 +109,8 @@ class Guard:
                         log.warning("the partition was recovered from another replica", survivor=latest.node)
                     # Until then the survivor may fail, and the next recovery would need this replica.
                     if self._partitions.is_serving(self._local.number):
-                        return self._set_aside
+                        return partial(superseded.set_aside, self._settings.data_dir)
             await self._pause()
-
-    async def _latest_recovery(self) -> PartitionRecovery | None:
-        """Returns None if partition 0 cannot tell now."""
-        first, number = self._partitions[DEFINITIONS], keys.number(self._local.number)
-        try:
-            return PartitionRecovery.FromString(await ask(first, LATEST_RECOVERY, number, seconds=ANSWER_SECONDS_MAX))
-        except Rejection:
-            return None
 
     async def _pause(self) -> None:
         if self._verdict is None and self._local.is_fenced:
@@ -139,10 +124,3 @@ class Guard:
     def _alone(self) -> Membership:
         me, directory = self._settings.me, self._transport.hello.directory.hex()
         return Membership((Member(self._settings.node, True, directory, str(me.peer), str(me.client)),))
-
-    def _set_aside(self) -> None:
-        """Keeps the directory, which may hold the only record of lost commands. The supervisor creates a new one."""
-        directory = self._settings.data_dir
-        aside = directory.rename(directory.with_name(f"{directory.name}{SUPERSEDED}{secrets.token_hex(4)}"))
-        sync_directory(aside.parent)
-        log.warning("a superseded replica was set aside; delete it when you no longer need it", directory=str(aside))

@@ -16,7 +16,7 @@ from konik.api.pb.routing_pb2 import Placement, PlacePartition
 from konik.cluster.callers.proposer import NO_LEADER
 from konik.cluster.config import Config
 from konik.cluster.operations.requests import CURRENT_TABLE, ask
-from konik.cluster.partitions.interface import Partitions, submit
+from konik.cluster.partitions.interface import Partition, Partitions, submit
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.recovery import decisions
@@ -68,6 +68,15 @@ def register(local: LocalPartition) -> None:
         return ok(b"" if record is None else record.SerializeToString())
 
     local.operations.update({DESCRIBE: describe, LATEST_RECOVERY: latest_recovery, LATEST_SPLIT: latest_split})
+
+
+async def read_latest(first: Partition, number: int) -> PartitionRecovery | None:
+    """Reads a partition's latest recovery from `first`, which is partition 0. Returns None if that cannot tell now."""
+    try:
+        answer = await ask(first, LATEST_RECOVERY, keys.number(number), seconds=ANSWER_SECONDS_MAX)
+    except Rejection:
+        return None
+    return PartitionRecovery.FromString(answer)
 
 
 async def recover(partitions: Partitions, config: Config, request: RecoverPartitionRequest) -> Result:

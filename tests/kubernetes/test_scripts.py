@@ -45,10 +45,23 @@ def test_a_new_pod_gives_up_only_a_directory_that_was_removed_from_this_cluster(
         (volume / "data" / name).mkdir()
     if removed_from is not None:
         (volume / "data" / removal.MARKER).write_text(removed_from)
+    kept = rejoin(volume)
+    assert (kept.name != "data", len(list(kept.glob("*.lmdb")))) == (rejoins, 1 if rejoins else 3)
+
+
+def test_a_new_pod_keeps_the_replicas_that_a_recovery_has_set_aside(volume):
+    for replica in ("1", "12", "1.superseded-0a1b2c3d"):
+        (volume / "data" / "partitions" / replica / "log.lmdb").mkdir(parents=True)
+    (volume / "data" / removal.MARKER).write_text("new")
+    assert [log.parent.name for log in rejoin(volume).rglob("log.lmdb")] == ["1.superseded-0a1b2c3d"]
+
+
+def rejoin(volume):
+    """Runs the init container, and returns the only directory on the volume."""
     settings = {"PATH": os.environ["PATH"], "KONIK_CLUSTER_ID": "new", "KONIK_DATA_DIR": str(volume / "data")}
     subprocess.run(["sh", "-ec", (FILES / "rejoin.sh").read_text()], env=settings, check=True)
     [kept] = volume.iterdir()
-    assert (kept.name != "data", len(list(kept.glob("*.lmdb")))) == (rejoins, 1 if rejoins else 3)
+    return kept
 
 
 def test_a_restore_over_other_data_fails_and_changes_nothing(volume):

@@ -6,6 +6,7 @@ import re
 import threading
 import urllib.request
 from collections.abc import Iterator
+from contextlib import ExitStack
 from itertools import count
 from pathlib import Path
 
@@ -231,6 +232,27 @@ def test_old_replicas_return_and_later_lose_their_data(machines: Machines) -> No
     assert "konik-2: empty" in machines.follow(recover)
     wait_for_voters(machines, 1, NAMES[:3])
     find_all(machines, kept)
+
+
+@pytest.mark.parametrize("machines", ["replace_after_s = 10\n"], ids=["dead"], indirect=True)
+def test_a_node_that_was_replaced_after_a_recovery_keeps_its_old_replica(machines: Machines) -> None:
+    recover, _ = blocks("lost-partition")
+    start_runs(machines, 1, "kept")
+    kill(machines, "konik-2", "konik-3")
+    wait_for_no_leader(machines, 1)
+    wait_for_voters(machines, 0, NAMES)
+    machines.follow(recover)
+    wait_for_voters(machines, 1, ["konik-1", "konik-4", "konik-5"])
+
+    # While the partition does not serve, the old replicas do not set themselves aside, so their supervisors decide.
+    directories = [machines.nodes[name].data / "partitions" for name in ("konik-2", "konik-3")]
+    with ExitStack() as frozen:
+        for replica in [children_of(node)[1] for node in machines.running]:
+            replica.suspend()
+            frozen.callback(replica.resume)
+        machines.follow("# on konik-2 and konik-3\nsystemctl start konik")
+        eventually(lambda: not any((each / "1").exists() for each in directories), "the replicas leave", SECONDS_MAX)
+    assert [len(list(each.glob("1.superseded-*/log.lmdb"))) for each in directories] == [1, 1]
 
 
 def test_partition_0_is_recovered_while_partition_1_serves(machines: Machines) -> None:

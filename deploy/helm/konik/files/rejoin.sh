@@ -6,8 +6,13 @@ if [ -e "$data/removed" ]; then
     "" | "$KONIK_CLUSTER_ID")
       kept=$(mktemp -d "$data.removed-XXXXXX")
       mv -T "$data" "$kept"
-      # Only the audit trail is kept, since no other node may have those records.
-      rm -rf "$kept/log.lmdb" "$kept/state.lmdb" "$kept"/partitions/*/log.lmdb "$kept"/partitions/*/state.lmdb
+      # The audit trail and superseded replicas are kept, since no other node may have those records.
+      for replica in "$kept" "$kept"/partitions/*; do
+        case "${replica##*/}" in
+          *.superseded-*) ;;
+          *) rm -rf "$replica/log.lmdb" "$replica/state.lmdb" ;;
+        esac
+      done
       echo "$KONIK_NODE was removed from the cluster, and joins as a new node. Its audit trail is in $kept."
       ;;
   esac

@@ -3,16 +3,22 @@ from contextlib import closing
 import pytest
 
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRecord, AuditRequest
+from konik.api.pb.recovery_pb2 import PartitionRecovery
 from konik.api.supervisor import directories
 from konik.api.supervisor.supervisor import needs_gateway
 from konik.cluster.audit import retired
 from konik.cluster.audit.archive import Archive, ArchivedRecord
 from konik.cluster.config import ConfigurationError, load
-from konik.cluster.data_directory import AUDIT_DIRECTORY, BootstrapMode, has_data_directory
+from konik.cluster.data_directory import AUDIT_DIRECTORY, STATE_DIRECTORY, BootstrapMode, has_data_directory
 from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.operations import audit
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement import founding
+from konik.cluster.recovery.recover import write_state
+from konik.cluster.store.image import Checkpoint
+from konik.cluster.store.snapshot import DATA_FILE
+from konik.statemachine.partitions import generations
+from konik.statemachine.storage import keys
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import Routing
 
@@ -98,6 +104,39 @@ def test_a_new_cluster_does_not_adopt_the_partitions_of_an_earlier_one(config):
     layout.data_directory(config, 1).mkdir(parents=True)
     with pytest.raises(DirectoryRefused, match="holds partitions of an existing cluster"):
         founding.make_node_directory(config, BootstrapMode.TOGETHER)
+
+
+def hold_generation(config, generation):
+    """Creates a replica of partition 1, and returns the directory of its state."""
+    directories.create(config, 1, placing("abc"))
+    state = layout.data_directory(config, 1) / STATE_DIRECTORY
+    stored = {generations.KEY: keys.number(generation)} if generation else {}
+    write_state(state, Checkpoint(config.cluster_bytes, config.node, 5, 1, 0, {}), stored)
+    return state
+
+
+def is_kept_after(config, **recovery):
+    directories.give_up(config, 1, PartitionRecovery(**recovery))
+    assert layout.stored_partitions(config) == []
+    return any(config.data_dir.glob("partitions/1.superseded-*/log.lmdb"))
+
+
+@pytest.mark.parametrize(("own", "latest", "is_kept"), [(0, 1, True), (1, 2, True), (1, 1, False)])
+def test_a_replica_that_has_moved_away_is_kept_if_it_predates_a_recovery(config, own, latest, is_kept):
+    hold_generation(config, own)
+    for _ in range(2):  # The second call finds no directory, as when the replica has set itself aside.
+        assert is_kept_after(config, cluster_hash=config.cluster_bytes, generation=latest) == is_kept
+
+
+@pytest.mark.parametrize("recovery", [{}, {"cluster_hash": b"before a restore", "generation": 1}])
+def test_a_replica_that_has_moved_away_is_deleted_if_this_cluster_had_no_recovery(config, recovery):
+    hold_generation(config, 0)
+    assert not is_kept_after(config, **recovery)
+
+
+def test_a_replica_whose_generation_cannot_be_read_is_kept_after_a_recovery(config):
+    (hold_generation(config, 1) / DATA_FILE).write_bytes(b"damaged")
+    assert is_kept_after(config, cluster_hash=config.cluster_bytes, generation=1)
 
 
 def hold_and_delete(config, indexes):
