@@ -8,7 +8,7 @@ from konik.api.pb.splits_pb2 import Split
 from konik.cluster.operations.health import kinds
 from konik.cluster.operations.health.facts import Survey
 from konik.cluster.operations.health.kinds import ProblemKind
-from konik.statemachine.topology.routing import DEFINITIONS, replicas_of
+from konik.statemachine.topology.routing import DEFINITIONS, dead_nodes, replicas_of
 
 FORK_SECONDS_MAX: Final = 30
 """How long the new partition of a split may take to start."""
@@ -138,23 +138,31 @@ class _Partition:
             count = f"{len(self._holders) - len(self._faults)} of {len(self._holders)}"
             yield kinds.UNDER_REPLICATED(f"{name} has {count} working replicas: {causes}", partition=number)
         else:
-            yield from self._unfinished_removal()
+            yield from self._missing_replicas()
         for node, facts in self._survey.facts.items():
             if number in facts.unserved and node not in restarting:
                 message = f"{node} cannot route calls to {name}, which other nodes can"
                 yield kinds.GATEWAY_CUT_OFF(message, node, partition=number)
 
-    def _unfinished_removal(self) -> Iterator[Problem]:
-        """A node gives up its replicas before it leaves, and stays a member if the command is interrupted."""
-        survey = self._survey
+    def _missing_replicas(self) -> Iterator[Problem]:
+        """Reports a placement that has too few nodes, unless it is only growing beyond `VOTERS_MIN`.
+
+        A recovery takes dead nodes out of the placement. A node that is being removed gives up its replicas before it
+        leaves, and stays a member if the command is interrupted.
+        """
+        survey, held = self._survey, len(self._holders)
         wanted = min(replicas_of(survey.table), len(survey.members))
+        if self._number == DEFINITIONS or held >= wanted:
+            return
+        message = f"{self._name} has {held} of {wanted} replicas"
         leaving = [node for node in survey.table.draining if node in survey.members and node not in self._holders]
-        if leaving and self._number != DEFINITIONS and len(self._holders) < wanted:
+        if leaving:
             node = leaving[0]
-            message = (
-                f"{self._name} has {len(self._holders)} of {wanted} replicas, and the removal of {node} is unfinished; "
+            message += (
+                f", and the removal of {node} is unfinished; "
                 f"finish it with `konik member remove {node}`, or cancel it with `konik member add {node}`"
             )
+        if leaving or held < VOTERS_MIN or dead_nodes(survey.table):
             yield kinds.UNDER_REPLICATED(message, partition=self._number)
 
     def _unavailable(self, causes: str) -> Problem:

@@ -103,10 +103,24 @@ def test_a_move_is_no_problem(cluster):
 
 def test_an_unfinished_removal_is_named_if_it_has_cost_a_replica():
     cluster = Sketch("abc", ["ac"])
-    assert cluster.problems() == {}  # A new node's replicas come one after the other.
     cluster.table.draining.append("b")
     message = cluster.problems()["under-replicated 1"].message
     assert message.startswith("partition 1 has 2 of 3 replicas") and "`konik member add b`" in message
+
+
+def test_a_recovered_partition_is_under_replicated_until_it_survives_a_failure_again():
+    assert "partition 1 has 1 of 3 replicas" in Sketch("abc", ["a"]).problems()["under-replicated 1"].message
+    assert list(Sketch("abc", ["ac"]).problems()) == ["under-replicated 1"]
+    assert Sketch("a", ["a"]).problems() == {}
+
+
+def test_further_replicas_may_come_one_after_the_other_unless_a_node_is_dead():
+    cluster = Sketch("abcde", ["abc"])
+    cluster.table.replicas = 5
+    assert cluster.problems() == {}
+    cluster.kill("e")
+    cluster.table.nodes.add(name="e", dead=True)
+    assert "partition 1 has 3 of 5 replicas" in cluster.problems()["under-replicated 1"].message
 
 
 def test_a_replica_on_a_full_disk_counts_until_it_stops_replicating(cluster):
