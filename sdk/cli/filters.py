@@ -43,7 +43,7 @@ def refuse_doubled_equals(given: Iterable[str]) -> None:
     """Raises UsageError for `a==b`. Call it when a search has found nothing, because a value may start with `=`."""
     for name, doubled, text in (each.partition("==") for each in given):
         if doubled and "=" not in name:
-            raise UsageError(f"nothing has the {name} {'=' + text!r}; to search for {text!r}, write {name}={text}")
+            raise UsageError(f"found no {name} equal to {'=' + text!r}; to search for {text!r}, write {name}={text}")
 
 
 def input_values(spec: WfSpec, where: Mapping[str, str]) -> tuple[dict[str, object], list[str]]:
