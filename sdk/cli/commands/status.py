@@ -65,7 +65,7 @@ def status(
         return
     found, report = ask(server, certificates, _look)
     print_one(output, as_dict(found, report), lambda: _tables(found, report))
-    if _is_unavailable(found, report):
+    if _unavailable(found, report):
         raise typer.Exit(FAILED)
 
 
@@ -73,17 +73,21 @@ async def _look(client: Client) -> tuple[ClusterStatus, HealthReport | None]:
     """The report is None if no node can check, as in an earlier release."""
     found = await cluster_status(client)
     try:
-        return found, await health_of(client, found)
+        report = await health_of(client, found)
     except (Unavailable, Unimplemented):
         return found, None
+    if _unavailable(found, None) != _unavailable(found, report):
+        found = await cluster_status(client)  # A leader was lost or elected during the check, which can take seconds.
+    return found, report
 
 
-def _is_unavailable(found: ClusterStatus, report: HealthReport | None) -> bool:
+def _unavailable(found: ClusterStatus, report: HealthReport | None) -> set[int]:
+    """Returns the partitions that have no leader, according to the report if there is one."""
     if report is not None:
-        return any(problem.kind == PARTITION_UNAVAILABLE for problem in report.problems)
-    partitions = (found.partition(number) for number in range(len(found.partitions) or 1))
+        return {problem.partition for problem in report.problems if problem.kind == PARTITION_UNAVAILABLE}
+    partitions = enumerate(map(found.partition, range(len(found.partitions) or 1)))
     is_indirect = any(member.witness for member in found.members)  # Replicas that do not answer may well be running.
-    return any(not each.leader and (each.reachable or not is_indirect) for each in partitions)
+    return {number for number, each in partitions if not each.leader and (each.reachable or not is_indirect)}
 
 
 def as_dict(found: ClusterStatus, report: HealthReport | None = None) -> dict[str, Any]:

@@ -5,7 +5,7 @@ import json
 import grpc
 import pytest
 
-from konik.api.pb.cluster_pb2 import LEADER, HealthReport, Problem
+from konik.api.pb.cluster_pb2 import FOLLOWER, LEADER, HealthReport, Problem
 from tests.unit.sdk.cli.commands.test_foreign_nodes import answer, konik, members, serve
 
 pytestmark = pytest.mark.asyncio
@@ -50,6 +50,22 @@ async def test_status_shows_every_problem_and_fails_if_a_partition_is_unavailabl
     serve(pair[1], HealthReport(node="b", problems=[problem]), "Health")
     result = await konik("status", servers=pair)
     assert result.exit_code == code and problem.kind in result.stdout
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "problems", "shown"), [(FOLLOWER, LEADER, [], "b"), (LEADER, FOLLOWER, [UNAVAILABLE], "")]
+)
+async def test_status_shows_the_leader_from_after_the_check(pair, before, after, problems, shown):
+    listed = members(dict(zip("ab", pair, strict=True)))
+
+    async def check(*_):
+        serve(pair[1], answer("b", listed, after))
+        return HealthReport(node="b", problems=problems).SerializeToString()
+
+    serve(pair[1], answer("b", listed, before))
+    for node in pair:
+        node.answers["Health"] = check
+    assert json.loads((await konik("status", "-o", "json", servers=pair)).stdout)["leader"] == shown
 
 
 async def test_during_an_upgrade_a_node_of_the_new_release_is_asked(pair):
