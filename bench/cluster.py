@@ -4,12 +4,16 @@ import asyncio
 import itertools
 import os
 import random
+import signal
 import socket
 import sys
 import tempfile
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
+from typing import TypeVar
+
+import uvloop
 
 from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.api.pb.security_pb2 import Principal
@@ -20,6 +24,8 @@ from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.environment import CERTIFICATES, from_environment
 from konik.sdk.errors import KonikError
+
+T = TypeVar("T")
 
 START_MAX_S = 30.0
 WHOLE_MAX_S = 60.0
@@ -92,6 +98,20 @@ def _agrees(found: ClusterStatus) -> bool:
         and len(found.reachable) == len(found.members)
         and all(answer.leader == found.leader for answer in found.reachable)
     )
+
+
+def run_measurement(measurement: Awaitable[T]) -> T:
+    """Runs it in a new event loop. SIGTERM cancels it as Ctrl-C does, so that no cluster is left running."""
+
+    async def main() -> T:
+        task = asyncio.ensure_future(measurement)
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, lambda: task.cancelling() or task.cancel())
+        return await task
+
+    try:
+        return uvloop.run(main())
+    except asyncio.CancelledError:
+        sys.exit(128 + signal.SIGTERM)
 
 
 @asynccontextmanager

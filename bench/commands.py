@@ -6,11 +6,10 @@ from pathlib import Path
 from typing import Annotated, Any, TypeVar
 
 import typer
-import uvloop
 from rich.console import Console
 from rich.progress import Progress
 
-from konik.bench.cluster import Cluster, attached, started
+from konik.bench.cluster import Cluster, attached, run_measurement, started
 from konik.bench.report import Report, progress
 from konik.bench.scaling import benchmark as scaling_bench
 from konik.bench.scaling.results import Results
@@ -436,7 +435,7 @@ def _report(measure: Callable[[Console], Coroutine[Any, Any, Shown]], json: Path
         json.touch()  # fail now, not after the measurement, if it cannot be written
     console = Console()
     with in_one_line(["bench"]):
-        report = uvloop.run(measure(console))
+        report = run_measurement(measure(console))
     report.show(console)
     if json is not None:
         report.write(json)

@@ -9,11 +9,10 @@ from typing import Annotated
 
 import grpc.aio
 import typer
-import uvloop
 from rich.console import Console
 from rich.markdown import Markdown
 
-from konik.bench.cluster import own_packages_only
+from konik.bench.cluster import own_packages_only, run_measurement
 from konik.bench.comparison import servers, tables
 from konik.bench.comparison.schedule import Settings, compare
 from konik.bench.comparison.servers import Subject
@@ -44,7 +43,7 @@ def write_manual(sections: dict[str, str]) -> None:
 def compare_partitions(console: Console, write: bool) -> None:
     OUTPUT.mkdir(parents=True, exist_ok=True)
     with progress(console) as shown:
-        results = uvloop.run(scaling.measure(OUTPUT, False, SCALING, shown))
+        results = run_measurement(scaling.measure(OUTPUT, False, SCALING, shown))
     results.show(console)
     if write:
         write_manual(tables.partitions_for_manual(results))
@@ -73,7 +72,7 @@ def main(
         settings = Settings(name, python, OUTPUT, reference, warm_up_minutes * 60, rounds, seconds, only_littlehorse)
         writes = {Subject.RELEASE: key_writes(python), Subject.CHECKOUT: key_writes(sys.executable)}
         with progress(console) as shown:
-            results = replace(uvloop.run(compare(settings, shown)), key_writes=writes)
+            results = replace(run_measurement(compare(settings, shown)), key_writes=writes)
         (OUTPUT / "results.json").write_text(json.dumps(asdict(results), indent=2) + "\n")
         console.print(Markdown(tables.for_terminal(results, settings)))
         console.print(f"Results of each round: {OUTPUT / 'results.json'}")

@@ -25,7 +25,7 @@ from rich.console import Console
 from rich.markdown import Markdown
 
 from konik.bench import machine
-from konik.bench.cluster import free_ports, started
+from konik.bench.cluster import free_ports, run_measurement, started
 from konik.bench.comparison import tables
 from konik.bench.comparison.servers import in_turn
 from konik.bench.load import STEPS
@@ -189,7 +189,7 @@ def main(
         bar = shown.add_task("Konik and DBOS", total=len(samples), now="")
         for lines, name in samples:
             shown.update(bar, now=f"{name}, {lines} lines")
-            found[lines, name].append(uvloop.run(_sample(SUBJECTS[name], programs, lines, seconds)))
+            found[lines, name].append(run_measurement(_sample(SUBJECTS[name], programs, lines, seconds)))
             shown.advance(bar)
     console.print(Markdown(text := _text(found, programs)))
     if write:

@@ -6,7 +6,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+import psutil
 import pytest
+
+from tests.processes.server_processes import eventually
 
 pytestmark = pytest.mark.thorough
 
@@ -82,3 +85,16 @@ def test_the_comparison_measures_the_last_release_and_every_kind_of_authenticati
     assert set(results["million_instructions"]) == {"release", "checkout"}
     failover = results["failover"]
     assert (failover["lost"], failover["duplicated"], failover["refused_commands"]) == (0, 0, [])
+
+
+def test_a_terminated_benchmark_removes_its_cluster(tmp_path):
+    command = (sys.executable, "-m", "konik.sdk.cli", "bench", "throughput", "--nodes", "1", "--data-dir", tmp_path)
+    with psutil.Popen(command) as benchmark:
+        eventually(lambda: any(tmp_path.rglob("state.lmdb")), "the node starts")
+        cluster = benchmark.children(recursive=True)
+        benchmark.terminate()
+        code = benchmark.wait(SECONDS_MAX)
+    _, running = psutil.wait_procs(cluster, timeout=0)
+    for process in running:
+        process.kill()
+    assert (running, list(tmp_path.iterdir()), code) == ([], [], 143)
