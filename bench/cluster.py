@@ -104,9 +104,12 @@ def run_measurement(measurement: Awaitable[T]) -> T:
     """Runs it in a new event loop. SIGTERM cancels it as Ctrl-C does, so that no cluster is left running."""
 
     async def main() -> T:
-        task = asyncio.ensure_future(measurement)
-        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, lambda: task.cancelling() or task.cancel())
-        return await task
+        loop, task = asyncio.get_running_loop(), asyncio.ensure_future(measurement)
+        loop.add_signal_handler(signal.SIGTERM, lambda: task.cancelling() or task.cancel())
+        try:
+            return await task
+        finally:
+            loop.remove_signal_handler(signal.SIGTERM)  # uvloop would leave it installed, and swallow the signal.
 
     try:
         return uvloop.run(main())

@@ -1,6 +1,7 @@
 """Finding, awaiting and starting the cluster under test, and the command line around it."""
 
 import asyncio
+import signal
 import socket
 from pathlib import Path
 from types import SimpleNamespace
@@ -11,7 +12,7 @@ from typer.testing import CliRunner
 
 from konik.bench import cluster as clusters
 from konik.bench import commands, machine
-from konik.bench.cluster import ClusterNotWhole, attached, started
+from konik.bench.cluster import ClusterNotWhole, attached, run_measurement, started
 from konik.bench.report import Report
 from konik.sdk import Unavailable
 
@@ -111,3 +112,8 @@ def test_a_data_directory_in_memory_is_refused(monkeypatch: Any, tmp_path: Path)
     result = CliRunner().invoke(commands.app, ["throughput", "--data-dir", str(tmp_path)])
     assert result.exit_code == 1
     assert "choose a directory on a disk" in result.output
+
+
+def test_sigterm_has_its_usual_effect_after_a_measurement() -> None:
+    assert run_measurement(asyncio.sleep(0, "measured")) == "measured"
+    assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
