@@ -7,10 +7,12 @@ Exits with code 1 if a test passes with its mutant, or fails without one.
 
 import argparse
 import multiprocessing
+import multiprocessing.connection
 import os
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -68,6 +70,9 @@ PROGRESS_MUTANTS = 10
 SLOW_SECONDS = 30
 """A mutant that takes longer is named. If its test is a simulation, it needs a better `first_seed`."""
 
+REAPING = threading.Lock()
+"""`Process.start` also reads the exit codes of finished processes. If two threads read the same one, it becomes 255."""
+
 MUTANTS = (
     *simulated.MUTANTS,
     *calls.MUTANTS,
@@ -107,8 +112,11 @@ def outcome(mutant: Mutant) -> Outcome:
     with tempfile.TemporaryDirectory() as directory:
         log = Path(directory, "log")
         process = multiprocessing.Process(target=planting.run_test, args=(mutant, log))
-        process.start()
-        process.join()
+        with REAPING:
+            process.start()
+        multiprocessing.connection.wait([process.sentinel])
+        with REAPING:
+            process.join()
         return Outcome(process.exitcode == pytest.ExitCode.TESTS_FAILED, time.monotonic() - started, log.read_text())
 
 
