@@ -193,8 +193,8 @@ class LinkedPartition:
                     link.close(f"it has sent nothing for {seconds_max:g} s")
                 elif link.is_unused and self.observer.is_spare(self):
                     link.close("it is no longer needed")
-                    await link.closed
-                    return
+                    self.on_status(link, None)
+                    return  # Without waiting, so that the observer forgets it before another task asks for a link.
         finally:
             link.close("this process is stopping")
         if link.was_up:

@@ -122,6 +122,16 @@ async def test_a_fallback_link_closes_when_it_is_unused_and_opens_again_on_deman
     waiting.cancel()
 
 
+async def test_a_link_that_is_closing_as_unused_is_not_handed_out(gateway, monkeypatch):
+    monkeypatch.setattr(client, "UNUSED_SECONDS_MAX", 0.0)
+    unused = gateway.replica(0, "c")
+    assert (await unused.query(WHOAMI, b"", None)).code is Code.OK
+    transport = unused._link.transport
+    while not transport.is_closing():
+        await asyncio.sleep(0)
+    assert (await gateway.replica(0, "c").query(WHOAMI, b"", None)).code is Code.OK
+
+
 async def test_a_replica_that_is_starting_or_stopping_refuses_links_without_a_warning(nodes, gateway, log):
     nodes["b"].links._cluster = SimpleNamespace(roster=None)
     nodes["c"].links.close()
