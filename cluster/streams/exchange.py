@@ -29,6 +29,8 @@ from konik.statemachine.topology.routing import DEFINITIONS
 BACKLOG_SECONDS_MAX: Final = 1.0
 """How long a round waits for the buffered chunks of a silent node before it starts without them."""
 RETRY_SECONDS: Final = 1.0
+DOWN_SECONDS: Final = 10.0
+"""How long after a failure to reach a node only the last round waits for it."""
 HEARTBEAT_SECONDS: Final = 15.0
 
 READER_BYTES_MAX: Final = 2 * buffer.RUN_BYTES_MAX
@@ -63,7 +65,7 @@ class Exchange:
     def __init__(self, nodes: Nodes, node: str) -> None:
         self.nodes, self._node = nodes, node
         self._writer: Stream | None = None
-        self.failed_at: dict[str, float] = {}
+        self._failed_at: dict[str, float] = {}
         """When each unreachable node was last tried. Readers share this, so that they do not all dial it."""
         self.waiting_bytes, self.waiting_bytes_max = 0, DEFAULT_MEMORY.stream_readers
         """The size of the chunks that wait for all readers together, and its limit."""
@@ -90,14 +92,18 @@ class Exchange:
 
     async def reach(self, node: str) -> ReplicaHandle | None:
         """Returns the replica beside the node's buffer, once there is a link to it."""
-        if node in self.failed_at and monotonic() - self.failed_at[node] < RETRY_SECONDS:
+        if self.has_failed(node, RETRY_SECONDS):
             return None
         replica = self.nodes.replica(DEFINITIONS, node)
         if replica.status is None and (await replica.operate(buffer.PING, b"")).code is not Code.OK:
-            self.failed_at[node] = monotonic()
+            self._failed_at[node] = monotonic()
             return None
-        self.failed_at.pop(node, None)
+        self._failed_at.pop(node, None)
         return replica
+
+    def has_failed(self, node: str, within_s: float) -> bool:
+        """Whether the latest attempt to reach the node has failed, less than `within_s` ago."""
+        return node in self._failed_at and monotonic() - self._failed_at[node] < within_s
 
 
 class _Waiting(NamedTuple):
@@ -126,7 +132,7 @@ class _Round:
         ending.add_done_callback(wake)
         timer = loop.call_later(BACKLOG_SECONDS_MAX, lambda: self._expect_no_backlog(*self._silent))
         try:
-            self._follow_all()
+            self._follow_all(is_last=not follows)
             while self._silent:
                 await self._change()
             is_due = True
@@ -134,7 +140,7 @@ class _Round:
                 if timer.when() <= loop.time():
                     timer.cancel()
                     timer, is_due = loop.call_later(HEARTBEAT_SECONDS, wake), True
-                    self._follow_all()
+                    self._follow_all(is_last=not follows)
                 message = self._next_message()
                 if message.items or is_due:
                     self._is_reader_busy, is_due = True, False
@@ -162,12 +168,12 @@ class _Round:
         self._changed.clear()
         await self._changed.wait()
 
-    def _follow_all(self) -> None:
+    def _follow_all(self, *, is_last: bool) -> None:
         for node in self._exchange.nodes.nodes(DEFINITIONS):
             if node not in self._following:
                 self._waiting[node] = deque()
                 self._following[node] = keep_running(partial(self._follow, node), f"streams of {node}")
-                if node not in self._exchange.failed_at:
+                if is_last or not self._exchange.has_failed(node, DOWN_SECONDS):
                     self._silent.add(node)
 
     async def _follow(self, node: str) -> None:

@@ -11,7 +11,9 @@ from konik.api.pb.worker_pb2 import StreamChunk
 from konik.cluster.partitions import streams
 from konik.cluster.streams import buffer, exchange
 from konik.cluster.streams.exchange import Exchange, Wanted
+from konik.statemachine.entry import DONE, refused
 from konik.statemachine.queries.shared.stream_cursors import StreamPosition
+from konik.statemachine.rejection import Code
 
 NODES = ("a", "b", "c")
 
@@ -159,6 +161,30 @@ async def test_a_silent_node_does_not_hold_up_the_others():
     await network.write("b", 1, ["x"])
     network.at["c"].is_silent = True
     assert shown(await network.items()) == ["x"]
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize(("remembered_s", "expected"), [(0, ["x", "y"]), (60, ["y", "x"])])
+async def test_a_node_that_was_unreachable_is_waited_for_again(monkeypatch, remembered_s, expected):
+    monkeypatch.setattr(exchange, "DOWN_SECONDS", remembered_s)
+    network = Network()
+    await network.write("c", 1, ["x"])
+    await network.write("b", 2, ["y"])
+
+    async def ping(*_):
+        await settle()
+        await settle()
+        return answer
+
+    network.at["c"].status, network.at["c"].operate = None, ping
+    answer = refused(Code.UNAVAILABLE, "no link")
+    assert shown(await network.items()) == ["y"]
+    answer, ending, items = DONE, asyncio.Future(), []
+    async for message in network.follow(ending):
+        items += message.items
+        if not ending.done():
+            ending.set_result(None)
+    assert shown(items) == expected
 
 
 @pytest.mark.asyncio
