@@ -26,7 +26,7 @@ from tests.explorer.ledger import Ledger, observed
 from tests.explorer.programs import Program
 from tests.explorer.scripts import Script
 from tests.explorer.search import Space
-from tests.explorer.stimuli import StopWorker, Time, TimeOut
+from tests.explorer.stimuli import Send, StopWorker, Time, TimeOut
 from tests.processes.server_processes import Cluster
 
 pytestmark = pytest.mark.thorough
@@ -124,8 +124,17 @@ def comparable(ledger):
     }
 
 
+def is_tied(stimulus, ledger):
+    """Whether the stimulus has two correct outcomes, so that the test kit and a cluster may differ."""
+    if isinstance(stimulus, Send) and stimulus.event == "queued":
+        # The waiter with the lowest run id gets the event, and each cluster generates other ids for children.
+        children = {each.thread[0] for each in ledger.waiting_for("queued")} - {None}
+        return len(children) + len(ledger.orphans) > 1
+    return isinstance(stimulus, Time) and ledger.is_next_timer_tied()
+
+
 def random_history(program, seed):
-    """Returns a history of the test kit. It ends before two timers that are less than a second apart."""
+    """Returns a history of the test kit. It ends before a tie."""
     space, random = Space(program, Kit), Random(f"history {seed}")
     history = space.start
     while len(history) <= LENGTH:
@@ -134,7 +143,7 @@ def random_history(program, seed):
         if not choices:
             break
         (stimulus,) = random.choices(choices, [each.weight for each in choices])
-        if isinstance(stimulus, Time) and ledger.is_next_timer_tied():
+        if is_tied(stimulus, ledger):
             break
         history = [*history, space.after(history[-1].node, stimulus)]
     return history
