@@ -148,7 +148,8 @@ def _describe_replicas(plan: RebalancePlan, status: ClusterStatus) -> str:
             for node in plan.nodes
             if node.draining or node.dead
         ]
-        return f"{wanted} replicas for each partition, but only {nodes} nodes can hold them{''.join(away)}"
+        few = "1 node" if nodes == 1 else f"{nodes} nodes"
+        return f"{wanted} replicas for each partition, but only {few} can hold them{''.join(away)}"
     if short := [str(each.partition) for each in status.partitions[1:] if len(each.nodes) < wanted]:
         return (
             f"{wanted} replicas for each partition, but these have fewer: {', '.join(short)}. Check that they have a "

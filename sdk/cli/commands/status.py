@@ -176,10 +176,22 @@ def _describe_split(split: Split, found: ClusterStatus) -> str:
     return f"Partition {split.new_partition} is being split off from partition {split.partition}: {phase}."
 
 
+def _silent_leader(found: ClusterStatus) -> str:
+    """Returns the node that the replicas follow, if it gave no answer itself. Only its gateway may hang."""
+    followed = {answer.leader for answer in found.reachable if answer.term == found.term}
+    return next((member.node for member in found.members if member.role is None and member.node in followed), "")
+
+
+def _describe_missing_leader(found: ClusterStatus, number: int) -> str:
+    if silent := _silent_leader(found.partition(number)):
+        return f"The replicas of partition {number} follow {silent}, which does not answer."
+    return f"No leader of partition {number} was found."
+
+
 def _partitions_table(found: ClusterStatus) -> Table:
     headings = ("partition", "slots", "term", *(COLUMNS[key] for key in REPLICA_KEYS), "state")
     partitions = as_dict(found)["partitions"]
-    leaderless = [f"No leader of partition {each['partition']} was found." for each in partitions if not each["leader"]]
+    leaderless = [_describe_missing_leader(found, each["partition"]) for each in partitions if not each["leader"]]
     table = Table(*headings, title=f"{len(partitions)} partitions", caption=" ".join(leaderless), caption_style="red")
     for partition in partitions:
         slots = f"{partition['first_slot']}-{partition['first_slot'] + partition['slots'] - 1}"
@@ -197,7 +209,9 @@ def _cells(values: dict[str, Any], keys: Iterable[str]) -> list[str]:
 
 
 def _members_table(found: ClusterStatus) -> Table:
-    title = f"term {found.term}, leader {found.leader or 'none'}, machine version {found.machine_version}"
+    silent = _silent_leader(found)
+    leader = found.leader or (f"{silent} (does not answer)" if silent else "none")
+    title = f"term {found.term}, leader {leader}, machine version {found.machine_version}"
     if found.partitions:
         title = f"partition 0: {title}"
     table = Table(*COLUMNS.values(), title=title, caption=_caption(found))

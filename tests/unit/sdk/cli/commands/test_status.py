@@ -51,6 +51,16 @@ def test_a_partition_without_a_leader_is_named():
     assert "No leader of partition 1 was found." in shown and "of partition 0" not in shown
 
 
+def test_a_leader_whose_gateway_hangs_is_not_taken_for_a_lost_one():
+    answers = {node: answer(node, "cc") for node in "ab"}
+    found = ClusterStatus(tuple(MemberStatus(node, "", True, answers.get(node), "route") for node in "abc"))
+    console = Console(record=True, width=200)
+    console.print(_tables(found))
+    shown = " ".join(console.export_text().split())
+    assert "leader c (does not answer)" in shown and "No leader" not in shown
+    assert "The replicas of partition 1 follow c, which does not answer." in shown
+
+
 @pytest.mark.parametrize(
     ("split", "line"),
     [
