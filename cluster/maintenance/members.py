@@ -11,9 +11,11 @@ import structlog
 from konik.cluster.clock import Clock
 from konik.cluster.consensus.driver import Driver
 from konik.cluster.consensus.network import Hello, Peer
+from konik.cluster.peers.fence import has_data
 from konik.cluster.raft import quorum
 from konik.cluster.raft.membership import FOUNDER, Member, Membership
 from konik.cluster.raft.progress import Mode
+from konik.statemachine.partitions import generations
 from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.topology import removals
@@ -166,7 +168,13 @@ class Members:
         return core.commit >= index and self._me in core.membership.names
 
     def _is_retired(self, hello: Hello) -> bool:
-        return any(removals.is_retired(self._state, hello.node, directory) for directory in _directories(hello))
+        missed = range(hello.generation + 1, generations.own(self._state) + 1) if has_data(hello) else ()
+        directories = (*_directories(hello), *map(removals.before_generation, missed))
+        return any(removals.is_retired(self._state, hello.node, directory) for directory in directories)
+
+    def is_left_behind(self, name: str) -> bool:
+        """Whether this partition was recovered, and the node is not a member. It cannot return with its data."""
+        return generations.own(self._state) > 0 and name not in self._driver().core.membership.names
 
     def remove(self, name: str) -> bool:
         """Removes the member with that name. Returns True once its removal is committed.

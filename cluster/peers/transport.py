@@ -37,7 +37,7 @@ from konik.cluster.peers.connection import HELLO_SECONDS_MAX, PeerConnection
 from konik.cluster.peers.connection_errors import ConnectionErrors
 from konik.cluster.peers.fence import Fence, other_generation
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
-from konik.cluster.peers.wire import Wire
+from konik.cluster.peers.wire import NUMBER_MAX, Wire
 from konik.cluster.raft.membership import Membership
 from konik.cluster.syncobj import disabled
 
@@ -467,10 +467,11 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             )
         if names is not None and peer not in names:
             raise Refused(f"{peer}'s certificate is for {', '.join(sorted(names))}; it must name the node's id, {peer}")
+        if (index := self.removed_at(hello)) is not None:
+            # The log of an earlier generation may be longer than this one, and cannot disprove the notice.
+            raise _Removed(NUMBER_MAX if hello.generation < ours.generation else index)
         if (reason := other_generation(ours, hello)) is not None:
             raise NotAMember(reason)  # Briefly normal, while the survivors of partition 0 restart.
-        if (index := self.removed_at(hello)) is not None:
-            raise _Removed(index)
         try:
             return self._admission(hello)
         except NotAMember:

@@ -50,9 +50,10 @@ async def replicas_without(client: Client, node: str) -> tuple[int, int]:
     """Returns how many replicas the cluster has nodes for now, and without `node`, up to the wanted number."""
     found = await cluster_status(client)
     nodes, wanted = {member.node for member in found.members}, REPLICAS_BEFORE_SETTING
-    if found.leader and node in nodes:
+    if found.leader:
         with suppress(KonikError):  # Earlier releases lack the call, and the removal reports any other cause itself.
             plan = await plan_rebalance(client)
+            nodes |= {each.node for each in plan.nodes if each.replicas}  # A recovery may have left these behind.
             nodes -= {each.node for each in plan.nodes if each.draining and each.node != node}
             wanted = plan.replicas or wanted
     return min(wanted, len(nodes)), min(wanted, len(nodes - {node}))

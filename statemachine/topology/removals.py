@@ -16,6 +16,11 @@ RETIRED_MAX: Final = 256
 """A node whose record was dropped is treated like any other node that is not a member."""
 
 
+def before_generation(generation: int) -> str:
+    """Stands for the data directory of a node that a recovery of partition 0 has left behind, which is not known."""
+    return f"before generation {generation}"
+
+
 def is_retired(state: Readable, node: str, directory: str) -> bool:
     """Returns whether the removal of the member with that name and data directory was announced."""
     return RetireMember(node=node, directory=directory) in _stored(state)

@@ -23,7 +23,7 @@ from konik.statemachine.topology import routing, slots
 from tests.operations.machines import Machines, blocks
 from tests.processes.partitioned import children_of, wait_for_exit
 from tests.processes.published_client import PublishedClient
-from tests.processes.server_processes import eventually
+from tests.processes.server_processes import START_SECONDS_MAX, eventually
 
 pytestmark = pytest.mark.thorough
 
@@ -278,4 +278,25 @@ def test_partition_0_is_recovered_while_partition_1_serves(machines: Machines) -
         machines.follow(*blocks("lost-disk"))
         wait_for_voters(machines, 0, NAMES[:3])
         machines.follow(remove.replace("konik-2", "konik-4").replace("konik-3", "konik-5"))
+    find_all(machines, kept)
+
+
+def test_a_majority_that_is_removed_after_a_recovery_of_partition_0_stops_when_it_returns(machines: Machines) -> None:
+    recover, _ = blocks("lost-partition")
+    kept, lost = start_runs(machines, 1, "kept"), NAMES[2:]
+    kill(machines, *lost)
+    wait_for_no_leader(machines, 0)
+    machines.follow(recover.replace("recover 1", "recover 0"))
+    wait_for_voters(machines, 0, NAMES[:2])
+    said = [machines.follow(f"konik member remove {name} --yes --server konik-1.example.org:2023") for name in lost]
+
+    machines.follow(f"# on {', '.join(lost)}\nsystemctl start konik")
+    for node in map(machines.nodes.get, lost):
+        assert node.ended(START_SECONDS_MAX) == 0 and node.logged("this node was removed from the cluster")
+    assert list(machines.nodes["konik-3"].data.glob("partitions/1*/log.lmdb"))
+    assert said == [f"{name} is no longer a member\n" for name in lost]
+
+    machines.follow(*blocks("removed-node"))
+    wait_for_voters(machines, 0, NAMES[:3])
+    wait_for_voters(machines, 1, NAMES[:3])
     find_all(machines, kept)

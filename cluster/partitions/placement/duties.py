@@ -178,10 +178,15 @@ class PlacementDuties:
                 client=node.client,
                 zone=node.zone,
                 replicas_max=node.replicas_max if can_mark else 0,
-                dead=can_mark and self._liveness.is_dead(node.name, was_dead=node.name in was_dead),
+                dead=can_mark and self._is_dead(node.name, was_dead=node.name in was_dead),
             )
             for node in (*self._addressed(table), *absent)
         ]
+
+    def _is_dead(self, name: str, *, was_dead: bool) -> bool:
+        """A node that a recovery has left behind is dead at once, so that no move waits for it."""
+        members = self._services.maintenance.members
+        return members.is_left_behind(name) or self._liveness.is_dead(name, was_dead=was_dead)
 
     def _addressed(self, table: RoutingTable) -> list[ClusterNode]:
         """Returns the members' addresses and zones. One that is not connected keeps those in the table."""

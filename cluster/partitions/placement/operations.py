@@ -15,6 +15,7 @@ from konik.cluster.partitions.interface import submit
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import planner
 from konik.statemachine import version
+from konik.statemachine.partitions import generations
 from konik.statemachine.rejection import Code, Rejection, failed_precondition
 from konik.statemachine.splits import plans
 from konik.statemachine.topology import removals
@@ -84,12 +85,17 @@ async def _retire(local: LocalPartition, name: str) -> None:
     """Records the member's data directory, so that the node can be told of its removal."""
     services, store = local.replica.services, local.replica.store
     while services.is_leader and version.REPLICA_PLACEMENT.is_active(store):
-        member = services.driver.core.membership.get(name)
-        if member is None or removals.is_retired(store, name, member.directory):
+        if (member := services.driver.core.membership.get(name)) is not None:
+            directory = member.directory
+        elif services.maintenance.members.is_left_behind(name):
+            directory = removals.before_generation(generations.own(store))
+        else:
+            return
+        if removals.is_retired(store, name, directory):
             return
         if not services.maintenance.members.is_settled():  # The entry that added it may still be truncated.
             raise failed_precondition("another change of the members is not committed yet")
-        await _run(local, RetireMember(node=name, directory=member.directory))
+        await _run(local, RetireMember(node=name, directory=directory))
 
 
 async def _drain(local: LocalPartition, name: str) -> None:

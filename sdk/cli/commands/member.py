@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Annotated
 
 import typer
@@ -9,11 +10,13 @@ from rich.table import Table
 
 from konik.sdk.admin import membership
 from konik.sdk.admin.leadership import transfer_leadership
+from konik.sdk.admin.partitions import plan_rebalance
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.cli.arguments import Yes, confirmed, duration
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.output import console
 from konik.sdk.client.async_client import Client
+from konik.sdk.errors import KonikError
 
 app = typer.Typer(no_args_is_help=True, add_completion=False, help="List, add and remove the members of a cluster.")
 
@@ -85,15 +88,25 @@ def remove(
             raise typer.Exit(1)
 
     async def remove_and_describe(client: Client) -> str:
-        before = await cluster_status(client)
+        was_listed = await _is_listed(client, node)
         # The request is sent in any case, because an earlier removal may not be committed yet.
         after = await membership.remove_member(client, node, timeout, _progress_printer())
-        if any(member.node == node for member in before.members):
+        if was_listed:
             return f"{node} is no longer a member"
         members = ", ".join(member.node for member in after.members)
         return f"there is no member {node}, so nothing was removed; members are {members}"
 
     typer.echo(ask(server, certificates, remove_and_describe))
+
+
+async def _is_listed(client: Client, node: str) -> bool:
+    """Whether the node is a member, or was one until a recovery of partition 0."""
+    found = await cluster_status(client)
+    if any(member.node == node for member in found.members):
+        return True
+    with suppress(KonikError):  # Earlier releases lack the call, and the removal reports any other cause itself.
+        return bool(found.leader) and any(each.node == node for each in (await plan_rebalance(client)).nodes)
+    return False
 
 
 def _progress_printer() -> Callable[[str], None]:

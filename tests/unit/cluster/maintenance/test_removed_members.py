@@ -4,6 +4,8 @@ import pytest
 
 from konik.api.pb.routing_pb2 import RetiredMembers, RetireMember
 from konik.cluster.raft.membership import Member
+from konik.statemachine.partitions import generations
+from konik.statemachine.storage import keys
 from konik.statemachine.topology import removals
 from tests.unit.cluster.maintenance.test_members import Bench, hello
 
@@ -39,6 +41,23 @@ def test_a_lagging_replica_tells_no_node_that_it_has_not_heard_of(bench):
     bench.commit()
     assert bench.members.removed_at(hello("c")) is None
     assert bench.members.removed_at(hello("d", OLD)) is None
+
+
+@pytest.mark.parametrize(
+    ("node", "changes", "is_told"),
+    [
+        ("d", {}, True),
+        ("d", {"generation": 1}, False),  # It has rejoined, and a later recovery has left it behind again.
+        ("d", {"members_since": 0}, False),  # It has been emptied, and asks to join.
+        ("e", {}, False),  # No operator has removed it, and its other replicas may be needed.
+    ],
+)
+def test_a_node_that_a_recovery_left_behind_is_told_once_it_is_removed(bench, node, changes, is_told):
+    bench.state[generations.KEY] = keys.number(2)
+    retired = RetiredMembers(members=[RetireMember(node="d", directory=removals.before_generation(1))])
+    bench.state[removals.KEY] = retired.SerializeToString()
+    sent = hello(node, OLD)._replace(**{"members_since": 7, **changes})
+    assert (bench.members.removed_at(sent) is not None) == is_told
 
 
 def test_a_member_ignores_a_notice_that_its_own_log_disproves(bench):

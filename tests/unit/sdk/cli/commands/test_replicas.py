@@ -36,9 +36,10 @@ def cluster_of(node, size, plan=None):
         (3, None, WARNING),
         (4, RebalancePlan(replicas=3), ""),
         (4, RebalancePlan(replicas=3, nodes=[NodeLoad(node="n3", draining=True)]), WARNING),
+        (1, RebalancePlan(replicas=3, nodes=[NodeLoad(node=f"n{n}", replicas=1) for n in range(3)]), WARNING),
         (5, RebalancePlan(replicas=5), "falls from 5 to 4, and the cluster survives one failure"),
     ],
-    ids=["an earlier release", "a spare node", "another removal", "five replicas"],
+    ids=["an earlier release", "a spare node", "another removal", "left behind by a recovery", "five replicas"],
 )
 async def test_a_script_is_warned_but_not_asked(nodes, size, plan, said):
     removals = cluster_of(nodes[0], size, plan)
