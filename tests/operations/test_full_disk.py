@@ -1,6 +1,7 @@
 """The runbook full-disk cures a cluster whose runs have filled its disks, after another file has taken the rest."""
 
 import shutil
+import signal
 from collections.abc import Iterator
 from contextlib import ExitStack
 from itertools import count
@@ -67,8 +68,11 @@ def test_full_disk(tmp_path: Path, disks: list[SmallDisk]) -> None:
 
             refusal = next(filter(None, (refusal_of_start(client, f"order-{number}") for number in range(RUNS_MAX))))
             assert "nearly full" in refusal.details() and "full-disk" in refusal.details()
-            for disk in disks:
+            for name, disk in zip(NAMES, disks, strict=True):
+                # The file would also take the ballast, if the node released that while the file grows.
+                machines.nodes[name].signal(signal.SIGSTOP)
                 disk.fill()
+                machines.nodes[name].signal(signal.SIGCONT)
             for node in machines.running:
                 eventually(lambda node=node: node.logged("releasing the ballast"), "it uses its ballast")
             assert "disk-full" in machines.type(f"! konik health {SERVER}")
