@@ -17,6 +17,9 @@ other process starts or stops, or waits for the fork of a split."""
 REMEMBERED_MAX = 4
 """How many warnings per peer are remembered. Both ends dial, so a few different errors alternate."""
 
+UNKNOWN = "an unknown node"
+"""Stands for every peer that this node does not list, so that strangers' names take no memory."""
+
 log = structlog.get_logger()
 
 
@@ -63,4 +66,5 @@ class ConnectionErrors:
         """Forgets the warnings about `peer`, so that they are logged again if they recur."""
         self._logged.pop(peer, None)
         self._refused.pop(peer, None)
+        self._refused.pop(UNKNOWN, None)  # It may have been this peer, before it was admitted.
         self._failed.pop(peer, None)

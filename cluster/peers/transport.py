@@ -34,7 +34,7 @@ from konik.cluster.peers.admission import (
     may_store_format_0,
 )
 from konik.cluster.peers.connection import HELLO_SECONDS_MAX, PeerConnection
-from konik.cluster.peers.connection_errors import ConnectionErrors
+from konik.cluster.peers.connection_errors import UNKNOWN, ConnectionErrors
 from konik.cluster.peers.fence import Fence, other_generation
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
 from konik.cluster.peers.wire import NUMBER_MAX, Wire
@@ -376,7 +376,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
             report = (
                 self.connection_errors.on_refusal if isinstance(refusal, NotAMember) else self.connection_errors.warn
             )
-            report(hello.node if hello.node in self.nodes else "an unknown node", str(refusal))
+            report(hello.node if hello.node in self.nodes else UNKNOWN, str(refusal))
             connection.close("this node has refused it")
             return False
         return True

@@ -2,7 +2,7 @@
 
 from structlog.testing import capture_logs
 
-from konik.cluster.peers.connection_errors import ADMISSION_SECONDS, QUIET_SECONDS, ConnectionErrors
+from konik.cluster.peers.connection_errors import ADMISSION_SECONDS, QUIET_SECONDS, UNKNOWN, ConnectionErrors
 
 
 def warnings_after_refusals_at(times, *, expects_new_nodes):
@@ -22,6 +22,16 @@ def test_with_automatic_admission_only_a_lasting_refusal_is_logged():
     assert warnings_after_refusals_at([0, 1, ADMISSION_SECONDS - 1], expects_new_nodes=True) == 0
     assert warnings_after_refusals_at([0, 1, ADMISSION_SECONDS, ADMISSION_SECONDS + 1], expects_new_nodes=True) == 1
     assert warnings_after_refusals_at([0, 3 * ADMISSION_SECONDS], expects_new_nodes=True) == 0
+
+
+def test_the_brief_refusals_of_nodes_that_join_one_after_the_other_do_not_add_up():
+    errors = ConnectionErrors(iter(share * ADMISSION_SECONDS for share in (0, 0.6, 1.2)).__next__)
+    errors.expects_new_nodes = True
+    with capture_logs() as logs:
+        for node in "bcd":
+            errors.on_refusal(UNKNOWN, f"{node} is not a member")
+            errors.on_connected(node)
+    assert logs == []
 
 
 def test_only_a_lasting_failure_is_logged():
