@@ -160,6 +160,8 @@ class Members:
         member = core.membership.get(hello.node)
         if member is not None and member.directory in _directories(hello):
             return None
+        if hello.generation > generations.own(self._state):  # A recovery has superseded this replica's records.
+            return None
         return core.commit if self._is_retired(hello) and self.is_settled() else None
 
     def is_member_at(self, index: int) -> bool:

@@ -60,6 +60,12 @@ def test_a_node_that_a_recovery_left_behind_is_told_once_it_is_removed(bench, no
     assert (bench.members.removed_at(sent) is not None) == is_told
 
 
+def test_a_replica_from_before_a_recovery_cannot_stop_a_recovered_node(bench):
+    remove(bench)
+    bench.commit()
+    assert bench.members.removed_at(hello("c", OLD)._replace(generation=1)) is None
+
+
 def test_a_member_ignores_a_notice_that_its_own_log_disproves(bench):
     assert bench.members.is_member_at(bench.core.commit)
     assert not bench.members.is_member_at(bench.core.commit + 1)
