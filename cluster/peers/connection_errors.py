@@ -18,7 +18,7 @@ REMEMBERED_MAX = 4
 """How many warnings per peer are remembered. Both ends dial, so a few different errors alternate."""
 
 UNKNOWN = "an unknown node"
-"""Stands for every peer that this node does not list, so that strangers' names take no memory."""
+"""The shared key of all peers that this node does not list, so that their names use no memory."""
 
 log = structlog.get_logger()
 

@@ -17,7 +17,7 @@ RETIRED_MAX: Final = 256
 
 
 def before_generation(generation: int) -> str:
-    """Stands for the data directory of a node that a recovery of partition 0 has left behind, which is not known."""
+    """Returns a placeholder for the unknown data directory of a node that a recovery of partition 0 has excluded."""
     return f"before generation {generation}"
 
 
