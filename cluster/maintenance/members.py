@@ -49,6 +49,7 @@ class Members:
         ahead: Callable[[str], Hello | None],
         met: Callable[[str], bytes | None],
         version: Callable[[], int],
+        is_ready: Callable[[str], bool],
         clock: Clock,
         state: Readable,
     ) -> None:
@@ -58,9 +59,11 @@ class Members:
         * `ahead(name)`: the connected node with that name that is not in this node's membership, or None.
         * `met(name)`: the data directory id that a founder had at its first connection, or this node's own.
         * `version()`: the active version of the state machine.
+        * `is_ready(name)`: whether that learner has applied its backlog; see `LearnerLag`.
         """
         self._me, self._driver, self._clock, self._state = me, driver, clock, state
         self._peer, self._ahead, self._met, self._version = peer, ahead, met, version
+        self._is_ready = is_ready
         self._applicants: dict[str, tuple[Hello, float]] = {}
         """The nodes that were refused because they are not members, with the time of their last attempt."""
         self._listed = frozenset[str]()
@@ -204,10 +207,11 @@ class Members:
             self._change(listed)
 
     def promote_learner(self) -> None:
-        """Promotes one learner that has caught up to a voter."""
+        """Promotes one learner to a voter, once it has received the log and applied it."""
         core = self._driver().core
         for member in core.membership.members:
-            if not member.votes and self._answers(member.name) and self._has_caught_up(member.name):
+            name = member.name
+            if not member.votes and self._answers(name) and self._has_caught_up(name) and self._is_ready(name):
                 self._change(core.membership.including(member._replace(votes=True)))
                 return
 

@@ -15,6 +15,7 @@ from konik.cluster.maintenance.checksums import Checksums, Fold
 from konik.cluster.maintenance.clock_offsets import ClockOffsets
 from konik.cluster.maintenance.internal_errors import InternalErrors
 from konik.cluster.maintenance.leader_duties import LeaderDuties
+from konik.cluster.maintenance.learner_lag import LearnerLag
 from konik.cluster.maintenance.member_view import MemberView
 from konik.cluster.maintenance.members import Members
 from konik.cluster.maintenance.repair import Repair
@@ -66,7 +67,10 @@ class MaintenanceServices:
         self._view = view
         self._configured = ConfigureCluster(fail_at_thread_limit=fail_at_thread_limit)
         node, machine = view.node, applier.machine
-        self.members = Members(node, lambda: driver, view.peer, ahead, met, lambda: machine.version, clock, state)
+        self._lag = LearnerLag(clock, driver.send, view.peer, lambda: driver.core.commit, applier.when_applied)
+        self.members = Members(
+            node, lambda: driver, view.peer, ahead, met, lambda: machine.version, self._lag.is_ready, clock, state
+        )
         self.duties = LeaderDuties(
             lambda: self._configured,
             state,
@@ -101,6 +105,8 @@ class MaintenanceServices:
             frames.SNAPSHOT_REQUEST: self.repair.on_snapshot_request,
             frames.CLOCK: self.clock_offsets.on_peer_time,
             frames.LEADER_TIME: self.time.on_leader_time,
+            frames.LAG_PROBE: self._lag.on_probe,
+            frames.LAG_ANSWER: self._lag.on_answer,
         }
 
     def on_membership(self, membership: Membership) -> None:

@@ -22,10 +22,13 @@ CLOCK = "clock"
 LEADER_TIME = "leader-time"
 REMOVED = "removed"
 DISK_ALARM = "disk-alarm"
+LAG_PROBE = "lag-probe"
+LAG_ANSWER = "lag-answer"
 
 LEADER_TIME_SINCE = 3
 """The first protocol with LEADER_TIME. A peer closes the connection on a frame that it does not know."""
 DISK_ALARM_SINCE = 3
+LAG_PROBE_SINCE = 3
 
 _METHOD_LETTERS_MAX = 100
 REQUEST_BYTES_MAX = 12 << 20
@@ -55,6 +58,8 @@ FIELDS: dict[str, tuple[Field, ...]] = {
     LEADER_TIME: (number,),
     REMOVED: (identifier, number),
     DISK_ALARM: (flag,),
+    LAG_PROBE: (number, number),
+    LAG_ANSWER: (number,),
 }
 
 
@@ -106,6 +111,16 @@ def leader_time(time_ms: int) -> tuple[object, ...]:
 def disk_alarm(*, is_raised: bool) -> tuple[object, ...]:
     """Whether the sender's disk is nearly full."""
     return DISK_ALARM, is_raised
+
+
+def lag_probe(index: int, sent_ms: int) -> tuple[object, ...]:
+    """Asks a learner to answer once it has applied entry `index`. `sent_ms` is the leader's monotonic time."""
+    return LAG_PROBE, index, sent_ms
+
+
+def lag_answer(sent_ms: int) -> tuple[object, ...]:
+    """The answer to the `lag_probe` with that time."""
+    return LAG_ANSWER, sent_ms
 
 
 def removed(directory: bytes, index: int) -> tuple[object, ...]:

@@ -11,11 +11,13 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.routing_pb2 import SetReplicas
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
+from konik.cluster.maintenance.members import BEHIND_ENTRIES_MAX
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing
 from tests.sim import workload
 from tests.sim.partitions.cluster import run
+from tests.sim.partitions.group import Replica
 from tests.sim.partitions.replicas import Replicating
 
 SECONDS = 8.0
@@ -132,6 +134,30 @@ def test_a_dead_nodes_replicas_are_replaced_so_that_a_second_failure_is_survived
     cluster.start(first, second)
     cluster.settle()
     assert all(group.node(first) not in group.nodes for group in cluster.groups[1:])
+
+
+def test_a_new_replica_replaces_another_only_when_it_has_applied_the_log(cluster: Scripted, monkeypatch) -> None:
+    group, before = cluster.groups[1], cluster.placements[0]
+    paused, start = [], Replica._start
+
+    def start_paused(replica: Replica) -> None:
+        start(replica)
+        if replica in group.nodes:
+            replica.services.applier.pause()
+            paused.append(replica)
+
+    monkeypatch.setattr(Replica, "_start", start_paused)
+    cluster.kill(before[0])
+    cluster._until(lambda: bool(paused), "no replica was started")
+    cluster.wait(2.0)
+    [newcomer], [leader] = paused, group.leaders()
+    core = leader.services.driver.core
+    assert core.log.last - core.progress[newcomer.name].match < BEHIND_ENTRIES_MAX
+    assert newcomer.name not in core.membership.voters and cluster.placements[0] == before
+
+    newcomer.services.applier.resume()
+    cluster.wait(2.0)
+    assert cluster.placements[0] == sorted([*before[1:], newcomer.name])
 
 
 @pytest.mark.thorough

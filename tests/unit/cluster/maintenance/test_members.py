@@ -32,6 +32,7 @@ class Bench:
         self.ahead: dict[str, Hello] = {}
         self.met: dict[str, bytes] = {}
         self.state: dict[bytes, bytes] = {}
+        self.applying: set[str] = set()
         self.members = Members(
             "a",
             lambda: self,  # type: ignore[arg-type, return-value]  # in what is asked of a driver
@@ -39,6 +40,7 @@ class Bench:
             self.ahead.get,
             self.met.get,
             lambda: 1,
+            lambda name: name not in self.applying,
             clock,
             self.state,
         )
@@ -92,6 +94,18 @@ def test_a_node_that_asks_is_taken_in_as_a_learner_and_votes_once_it_has_caught_
     assert not bench.members.add("d"), "the list is not committed yet"
     bench.commit()
     assert bench.members.add("d")
+
+
+def test_a_learner_that_has_the_log_gets_no_vote_before_it_has_applied_it(bench: Bench) -> None:
+    bench.core.membership = bench.core.membership.including(Member("d", votes=False))
+    bench.connected.add("d")
+    bench.hear("d")
+    bench.applying.add("d")
+    bench.members.promote_learner()
+    assert bench.core.membership.voters == ("a", "b", "c")
+    bench.applying.clear()
+    bench.members.promote_learner()
+    assert bench.core.membership.voters == ("a", "b", "c", "d")
 
 
 def test_nobody_is_taken_in_who_does_not_ask(bench: Bench, clock: HandClock) -> None:
