@@ -148,7 +148,7 @@ class AdminService:
         async def authorised(raw: bytes, context: RpcContext) -> Result:
             operator = await require_operator(context, self._listener, self._serving)
             request = admission.read(kind, raw)
-            if not name.startswith("Get") and getattr(request, "start", True):  # Polls for progress are not logged.
+            if not _is_poll(request):
                 log.info(ASKED, principal=operator, method=name, request=MessageToDict(request))
             return await action(request)
 
@@ -159,6 +159,15 @@ class AdminService:
             return result.body
 
         return call
+
+
+def _is_poll(request: Message) -> bool:
+    """Whether the request only asks for the progress of an operation. Commands repeat it every second."""
+    if isinstance(request, cluster_pb2.RebalanceRequest):
+        return request.action == request.SHOW
+    if isinstance(request, cluster_pb2.CompactRequest):
+        return not request.start
+    return isinstance(request, splits_pb2.GetSplitRequest)
 
 
 async def _send_backup(backup: AsyncGenerator[BackupPart], context: RpcContext) -> Result:

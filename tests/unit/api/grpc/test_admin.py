@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Iterator
+from unittest.mock import AsyncMock
 
 import grpc
 import pytest
@@ -10,9 +11,16 @@ from structlog.testing import CapturingLogger
 from konik.api.auth.operators import is_loopback
 from konik.api.grpc import admin
 from konik.api.grpc.admin import ADD_MEMBER_PATH, AUDIT_PATH, BACKUP_PATH, REMOVE_MEMBER_PATH, TRANSFER_PATH
-from konik.api.pb.cluster_pb2 import AddMemberRequest, BackupPart, RemoveMemberRequest, TransferLeadershipRequest
+from konik.api.pb.cluster_pb2 import (
+    AddMemberRequest,
+    BackupPart,
+    RebalanceRequest,
+    RemoveMemberRequest,
+    TransferLeadershipRequest,
+)
 from konik.api.pb.ids_pb2 import PrincipalId
 from konik.api.pb.security_pb2 import ACL_ALL_RESOURCES, ACL_WORKFLOW, ALL_ACTIONS, Principal, ServerACL, ServerACLs
+from konik.cluster.operations.administration import Administration
 from konik.cluster.recovery import backup_file
 from konik.statemachine.entry import ok
 from tests.unit.api.conftest import Client, FakeServing
@@ -67,6 +75,14 @@ async def test_the_log_says_which_operator_has_asked_for_what(serving, client, m
         {"principal": "anonymous", "method": "TransferLeadership", "request": {"node": "n2"}},
         {"principal": "anonymous", "method": "Backup"},
     ]
+
+
+async def test_a_poll_for_the_progress_of_moves_is_not_logged(client, monkeypatch):
+    monkeypatch.setattr("konik.api.grpc.admin.log", log := CapturingLogger())
+    monkeypatch.setattr(Administration, "_run", AsyncMock(return_value=ok()))
+    for action in (RebalanceRequest.SHOW, RebalanceRequest.STOP):
+        await client.call(admin.REBALANCE_PATH, RebalanceRequest(action=action).SerializeToString())
+    assert [call.kwargs["request"] for call in log.calls] == [{"action": "STOP"}]
 
 
 async def test_nobody_unknown_is_an_operator_from_another_machine(serving, client, monkeypatch):
