@@ -49,7 +49,7 @@ class Members:
         ahead: Callable[[str], Hello | None],
         met: Callable[[str], bytes | None],
         version: Callable[[], int],
-        is_ready: Callable[[str], bool],
+        may_vote: Callable[[str], bool],
         clock: Clock,
         state: Readable,
     ) -> None:
@@ -59,11 +59,11 @@ class Members:
         * `ahead(name)`: the connected node with that name that is not in this node's membership, or None.
         * `met(name)`: the data directory id that a founder had at its first connection, or this node's own.
         * `version()`: the active version of the state machine.
-        * `is_ready(name)`: whether that learner has applied its backlog; see `LearnerLag`.
+        * `may_vote(name)`: whether that learner has applied its backlog; see `ApplyLag`.
         """
         self._me, self._driver, self._clock, self._state = me, driver, clock, state
         self._peer, self._ahead, self._met, self._version = peer, ahead, met, version
-        self._is_ready = is_ready
+        self._may_vote = may_vote
         self._applicants: dict[str, tuple[Hello, float]] = {}
         """The nodes that were refused because they are not members, with the time of their last attempt."""
         self._listed = frozenset[str]()
@@ -211,7 +211,7 @@ class Members:
         core = self._driver().core
         for member in core.membership.members:
             name = member.name
-            if not member.votes and self._answers(name) and self._has_caught_up(name) and self._is_ready(name):
+            if not member.votes and self._answers(name) and self._has_caught_up(name) and self._may_vote(name):
                 self._change(core.membership.including(member._replace(votes=True)))
                 return
 

@@ -11,11 +11,11 @@ from konik.cluster.callers.services import CallerServices
 from konik.cluster.clock import Clock, Scheduler
 from konik.cluster.consensus.driver import Driver
 from konik.cluster.consensus.network import Hello
+from konik.cluster.maintenance.apply_lag import ApplyLag
 from konik.cluster.maintenance.checksums import Checksums, Fold
 from konik.cluster.maintenance.clock_offsets import ClockOffsets
 from konik.cluster.maintenance.internal_errors import InternalErrors
 from konik.cluster.maintenance.leader_duties import LeaderDuties
-from konik.cluster.maintenance.learner_lag import LearnerLag
 from konik.cluster.maintenance.member_view import MemberView
 from konik.cluster.maintenance.members import Members
 from konik.cluster.maintenance.repair import Repair
@@ -67,9 +67,9 @@ class MaintenanceServices:
         self._view = view
         self._configured = ConfigureCluster(fail_at_thread_limit=fail_at_thread_limit)
         node, machine = view.node, applier.machine
-        self._lag = LearnerLag(clock, driver.send, view.peer, lambda: driver.core.commit, applier.when_applied)
+        self.apply_lag = ApplyLag(clock, driver.send, view.peer, lambda: driver.core.commit, applier.when_applied)
         self.members = Members(
-            node, lambda: driver, view.peer, ahead, met, lambda: machine.version, self._lag.is_ready, clock, state
+            node, lambda: driver, view.peer, ahead, met, lambda: machine.version, self.apply_lag.may_vote, clock, state
         )
         self.duties = LeaderDuties(
             lambda: self._configured,
@@ -105,8 +105,8 @@ class MaintenanceServices:
             frames.SNAPSHOT_REQUEST: self.repair.on_snapshot_request,
             frames.CLOCK: self.clock_offsets.on_peer_time,
             frames.LEADER_TIME: self.time.on_leader_time,
-            frames.LAG_PROBE: self._lag.on_probe,
-            frames.LAG_ANSWER: self._lag.on_answer,
+            frames.LAG_PROBE: self.apply_lag.on_probe,
+            frames.LAG_ANSWER: self.apply_lag.on_answer,
         }
 
     def on_membership(self, membership: Membership) -> None:

@@ -114,7 +114,7 @@ def disk_alarm(*, is_raised: bool) -> tuple[object, ...]:
 
 
 def lag_probe(index: int, sent_ms: int) -> tuple[object, ...]:
-    """Asks a learner to answer once it has applied entry `index`. `sent_ms` is the leader's monotonic time."""
+    """Asks a follower to answer once it has applied entry `index`. `sent_ms` is the leader's monotonic time."""
     return LAG_PROBE, index, sent_ms
 
 

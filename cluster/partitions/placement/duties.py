@@ -258,7 +258,8 @@ class PlacementDuties:
         if hello is not None and self._services.leader == preferred:
             self._transfer_timer.on_preferred_leading(hello.process)
         successor = hello.process if hello is not None and self._leads and self._can_lead(preferred) else None
-        if self._transfer_timer.is_due(successor, self._clock.monotonic()):
+        keeps_up = successor is not None and self._services.maintenance.apply_lag.keeps_up(preferred)
+        if self._transfer_timer.is_due(successor, self._clock.monotonic()) and keeps_up:
             log.info("transferring leadership to the preferred node", to=preferred)
             self._services.driver.transfer(preferred)
 

@@ -12,6 +12,8 @@ from konik.api.pb.routing_pb2 import SetReplicas
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.cluster.maintenance.members import BEHIND_ENTRIES_MAX
+from konik.cluster.partitions.placement.duties import STEADY_SECONDS
+from konik.cluster.partitions.placement.planner import preferred_leaders
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing
@@ -158,6 +160,22 @@ def test_a_new_replica_replaces_another_only_when_it_has_applied_the_log(cluster
     newcomer.services.applier.resume()
     cluster.wait(2.0)
     assert cluster.placements[0] == sorted([*before[1:], newcomer.name])
+
+
+def test_a_restarted_replica_leads_again_only_when_it_has_applied_the_log(cluster: Scripted) -> None:
+    group = cluster.groups[1]
+    preferred = group.node(preferred_leaders(cluster._latest().table)[1])
+    preferred.crash()
+    cluster.start_runs("missed")
+    preferred.start()
+    preferred.services.applier.pause()
+    cluster.wait(STEADY_SECONDS + 1)
+    [leader] = group.leaders()
+    assert leader is not preferred and leader.services.maintenance.members.is_up_to_date(preferred.name)
+
+    preferred.services.applier.resume()
+    cluster.wait(STEADY_SECONDS + 1)
+    assert list(group.leaders()) == [preferred]
 
 
 @pytest.mark.thorough

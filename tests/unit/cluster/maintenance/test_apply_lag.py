@@ -1,10 +1,10 @@
-"""How a leader finds out whether a learner applies entries as fast as they are committed."""
+"""How a leader finds out whether a follower applies entries as fast as they are committed."""
 
 import pytest
 
 from konik.cluster.consensus.network import Peer
+from konik.cluster.maintenance.apply_lag import LAG_SECONDS_MAX, WAIT_SECONDS_MAX, ApplyLag
 from konik.cluster.maintenance.leader_duties import CHECK_SECONDS
-from konik.cluster.maintenance.learner_lag import LAG_SECONDS_MAX, WAIT_SECONDS_MAX, LearnerLag
 from konik.cluster.peers import frames
 from tests.unit.cluster.hand_clock import HandClock
 
@@ -17,8 +17,8 @@ class Pair:
         self.commit, self.applied = 100, 0
         self.sent = []
         self._waiting = []
-        self.leader = LearnerLag(self.clock, self._send, lambda _: self.process, lambda: self.commit, None)
-        self.learner = LearnerLag(self.clock, self._send, None, None, self._when_applied)
+        self.leader = ApplyLag(self.clock, self._send, lambda _: self.process, lambda: self.commit, None)
+        self.learner = ApplyLag(self.clock, self._send, None, None, self._when_applied)
 
     def _send(self, to, frame):
         self.sent.append(frame)
@@ -38,7 +38,7 @@ class Pair:
         self.applied = min(self.commit, self.applied + applied)
         while self._waiting and self._waiting[0][0] <= self.applied:
             self._waiting.pop(0)[1]()
-        return self.leader.is_ready("d")
+        return self.leader.may_vote("d")
 
 
 @pytest.fixture
@@ -72,6 +72,7 @@ def test_a_lost_probe_is_repeated(pair):
 def test_a_learner_that_stays_behind_is_ready_after_a_while(pair):
     verdicts = [pair.step(committed=10, applied=5) for _ in range(int(WAIT_SECONDS_MAX / CHECK_SECONDS) + 1)]
     assert verdicts[-1] and not any(verdicts[:-1])
+    assert not pair.leader.keeps_up("d")
 
 
 def test_a_learner_that_has_restarted_is_judged_anew(pair):
