@@ -201,7 +201,7 @@ class LeaderDuties:
         """Ends the session of a process whose node has restarted or was removed."""
         if process not in self._forgotten:
             self._forgotten.add(process)
-            log.info("a node was restarted or removed", node=process.node)
+            log.info("a node was restarted or removed", peer=process.node)
             request = ForgetNode(node=process.node, nonce=process.nonce)
             self._proposer.submit_own("konik.ForgetNode", request.SerializeToString(deterministic=True))
 
@@ -209,6 +209,6 @@ class LeaderDuties:
         """Reassigns the undelivered tasks of an unreachable process. It may be alive, so it keeps its session."""
         if process not in self._lost:
             self._lost.add(process)
-            log.warning("a node cannot be reached; tasks that it has not delivered go to others", node=process.node)
+            log.warning("a node cannot be reached; tasks that it has not delivered go to others", peer=process.node)
             request = LoseNode(node=process.node, nonce=process.nonce)
             self._proposer.submit_own("konik.LoseNode", request.SerializeToString(deterministic=True))

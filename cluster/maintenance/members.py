@@ -147,7 +147,7 @@ class Members:
             except Rejection as refusal:
                 if refusal.message != self._last_refusal:
                     self._last_refusal = refusal.message
-                    log.warning("a node asks to join but cannot be added now", node=name, reason=refusal.message)
+                    log.warning("a node asks to join but cannot be added now", peer=name, reason=refusal.message)
 
     def _is_held_off(self, name: str) -> bool:
         if removals.has_retired(self._state, name):

@@ -66,7 +66,7 @@ def wait_for_no_leader(machines: Machines, partition: int) -> None:
 
 def are_dead(machines: Machines, *names: str) -> bool:
     lines = [line for node in machines.running for line in node.log.read_text().splitlines() if "is dead" in line]
-    return all(any(f"node={name}" in line for line in lines) for name in names)
+    return all(any(f"peer={name}" in line for line in lines) for name in names)
 
 
 def kill(machines: Machines, *names: str) -> None:

@@ -88,7 +88,7 @@ def test_what_one_node_has_goes_on_as_a_new_cluster_which_the_others_join(cluste
     with PublishedClient(left.client) as client:
         assert acknowledged <= runs(client, WORKFLOW, LHStatus.RUNNING)
         for gone in (leader, other):
-            forgotten = f'"node": "{gone.name}", "event": "a node was restarted or removed"'
+            forgotten = f'"peer": "{gone.name}", "event": "a node was restarted or removed"'
             eventually(lambda text=forgotten: left.logged_since_start(text), f"what {gone.name} held is let go")
 
         for node in (leader, other):

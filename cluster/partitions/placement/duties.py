@@ -161,9 +161,9 @@ class PlacementDuties:
         self._liveness.observe(self._clock.monotonic(), [n.name for n in table.nodes], membership.voters, answering)
         dead = routing.dead_nodes(table)
         for name in sorted(dead - self._logged_dead):
-            log.warning("a node is dead; its replicas move to spare nodes, if there are any", node=name)
+            log.warning("a node is dead; its replicas move to spare nodes, if there are any", peer=name)
         for name in sorted(answering.intersection(self._logged_dead - dead)):
-            log.info("a dead node has returned; `konik rebalance` gives it replicas again", node=name)
+            log.info("a dead node has returned; `konik rebalance` gives it replicas again", peer=name)
         self._logged_dead = dead
 
     def _members(self, table: RoutingTable) -> list[ClusterNode]:
