@@ -23,7 +23,7 @@ This cannot be undone, and it can lose acknowledged commands:
   that arrived in them are not sent again, so a run may wait for an event that was consumed."""
 
 _UNCOMMITTED = """\
-* Entries {} to {} are not known to be committed, and take effect although their callers may have had no answer."""
+* The entries after {} are not known to be committed, and take effect although their callers may have had no answer."""
 
 _DEFINITIONS = """\
 * Definitions, principals and quotas from the lost entries are removed from all partitions. Register them again."""
@@ -71,7 +71,7 @@ def consequences(partition: int, plan: RecoveryPlan) -> str:
     best = plan.replicas[0]
     lines = [f"Partition {partition} continues after entry {best.last_index} of the replica on {best.node}.", _LOSSES]
     if best.commit_index < best.last_index:
-        lines.append(_UNCOMMITTED.format(best.commit_index + 1, best.last_index))
+        lines.append(_UNCOMMITTED.format(best.commit_index))
     if partition == 0:
         lines.append(_DEFINITIONS)
     if plan.silent:
