@@ -288,7 +288,11 @@ def test_a_majority_that_is_removed_after_a_recovery_of_partition_0_stops_when_i
     wait_for_no_leader(machines, 0)
     machines.follow(recover.replace("recover 1", "recover 0"))
     wait_for_voters(machines, 0, NAMES[:2])
+    health = "konik health --server konik-1.example.org:2023"
+    left_to_do = refusal(machines, health)
+    assert all(f"`konik member remove {name}`" in left_to_do for name in lost), left_to_do
     said = [machines.follow(f"konik member remove {name} --yes --server konik-1.example.org:2023") for name in lost]
+    assert "No problems" in machines.follow(health)
 
     machines.follow(f"# on {', '.join(lost)}\nsystemctl start konik")
     for node in map(machines.nodes.get, lost):

@@ -44,5 +44,8 @@ MIXED_VERSIONS: Final = ProblemKind("mixed-versions", Problem.WARNING, "upgrade"
 PARTITION_RUNBOOK: Final = "lost-partition"
 """Replaces `lost-majority` in a cluster with several partitions."""
 
+LOST_NODE_RUNBOOK: Final = "lost-node"
+"""For a dead node that is not a member, as after a recovery of partition 0. Starting it would not bring it back."""
+
 KINDS: Final = tuple(each for each in list(globals().values()) if isinstance(each, ProblemKind))
 """In the order in which problems are listed: the critical ones first, and causes before their effects."""

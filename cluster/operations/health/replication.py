@@ -38,6 +38,9 @@ def problems(survey: Survey) -> Iterator[Problem]:
             yield kinds.NODE_DOWN(f"{node} does not answer", node)
         elif node in survey.facts and survey.facts[node].presence.gateway_is_silent:
             yield kinds.NODE_DOWN(f"the gateway of {node} hangs, although its replicas run", node)
+    for node in sorted(dead_nodes(survey.table).difference(survey.members)):
+        message = f"{node} is dead and no longer votes; replace it, or remove it with `konik member remove {node}`"
+        yield kinds.NODE_DOWN(message, node, runbook=kinds.LOST_NODE_RUNBOOK)
     cuts = {_pair(survey.node, node): [DEFINITIONS] for node in running - survey.facts.keys() | survey.relayed}
     for number in range(len(survey.table.placements)):
         if not _is_forking(survey, number):

@@ -114,6 +114,13 @@ def test_a_recovered_partition_is_under_replicated_until_it_survives_a_failure_a
     assert Sketch("a", ["a"]).problems() == {}
 
 
+def test_a_node_that_a_recovery_has_left_behind_is_down_until_it_is_removed():
+    cluster = Sketch("a", ["a"])
+    cluster.table.nodes.add(name="b", dead=True)
+    [(name, problem)] = cluster.problems().items()
+    assert name == "node-down b" and "`konik member remove b`" in problem.message and problem.runbook == "lost-node"
+
+
 def test_further_replicas_may_come_one_after_the_other_unless_a_node_is_dead():
     cluster = Sketch("abcde", ["abc"])
     cluster.table.replicas = 5
