@@ -24,7 +24,7 @@ WAIT_SECONDS_MAX: Final = 30.0
 
 
 @dataclass(slots=True)
-class _Follower:
+class _Probed:
     process: bytes
     first_probed: float
     applied_until: float = -inf
@@ -44,7 +44,7 @@ class ApplyLag:
     ) -> None:
         self._clock, self._send, self._peer = clock, send, peer
         self._commit, self._when_applied = commit, when_applied
-        self._followers: dict[str, _Follower] = {}
+        self._followers: dict[str, _Probed] = {}
 
     def keeps_up(self, name: str) -> bool:
         """Whether the follower applies entries promptly. Each call sends a probe, so it must be called repeatedly."""
@@ -54,7 +54,7 @@ class ApplyLag:
             return True
         now, follower = self._clock.monotonic(), self._followers.get(name)
         if follower is None or follower.process != peer.process:
-            follower = self._followers[name] = _Follower(peer.process, now)
+            follower = self._followers[name] = _Probed(peer.process, now)
         self._send(name, frames.lag_probe(self._commit(), int(now * 1000)))
         return now - follower.applied_until <= LAG_SECONDS_MAX
 
