@@ -128,10 +128,12 @@ _ADDED_IN_3: Final = {
     "PutSubscriptionRequest": "name kinds max_bytes unless_known",
 }
 
+_ADDED_IN_4: Final[dict[str, str]] = {}
+
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(
     {
         f"konik.v1.{message}.{field}": version
-        for version, added in ((2, _ADDED_IN_2), (3, _ADDED_IN_3))
+        for version, added in ((2, _ADDED_IN_2), (3, _ADDED_IN_3), (4, _ADDED_IN_4))
         for message, fields in added.items()
         for field in fields.split()
     }

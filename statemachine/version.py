@@ -18,7 +18,7 @@ KEY: Final = keys.META + b"version"
 
 FIRST: Final = 1
 
-KNOWN: Final = 3
+KNOWN: Final = 4
 """The latest version that this code supports. All changes of one release share a version."""
 
 
@@ -238,6 +238,8 @@ CHOSEN_CHILD_IDS: Final = Change(3)
 """A child workflow with a chosen id replaces a finished one from before a rewind, a restart or a replacement."""
 SENT_EVENTS: Final = Change(3)
 """A SEND_EVENT node sends an external event to a correlation key or a run."""
+
+# Version 4, of release 0.4.0.
 
 
 class UnknownVersion(Exception):

@@ -30,10 +30,10 @@ HEADERS: Final = 3
 CHANGE_FEED: Final = 3
 """The first version of the state machine that has subscriptions."""
 
-LANGUAGE: Final = 3
+LANGUAGE: Final = 4
 """The newest language version. A language version has the number of the state machine that introduced it."""
 
-_RELEASES: Final = {2: "0.2.0", 3: "0.3.0"}
+_RELEASES: Final = {2: "0.2.0", 3: "0.3.0", 4: "0.4.0"}
 
 _FUNCTION, _STATEMENT = "%language", "language version (needs Konik 0.3.0)"
 """How a module states its language version. `statemachine/programs/language.py` has the reasons."""
