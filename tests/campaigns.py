@@ -1,0 +1,17 @@
+"""Tells the slow tests where their seeds begin, and whether to run a sample. `make thorough` sets both."""
+
+import os
+
+FIRST_SEED = int(os.environ.get("KONIK_FIRST_SEED", "0"))
+"""It is 0 in `make test`. `make thorough` draws one below 10**9, and prints it with the command that repeats the run.
+
+A test that uses it must be right for every seed.
+"""
+
+IS_SAMPLE = os.environ.get("KONIK_SAMPLE") == "1"
+"""It is true in `make thorough`, unless that has `ALL=1`."""
+
+
+def sized(sample, everything):
+    """Returns the size of a campaign for this run."""
+    return sample if IS_SAMPLE else everything
