@@ -15,7 +15,7 @@ from random import Random
 from typing import NamedTuple
 
 from konik.sdk import WorkflowError
-from konik.statemachine.version import KNOWN
+from konik.statemachine.version import KNOWN, PYTHON_WORKFLOWS
 from tests.migrations import edits, scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Comparison, Version, Violation, replayed
@@ -27,7 +27,7 @@ SEEDS = (0, 2_000)
 EDITS = 5
 SCRIPTS = 4
 UPGRADE_STRIDE = 8
-"""Every eighth seed starts its runs before the upgrade from the last release."""
+"""For each earlier version that has programs, every eighth seed starts its runs before the upgrade from it."""
 PROGRESS_S = 10
 VERDICTS = ("SAME", "RECOMPUTED", "DIFFERS", "STAYS")
 
@@ -140,8 +140,9 @@ def spare_the_collector():
 
 def check_seed(seed):
     random, started = Random(seed), time.process_time()
-    upgrades = seed % UPGRADE_STRIDE == UPGRADE_STRIDE - 1
-    comparison, programs = _versions(Author(random), KNOWN - upgrades)
+    active_version = min(KNOWN, PYTHON_WORKFLOWS.version + (-1 - seed) % UPGRADE_STRIDE)
+    upgrades = active_version < KNOWN
+    comparison, programs = _versions(Author(random), active_version)
     first, *others = programs
     handled = {event for each in programs for event in re.findall(r"@interrupt\((\w+)", each.source)}
     seen = []

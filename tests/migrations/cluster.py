@@ -46,7 +46,7 @@ from konik.statemachine.engines.python import current_version
 from konik.statemachine.runs import ids
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import wf_spec_key
-from konik.statemachine.version import KNOWN
+from konik.statemachine.version import FAILURE_HOLDS, KNOWN
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine, Refused
 
@@ -116,8 +116,11 @@ class Cluster:
     def register(self, flow):
         """Returns the WfSpecId of the workflow and of each child workflow, by name. Raises WorkflowError."""
         workflows = [each.compiled for each in with_children(flow)]
-        is_new = any(each.needs or each.request.retention_policy.seconds_holding_failures for each in workflows)
-        if is_new and self.engine.machine.version < KNOWN:
+        needed = [version for each in workflows for version in each.needs.values()]
+        needed += [
+            FAILURE_HOLDS.version for each in workflows if each.request.retention_policy.seconds_holding_failures
+        ]
+        if self.engine.machine.version < max(needed, default=0):
             raise WorkflowError("the workflow needs a later version")  # The SDK would wait for the upgrade first.
         with patch.object(registration.log, "disabled", True):
             specs = finish(registration.register_workflows(EngineClient(self.engine), workflows, force=True))
@@ -274,7 +277,8 @@ class Cluster:
         action = RepairAction(assign={"variables": {name: to_value(value)}})
         self._command("RepairWfRun", RepairWfRunRequest(wf_run_id=ROOT, action=action))
 
-    def upgrade(self):
+    def upgrade(self, from_version):
+        assert self.engine.machine.version == from_version
         self._command("konik.RaiseVersion", RaiseVersion(version=KNOWN))
 
     # Repairs

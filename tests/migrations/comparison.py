@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
-from konik.statemachine.version import KNOWN
+from konik.statemachine.version import KNOWN, PYTHON_WORKFLOWS, RETRACEABLE_HISTORY
 from tests.migrations import variables
 from tests.migrations.cluster import MOVE, Cluster, compiled, has_failed, has_just_failed, is_live
 
@@ -149,7 +149,7 @@ class Comparison:
         runs = cluster.runs()
         is_unreached = int(before.get("stage", 0)) < _first_changed_stage(old, new)
         is_healthy = is_live(runs[0]) and not has_failed(runs[0])
-        must_move = is_unreached and is_healthy and not _is_from_earlier_release(runs[0])
+        must_move = is_unreached and is_healthy and not _may_lack_history(runs[0])
         if not self._is_comparable(runs, new, must_move, moves) or not (migrations := self._migrations(runs, new)):
             return False
         features = self._features(runs, must_move, len(moves))
@@ -221,7 +221,7 @@ class Comparison:
             "aborted": ("AbortWfRun", "OK") in cluster.answers,
             "after a failure": not is_live(root),
             "held": root.threads_held,
-            "from before an upgrade": _is_from_earlier_release(root),
+            f"from version {root.machine_version or PYTHON_WORKFLOWS.version}": root.machine_version < KNOWN,
             "for the second time": moves > 1,
         }
         return [name for name, is_true in features.items() if is_true]
@@ -264,8 +264,8 @@ class Comparison:
 
 def replayed(case, arguments, close):
     """Returns the comparison that has checked one case."""
-    upgrades = any(each[1] == "upgrade" for each in case.script)
-    comparison = Comparison(case.versions[0], arguments, close, KNOWN - upgrades)
+    active_version = next((each[2] for each in case.script if each[1] == "upgrade"), KNOWN)
+    comparison = Comparison(case.versions[0], arguments, close, active_version)
     for version in case.versions[1:]:
         comparison.add(version)
     moves = list(zip(comparison.use(case.script), case.versions[1:], strict=True))
@@ -277,8 +277,8 @@ def replayed(case, arguments, close):
     return comparison
 
 
-def _is_from_earlier_release(run):
-    return run.machine_version < KNOWN
+def _may_lack_history(run):
+    return not RETRACEABLE_HISTORY.is_in(run.machine_version)
 
 
 def _first_changed_stage(old, new):

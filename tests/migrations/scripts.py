@@ -36,7 +36,7 @@ def drawn(random, cluster, handled, upgrades=False):
     for number in range(STIMULI_MAX):
         run, now_s = cluster.run(), cluster.now_s
         if upgrades and number == first_move:
-            play(now_s, "upgrade")
+            play(now_s, "upgrade", cluster.engine.machine.version)
         if has_just_failed(cluster, run):
             play(now_s, MOVE)
         if not is_live(run) and not (run.rescuable and random.random() < 0.9):

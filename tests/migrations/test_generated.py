@@ -2,6 +2,7 @@
 
 import pytest
 
+from konik.statemachine.programs.language import LANGUAGES
 from tests.migrations import campaigns
 
 FAILURES_SHOWN_MAX = 3
@@ -14,7 +15,7 @@ FEATURES = (
         "restarted",
         "with an assigned variable",
         "aborted",
-        "from before an upgrade",
+        *(f"from version {each}" for each in LANGUAGES[:-1]),
         "for the second time",
     ),
 )

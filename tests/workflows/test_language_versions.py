@@ -1,4 +1,4 @@
-"""Deploys, restarts, rollbacks and migrations across the upgrade that activates language version 3."""
+"""Deploys, restarts, rollbacks and migrations across an upgrade that activates a language version."""
 
 import copy
 import decimal
@@ -16,6 +16,7 @@ from konik.sdk.client.machine_version import language_of, with_language
 from konik.sdk.language.workflows import with_children
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine import version
+from konik.statemachine.programs.language import LANGUAGES
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import task_def_key
 from konik.testing import Cluster
@@ -102,6 +103,16 @@ def test_a_deploy_of_unchanged_code_moves_new_runs_to_the_newest_language_versio
     upgraded.deploy(reads)
     assert (current(upgraded), restart(upgraded)) == ((1, 3), 1)
     assert (outcome(upgraded), outcome(upgraded, live)) == (IN_3, IN_2)
+
+
+@pytest.mark.parametrize("earlier", LANGUAGES[:-1])
+def test_an_older_cluster_gets_its_own_language_version_until_a_deploy_after_its_upgrade(earlier):
+    cluster = cluster_of_version(earlier)
+    cluster.deploy(reads)
+    activate(cluster, version.KNOWN)
+    assert (restart(cluster), current(cluster)) == (0, (0, earlier))
+    cluster.deploy(reads)
+    assert current(cluster) == (1, version.KNOWN)
 
 
 def test_a_rollback_restores_the_language_version_and_a_restart_keeps_it(upgraded):
