@@ -37,6 +37,16 @@ $(SETUP): pyproject.toml | $(V)/python
 	for package in api statemachine cluster sdk bench testing; do ln -sfn ../../$$package .mypy/konik/$$package; done
 	touch $@
 
+programs: ## Install the programs that tests need, from Debian or conda-forge: NAMES="helm weed", or else all
+	@$(PYTHON) -m tests.programs $(NAMES)
+
+# If one cannot be installed, the other tests still run.
+test-programs: ## Install those that `test` needs
+	-@$(PYTHON) -m tests.programs chromium helm ip promtool python3.12 python3.13
+
+thorough-programs: ## Install those that `thorough` and `soak` need
+	-@$(PYTHON) -m tests.programs
+
 proto: setup ## Generate api/pb from api/proto
 	scripts/make_proto.sh
 
@@ -55,7 +65,7 @@ layers: setup ## import-linter: the order of packages
 COMPUTING := tests/engine tests/limits tests/sim tests/workflows tests/house tests/contract tests/scenarios tests/hazards \
 	tests/mutants tests/linearisability tests/unit/statemachine tests/explorer tests/migrations
 
-test: lint layers ## Everything that CI checks
+test: lint layers test-programs ## Everything that CI checks
 	@$(MAKE) --no-print-directory -j2 test-waiting test-computing
 
 test-computing: setup ## The part of `test` that only computes: mypy, the engine, the simulations
@@ -67,10 +77,10 @@ test-waiting: setup ## The rest of `test`: real processes, sockets and the brows
 	$(V)/pytest -q -rs tests/chaos
 	$(V)/pytest -q -rs tests/console # Separately: Playwright's event loop conflicts with asyncio tests.
 
-thorough: setup ## `test` and the slow tests, without the parts that have passed on this commit: PARTS="chaos mutants"; OPTIONS=--list
+thorough: setup thorough-programs ## `test` and the slow tests, without the parts that have passed on this commit: PARTS="chaos mutants"; OPTIONS=--list
 	@$(V)/python -m tests.thorough $(OPTIONS) $(PARTS)
 
-soak: setup ## More seeds and longer fault injection than `thorough` has: SECONDS=600 for each; PARTS and OPTIONS as above
+soak: setup thorough-programs ## More seeds and longer fault injection than `thorough` has: SECONDS=600 for each; PARTS and OPTIONS as above
 	@$(V)/python -m tests.thorough --soak $(or $(SECONDS),600) $(OPTIONS) $(PARTS)
 
 CLIENT_TESTS = $(shell grep -l client_cluster tests/compat/test_*.py tests/processes/test_*.py) \
@@ -79,10 +89,10 @@ CLIENT_TESTS = $(shell grep -l client_cluster tests/compat/test_*.py tests/proce
 partitioned: setup ## The tests of the SDK and of LittleHorse's clients, against three partitions
 	KONIK_TEST_PARTITIONS=3 $(V)/pytest -q -rs -n 2 --dist loadfile $(CLIENT_TESTS)
 
-unit: setup ## Tests within one process
+unit: setup test-programs ## Tests within one process
 	$(V)/pytest -q -n 2 $(filter-out tests/unit/%,$(COMPUTING)) tests/unit tests/security
 
-slow: setup ## Tests with real processes
+slow: setup test-programs ## Tests with real processes
 	$(V)/pytest -q -rs -n 2 --dist loadfile tests/processes tests/compat tests/operations tests/kubernetes \
 		tests/releases tests/platforms
 	$(V)/pytest -q -rs tests/chaos
@@ -97,7 +107,7 @@ releases: setup ## Record the data and the public API of each release again, fro
 	$(V)/python -m tests.releases.record_api
 	$(V)/python -m tests.releases.histories
 
-console: setup ## Build the console and test it in a browser; needs Node and Debian's chromium
+console: setup test-programs ## Build the console and test it in a browser; needs Node
 	$(V)/python scripts/console_contract.py
 	cd console && npm ci --no-audit --no-fund && npm run check && npm run build
 	KONIK_DOCUMENTS=1 $(V)/pytest -q -m "" tests/console
@@ -150,6 +160,7 @@ starvation: setup ## Give nodes on Kubernetes a fifth of a core each: IMAGE as a
 	$(V)/python -m tests.kubernetes.starvation --image "$(IMAGE)" --minutes $(or $(MINUTES),10)
 
 benchmark: setup ## Compare speed with the last release: WRITE=--write updates docs/performance.md; OPTIONS=--help
+	@$(PYTHON) -m tests.programs valgrind
 	$(V)/python -m scripts.benchmark $(if $(LITTLEHORSE),--littlehorse "$(LITTLEHORSE)") $(if $(PIDS),--pids "$(PIDS)") \
 		$(OPTIONS) $(WRITE)
 

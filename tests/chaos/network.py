@@ -18,6 +18,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from tests import programs
 from tests.processes.small_disks import NotPermitted
 
 PREFIX = "konik"
@@ -151,10 +152,9 @@ def _remove(switch: str) -> None:
 
 def _ip(*arguments: str) -> str:
     """Runs `ip`. Raises NotPermitted with its error message."""
-    try:
-        done = subprocess.run(["ip", *arguments], capture_output=True, text=True, check=False)
-    except FileNotFoundError:
-        raise NotPermitted("needs `ip` of iproute2") from None
+    if sys.platform != "linux":
+        raise NotPermitted("needs Linux's network namespaces")
+    done = subprocess.run([programs.require("ip"), *arguments], capture_output=True, text=True, check=False)
     if done.returncode:
         raise NotPermitted(f"needs network namespaces: `ip {' '.join(arguments)}`: {done.stderr.strip()}")
     return done.stdout

@@ -1,17 +1,16 @@
 """A cluster of three nodes with runs in every state, and a browser that looks at it."""
 
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
+from tests import programs
 from tests.console import documents, sample, travel
 from tests.console.clusters import working
 from tests.processes.server_processes import Cluster
 
-CHROMIUM = shutil.which("chromium") or shutil.which("google-chrome")
 SECONDS_MAX = 15.0
 
 
@@ -24,11 +23,9 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 @pytest.fixture(scope="session")
 def browser() -> Iterator[Browser]:
-    if CHROMIUM is None:
-        pytest.skip("no chromium here; Debian's package has that name")
     expect.set_options(timeout=SECONDS_MAX * 1000)
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=CHROMIUM)
+        browser = playwright.chromium.launch(executable_path=programs.require("chromium"))
         yield browser
         browser.close()
 

@@ -8,9 +8,8 @@ from collections.abc import Generator, Iterable
 from contextlib import contextmanager
 from pathlib import Path
 
-import pytest
-
 from tests.processes.server_processes import free_ports
+from tests.programs import require
 
 
 class Postgres:
@@ -42,12 +41,8 @@ class Postgres:
 
 @contextmanager
 def running_postgres(*databases: str) -> Generator[Postgres]:
-    """Skips the test if PostgreSQL is neither on the PATH nor where Debian puts it."""
-    found = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
-    if found is None:
-        pytest.skip("PostgreSQL is not installed; install the package postgresql of Debian or conda-forge")
     with tempfile.TemporaryDirectory(prefix="postgres-") as data:
-        server = Postgres(Path(found).resolve().parent, data)
+        server = Postgres(Path(require("initdb")).resolve().parent, data)
         server.create(databases)
         try:
             yield server

@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -15,6 +14,7 @@ import yaml
 from konik.api.process import GRACE_SECONDS
 from konik.cluster.config import Config
 from konik.cluster.replica.replica import DRAIN_SECONDS_MAX, TRANSFER_SECONDS_MAX
+from tests import programs
 
 CHART = Path(__file__).parents[2] / "deploy" / "helm" / "konik"
 VERSIONS = ("1.32", "1.33", "1.34")
@@ -26,8 +26,6 @@ VALUES = yaml.safe_load((CHART / "values.yaml").read_text())
 README = (CHART / "README.md").read_text()
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 FILES = [None, *sorted((CHART / "ci").glob("*.yaml"))]
-
-needs_helm = pytest.mark.skipif(shutil.which("helm") is None, reason="no helm here")
 
 
 def names(values: Any, schema: Any, path: str = "") -> tuple[set[str], set[str]]:
@@ -88,14 +86,13 @@ def test_a_pod_has_more_time_to_end_than_a_node_takes() -> None:
 
 
 def rendered(file: Path | None) -> list[dict[str, Any]]:
-    command = ["helm", "template", "trial", str(CHART), *([] if file is None else ["--values", str(file)])]
+    command = [programs.require("helm"), "template", "trial", str(CHART), *(["--values", str(file)] if file else [])]
     made = subprocess.run(command, capture_output=True, text=True)
     assert made.returncode == 0, made.stderr
     return [each for each in yaml.safe_load_all(made.stdout) if each]
 
 
 @pytest.mark.thorough
-@needs_helm
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem if file else "defaults")
 def test_what_is_rendered_is_valid(file: Path | None, version: str) -> None:
@@ -105,7 +102,6 @@ def test_what_is_rendered_is_valid(file: Path | None, version: str) -> None:
 
 
 @pytest.mark.thorough
-@needs_helm
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem if file else "defaults")
 def test_every_pod_is_as_restricted_as_can_be(file: Path | None) -> None:
     pods = [found for each in rendered(file) for found in _pods(each)]

@@ -5,7 +5,6 @@ BASE names what it is built on, PODMAN_FLAGS has more flags for its building, an
 
 import json
 import os
-import shutil
 import subprocess
 import urllib.request
 from collections.abc import Iterator
@@ -24,7 +23,6 @@ RESTRICTED = ("--read-only", "--cap-drop=all", "--security-opt=no-new-privileges
 
 pytestmark = [
     pytest.mark.thorough,
-    pytest.mark.skipif(shutil.which("podman") is None, reason="no podman here"),
     pytest.mark.skipif("BASE" not in os.environ, reason="BASE names no image to build on"),
 ]
 

@@ -7,7 +7,6 @@ network enforces policies.
 import gzip
 import json
 import os
-import shutil
 import subprocess
 from base64 import b64decode
 from collections.abc import Iterator
@@ -55,7 +54,7 @@ spec:
 
 def has_operators() -> bool:
     """Whether the cluster knows their kinds."""
-    if not {"IMAGE", "KUBECONFIG"} <= os.environ.keys() or shutil.which("kubectl") is None:
+    if not {"IMAGE", "KUBECONFIG"} <= os.environ.keys():
         return False
     kinds = subprocess.run(["kubectl", "get", "crd", "--output=name"], capture_output=True, text=True).stdout
     return "certificates.cert-manager.io" in kinds and "prometheuses.monitoring.coreos.com" in kinds

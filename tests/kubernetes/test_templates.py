@@ -11,6 +11,7 @@ import yaml
 from konik.cluster.config.address import Address
 from konik.cluster.partitions.layout import peer_address
 from konik.statemachine.topology.routing import PARTITIONS_MAX
+from tests import programs
 from tests.releases.history import RELEASES, release
 
 CHART = Path(__file__).parents[2] / "deploy" / "helm" / "konik"
@@ -19,10 +20,9 @@ VOLUME = {"persistentVolumeClaim": {"claimName": "backups"}}
 CERT_MANAGER = {"source": "certManager", "certManager": {"nodes": {"name": "a"}, "clients": {"name": "b"}}}
 NIGHTLY = {"schedule": "@daily", "place": "s3://backups/konik"}
 
-pytestmark = pytest.mark.skipif(shutil.which("helm") is None, reason="no helm here")
-
 
 def template(values, *flags, chart=CHART):
+    programs.require("helm")
     command = ["helm", "template", "konik", str(chart), "--namespace", "work", "--values", "-", *flags]
     return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True)
 

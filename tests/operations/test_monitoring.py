@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 import subprocess
 import sys
 import time
@@ -18,6 +17,7 @@ import yaml
 
 from konik.api.telemetry.metrics import FIGURES
 from konik.sdk import Limit, SyncClient, sleep, workflow
+from tests import programs
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster, eventually, free_ports
 
@@ -35,10 +35,6 @@ def rules() -> list[dict[str, Any]]:
 def queries(dashboard: str) -> list[str]:
     panels = json.loads((MONITORING / f"{dashboard}.json").read_text())["panels"]
     return [target["expr"] for panel in panels for target in panel["targets"]]
-
-
-def needs(program: str) -> pytest.MarkDecorator:
-    return pytest.mark.skipif(shutil.which(program) is None, reason=f"no {program} here; Debian's `prometheus` has it")
 
 
 def test_alerts_and_dashboards_ask_only_for_what_is_measured() -> None:
@@ -63,9 +59,8 @@ def test_every_alert_is_shown_to_fire() -> None:
     assert [rule["alert"] for rule in rules() if "alert" in rule and rule["alert"] not in shown] == []
 
 
-@needs("promtool")
 def test_alerts_fire_when_they_should_and_not_while_all_is_well() -> None:
-    command = ["promtool", "test", "rules", str(Path(__file__).parent / "alerts_test.yaml")]
+    command = [programs.require("promtool"), "test", "rules", str(Path(__file__).parent / "alerts_test.yaml")]
     tested = subprocess.run(command, capture_output=True, text=True)
     assert tested.returncode == 0, tested.stdout + tested.stderr
 
@@ -81,7 +76,7 @@ def prometheus(tmp_path: Path) -> Iterator[tuple[Cluster, str]]:
         configuration = tmp_path / "prometheus.yml"
         configuration.write_text(yaml.safe_dump(settings))
         address = f"127.0.0.1:{port}"
-        command = ["prometheus", f"--config.file={configuration}", f"--web.listen-address={address}"]
+        command = [programs.require("prometheus"), f"--config.file={configuration}", f"--web.listen-address={address}"]
         with subprocess.Popen(
             [*command, f"--storage.tsdb.path={tmp_path / 'tsdb'}"], stderr=subprocess.DEVNULL
         ) as process:
@@ -117,7 +112,6 @@ def queues_up() -> None:
 
 
 @pytest.mark.thorough
-@needs("prometheus")
 def test_every_panel_shows_something_of_a_cluster_that_works(prometheus: tuple[Cluster, str]) -> None:
     cluster, address = prometheus
     with SyncClient(cluster.addresses) as own:

@@ -1,20 +1,18 @@
-"""Finds other versions of Python. `python interpreters.py 3.13` prints the path of one, or exits with code 1."""
+"""Runs this environment's code on other versions of Python."""
 
-import os
 import subprocess
 import sys
+import sysconfig
+from importlib import metadata
 from pathlib import Path
 
-
-def find(version: str) -> Path | None:
-    """Looks on the PATH and among pyenv's versions. A candidate must run, because pyenv's shims on the PATH may not."""
-    pyenv = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
-    for folder in (*os.get_exec_path(), *sorted(pyenv.glob(f"versions/{version}.*/bin"))):
-        path = Path(folder, f"python{version}")
-        if os.access(path, os.X_OK) and subprocess.run([path, "-V"], capture_output=True).returncode == 0:
-            return path
-    return None
+from tests import programs
 
 
-if __name__ == "__main__":
-    print(find(sys.argv[1]) or sys.exit(f"Python {sys.argv[1]} is not installed"))
+def command(version: str, code: str, extensions: tuple[str, ...]) -> list[str]:
+    """Returns a command that runs `code`. `extensions` are the packages that need a build for that version."""
+    python, folder = programs.require(f"python{version}"), str(Path(sys.prefix, "other-pythons", version))
+    install = [sys.executable, "-m", "uv", "--native-tls", "pip", "install", "--python", python, "--target", folder]
+    subprocess.run([*install, *(f"{name}=={metadata.version(name)}" for name in extensions)], check=True)
+    start = f"import site, sys; sys.path.insert(0, {folder!r}); site.addsitedir({sysconfig.get_path('purelib')!r})"
+    return [python, "-Bc", f"{start}; {code}"]

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import programs
 from tests.processes.ports import PLAIN, TOKENS, Ports
 from tests.processes.published_client import PublishedClient
 
@@ -18,20 +19,15 @@ pytestmark = pytest.mark.thorough
 
 
 def installed(program: Path, directory: Path, *command: str) -> None:
-    """Puts a program there with the packages that it needs; skips the test where these cannot be had."""
-    if shutil.which(command[0]) is None:
-        pytest.skip(f"{command[0]} is not installed")
+    """Copies a program into `directory`, and installs its packages with `command`."""
+    programs.require(command[0])
     shutil.copytree(program, directory)
-    try:
-        subprocess.run(command, cwd=directory, check=True, capture_output=True, text=True, timeout=INSTALL_SECONDS_MAX)
-    except subprocess.TimeoutExpired:
-        pytest.skip(f"{command[0]} has not got the packages within {INSTALL_SECONDS_MAX:.0f} s")
-    except subprocess.CalledProcessError as error:
-        pytest.skip(f"{command[0]} cannot get the packages: {(error.stdout + error.stderr)[-500:]}")
+    subprocess.run(command, cwd=directory, check=True, timeout=INSTALL_SECONDS_MAX)
 
 
 def says(directory: Path, *command: str, **variables: object) -> str:
     """The last line that the program prints."""
+    programs.require(command[0])
     environment = os.environ | {name: str(value) for name, value in variables.items()}
     done = subprocess.run(
         command, cwd=directory, env=environment, capture_output=True, text=True, timeout=RUN_SECONDS_MAX

@@ -1,7 +1,5 @@
 """A real Kafka broker on loopback. It needs Java 17 or later, and Maven, which fetches the version in pom.xml once."""
 
-import os
-import shutil
 import socket
 import subprocess
 import tempfile
@@ -11,14 +9,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-import pytest
 import trustme
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, load_pem_private_key
 
+from tests import programs
 from tests.processes.server_processes import eventually, free_ports
 
 POM = Path(__file__).parent / "pom.xml"
-CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "konik-tests"
 START_SECONDS_MAX = 120.0
 USER, PASSWORD = "konik", "horse-battery"
 
@@ -52,15 +49,12 @@ class Broker(NamedTuple):
 
 def jars() -> Path:
     """Returns the directory with Kafka's jars."""
-    directory = CACHE / f"kafka-{zlib.crc32(POM.read_bytes()):08x}"
-    for program in ("java",) if directory.exists() else ("java", "mvn"):
-        if shutil.which(program) is None:
-            pytest.skip(f"Kafka needs {program}, which is not installed")
+    directory = programs.CACHE / f"kafka-{zlib.crc32(POM.read_bytes()):08x}"
     if not directory.exists():
-        CACHE.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=CACHE) as partial:
+        programs.CACHE.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=programs.CACHE) as partial:
             goal = ("dependency:copy-dependencies", "-DincludeScope=runtime", f"-DoutputDirectory={partial}/jars")
-            subprocess.run(("mvn", "-q", "-B", "-f", POM, *goal), check=True)
+            subprocess.run((programs.require("mvn"), "-q", "-B", "-f", POM, *goal), check=True)
             Path(partial, "jars").rename(directory)
     return directory
 
@@ -77,7 +71,7 @@ def _write_certificates(directory: Path) -> None:
 @contextmanager
 def running(directory: Path) -> Iterator[Broker]:
     """Runs a broker with its data and its log file in `directory`."""
-    java = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", f"{jars()}/*")
+    java = (programs.require("java"), "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", f"{jars()}/*")
     plain, secure, controller = free_ports(3)
     _write_certificates(directory)
     properties, log = directory / "kafka.properties", directory / "kafka.log"

@@ -4,7 +4,6 @@ import asyncio
 import hashlib
 import json
 import os
-import shutil
 import socket
 import subprocess
 import time
@@ -28,6 +27,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.values import object_names
+from tests import programs
 
 pytestmark = [pytest.mark.thorough, pytest.mark.asyncio]
 
@@ -62,8 +62,7 @@ def free_ports(count):
 @pytest.fixture(scope="module")
 def endpoint(tmp_path_factory):
     """The address of a server with the bucket `values`."""
-    if shutil.which("weed") is None:
-        pytest.skip("this test needs `weed` on PATH; install SeaweedFS, for example from conda-forge")
+    programs.require("weed")
     directory = tmp_path_factory.mktemp("s3")
     keys = dict(zip(("accessKey", "secretKey"), CREDENTIALS.values(), strict=True))
     identity = {"name": "konik", "credentials": [keys], "actions": ["Admin", "Read", "Write", "List"]}

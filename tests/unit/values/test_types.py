@@ -3,7 +3,7 @@
 import collections
 import enum
 import json
-import sys
+import subprocess
 import typing
 import uuid
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -21,6 +21,7 @@ from typing_extensions import TypeAliasType
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.sdk import TaskSignatureError, ValueConversionError, convert, from_value, struct, task, to_value
+from tests.platforms import interpreters
 from tests.unit.values.trips import assert_arrives
 
 T = TypeVar("T")
@@ -342,8 +343,14 @@ def test_a_constructor_converts_the_input_of_other_clients():
     assert from_value(to_value({"amount": 1, "log": []}), Cents) == Cents(1, [])
 
 
-@pytest.mark.skipif(sys.version_info < (3, 12), reason="The syntax is new in Python 3.12.")
+@pytest.mark.thorough
 def test_type_statements_and_type_parameters():
+    """The syntax is new in Python 3.12."""
+    code = f"import {__name__} as module; module.check_type_statements_and_type_parameters()"
+    subprocess.run(interpreters.command("3.12", code, ("grpcio", "msgspec")), cwd=Path(__file__).parents[3], check=True)
+
+
+def check_type_statements_and_type_parameters():
     names = dict(globals())
     exec(
         """

@@ -4,13 +4,10 @@ import ast
 import json
 import os
 import subprocess
-import sys
-import sysconfig
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
-import msgspec
 import pytest
 
 from tests.platforms import interpreters
@@ -45,19 +42,6 @@ def expectation(size):
     return listed + ["Unicode"] * (len(digests) - len(listed)), json.dumps([MODULE_TEXT, programs]), digests
 
 
-def interpreter(version):
-    """Returns the interpreter, and a folder with its build of msgspec."""
-    is_required = version in os.environ.get("KONIK_REQUIRED_PYTHONS", "").split()
-    give_up = pytest.fail if is_required else pytest.skip
-    if (found := interpreters.find(version)) is None:
-        give_up(f"Python {version} is not installed")
-    folder = Path(sys.prefix, "other-pythons", version)
-    install = [sys.executable, "-m", "uv", "--native-tls", "pip", "install", "--python", found, "--target", folder]
-    if (done := subprocess.run([*install, f"msgspec=={msgspec.__version__}"], capture_output=True)).returncode:
-        give_up(f"msgspec cannot be installed for Python {version}: {done.stderr.decode()}")
-    return found, folder
-
-
 @pytest.mark.parametrize("version", ["3.12", "3.13"])
 def test_other_interpreters_agree_on_a_sample(version):
     assert_agrees(version, Size(random_cases=600, hostile=(), unicode_step=31))
@@ -72,15 +56,12 @@ def test_other_interpreters_and_hash_seeds_agree(version):
 
 
 def assert_agrees(version, size):
-    python, packages = interpreter(version)
     listed, document, expected = expectation(size)
     # Apart from msgspec, the evaluator needs only protobuf, whose extension module works with every version.
-    start = f"import runpy, site, sys; sys.path.insert(0, {str(packages)!r}); "
-    start += f"site.addsitedir({sysconfig.get_path('purelib')!r}); "
-    start += f"runpy.run_module({fingerprint.__name__!r}, run_name='__main__')"
+    code = f"import runpy; runpy.run_module({fingerprint.__name__!r}, run_name='__main__')"
     environment = os.environ | {"PYTHONHASHSEED": version.replace(".", ""), "TZ": "Asia/Kolkata"}
     child = subprocess.run(
-        [python, "-Bc", start, str(size.unicode_step)],
+        [*interpreters.command(version, code, ("msgspec",)), str(size.unicode_step)],
         input=document,
         capture_output=True,
         text=True,

@@ -1,0 +1,115 @@
+"""Finds and installs the programs that tests need.
+
+usage: python3 -m tests.programs [NAME...]
+
+Installs those that are missing; without a name, all of them. Root gets Debian's package, if there is one. Otherwise
+conda-forge's package goes into the user's cache. This module runs before `.venv` exists, so it has no dependencies.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Sequence
+from glob import glob
+from pathlib import Path
+from typing import NamedTuple
+
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "konik-tests"
+PYENV = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
+CONDA_CLIENTS = ("micromamba", "mamba", "conda")
+
+
+class Source(NamedTuple):
+    debian: str = ""
+    conda: str = ""
+    elsewhere: tuple[str, ...] = ()
+    """Patterns of absolute paths at which other installers put the program."""
+
+
+SOURCES = {
+    "chromium": Source(
+        "chromium fonts-dejavu-core",
+        elsewhere=("/usr/bin/google-chrome", "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome"),
+    ),
+    "helm": Source(conda="kubernetes-helm"),
+    "initdb": Source("postgresql", "postgresql", ("/usr/lib/postgresql/*/bin/initdb",)),
+    "ip": Source("iproute2"),
+    "java": Source("default-jdk-headless", "openjdk"),
+    "mvn": Source("maven", "maven"),
+    "node": Source("nodejs", "nodejs"),
+    "npm": Source("npm", "nodejs"),
+    "prometheus": Source("prometheus", "prometheus"),
+    "promtool": Source("prometheus", "prometheus"),
+    "valgrind": Source("valgrind"),
+    "weed": Source(conda="seaweedfs"),
+    **{
+        f"python{each}": Source(conda=f"python={each}", elsewhere=(f"{PYENV}/versions/{each}.*/bin/python{each}",))
+        for each in ("3.11", "3.12", "3.13", "3.14")
+    },
+}
+
+
+class MissingProgram(Exception):
+    pass
+
+
+def find(name: str) -> str | None:
+    source = SOURCES[name]
+    folders = [each for each in os.get_exec_path() if Path(each) != PYENV / "shims"]  # A shim may refuse to run.
+    if source.conda:
+        folders.append(str(_prefix(source.conda) / "bin"))
+    elsewhere = (path for pattern in source.elsewhere for path in glob(pattern))
+    return shutil.which(name, path=os.pathsep.join(folders)) or max(elsewhere, default=None)
+
+
+def require(name: str) -> str:
+    """Returns the program's path. Its folder is added to PATH, because `mvn` and `npm` start their neighbours."""
+    if (path := find(name)) is None:
+        raise MissingProgram(f"{name} is not installed. Run `make programs NAMES={name}`.")
+    if (folder := os.path.dirname(path)) not in os.get_exec_path():
+        os.environ["PATH"] += os.pathsep + folder
+    return path
+
+
+def install(names: Sequence[str]) -> list[str]:
+    """Returns the names of the programs that are still missing."""
+    packages = [package for name in names if not find(name) for package in SOURCES[name].debian.split()]
+    if packages and os.geteuid() == 0 and shutil.which("apt-get"):
+        _run("apt-get", "update", "-qq")
+        _run("apt-get", "install", "-qqy", "--no-install-recommends", *packages)
+    if conda := next(filter(shutil.which, CONDA_CLIENTS), None):
+        for name in names:
+            if (package := SOURCES[name].conda) and not find(name):
+                _run(conda, "create", "-qyp", str(_prefix(package)), "--override-channels", "-cconda-forge", package)
+    return [name for name in names if not find(name)]
+
+
+def _prefix(package: str) -> Path:
+    """Each package has its own environment, so that their dependencies cannot conflict."""
+    return CACHE / package.replace("=", "-")
+
+
+def _run(*command: str) -> None:
+    print(*command, flush=True)
+    subprocess.run(command, stdout=subprocess.DEVNULL, env=os.environ | {"DEBIAN_FRONTEND": "noninteractive"})
+
+
+def _advice(name: str) -> str:
+    source, ways = SOURCES[name], ["Put it on PATH"]
+    if source.debian:
+        ways.append(f"run `sudo apt-get install {source.debian}`")
+    if source.conda:
+        ways.append(f"install micromamba and run `make programs NAMES={name}`")
+    return f"{name} could not be installed, so its tests will fail. {', or '.join(ways)}."
+
+
+def main(names: Sequence[str]) -> str | None:
+    """Returns the error message, if there is one."""
+    if unknown := [name for name in names if name not in SOURCES]:
+        return f"No test needs {', '.join(unknown)}. Choose from: {' '.join(SOURCES)}."
+    return "\n".join(map(_advice, install(names or list(SOURCES)))) or None
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
