@@ -22,7 +22,7 @@ from konik.statemachine.partitions import surveys
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.timing import timers
+from konik.statemachine.timing import batches, timers
 from konik.statemachine.topology import routing
 
 NONCE_BYTES = 16
@@ -188,7 +188,7 @@ def _on_client_ids_expired(context: Context, subject: Empty, created_ms: int) ->
     """Deletes expired ids. Commands normally do this, but the tenant may never send another one."""
     txn, tenant, batch = context.txn, context.tenant, limits.CLIENT_IDS_EXPIRED_PER_BATCH
     if _expire_client_ids(txn, tenant, context.now_ms, batch) == batch:
-        timers.schedule_batch(context, _count_key(tenant), Timer(client_ids=subject))
+        batches.schedule(context, _count_key(tenant), Timer(client_ids=subject))
     elif _number(txn, _count_key(tenant)):
         _start_expiry_timer(txn, tenant, context.now_ms)
     else:

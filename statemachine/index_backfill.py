@@ -5,7 +5,6 @@ visits all objects in background batches, one tenant after another unless the ta
 finished, searches that use the index are rejected with UNAVAILABLE.
 """
 
-from itertools import islice
 from typing import Any
 
 from konik.api.pb.internal_pb2 import IndexFilling, Timer
@@ -15,7 +14,7 @@ from konik.statemachine.indexing import index_entries, index_keys
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import PARTS, TENANTS, Table, tenant_key
-from konik.statemachine.timing import timers
+from konik.statemachine.timing import batches, timers
 
 
 def begin(context: Context, letter: bytes) -> None:
@@ -47,15 +46,15 @@ def _on_batch_due(context: Context, filling: IndexFilling, created_ms: int) -> N
     of_tenant = b"" if index.stored in keys.OF_THE_CLUSTER else keys.text(context.tenant)
     prefix = index.stored + of_tenant
     rest = context.scan(filling.begin or prefix, keys.after(prefix))
-    batch = list(islice(rest, limits.INDEXED_PER_BATCH))
+    batch, cursor = batches.take(rest, limits.INDEXED_PER_BATCH)
     for key, raw in batch:
         if _belongs_to(index.table, key, len(prefix)):
             entries = index_entries.entries(context, index.table, index.table.parse(raw))
             for entry, id in entries.items():
                 if index_keys.letter(entry) == filling.index:
                     context.txn.put(entry, id)
-    if len(batch) == limits.INDEXED_PER_BATCH:
-        _schedule_batch(context, filling.index, batch[-1][0] + b"\0")
+    if cursor is not None:
+        _schedule_batch(context, filling.index, cursor)
     elif of_tenant:
         _next_tenant(context, tenant_key(context.tenant) + b"\0", filling.index)
     else:
@@ -86,4 +85,4 @@ def _finish(context: Context, letter: bytes) -> None:
 
 def _schedule_batch(context: Context, letter: bytes, begin: bytes = b"") -> None:
     timer = Timer(index_filling=IndexFilling(index=letter, begin=begin))
-    timers.schedule_batch(context, keys.INDEX + letter, timer)
+    batches.schedule(context, keys.INDEX + letter, timer)

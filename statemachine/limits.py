@@ -119,7 +119,27 @@ SPLIT_SILENT_MS_MAX = 60_000
 """A split that has not forked is rolled back if one of the partition's replicas is silent for this long."""
 
 BACKGROUND_PAUSE_MS = 50
-"""The pause between two batches of background work, across all jobs and tenants. It leaves time for requests."""
+"""The pause between two batches of background work on a busy partition, across all jobs and tenants."""
+
+SEEKING_PAUSE_MS = 5
+"""The same for a batch that mostly skips keys."""
+
+BUSY_MS_PER_COMMAND = 100
+BUSY_MS_MAX = 1_000
+"""Each caller's command makes its partition count as busy for longer. From ten commands a second on, it always does."""
+
+LOAD_OBSERVED_MS = 10_000
+"""How long after a batch the commands are counted."""
+
+BATCH_RETRY_MS_MIN = 1_000
+BATCH_RETRY_DOUBLINGS_MAX = 9
+"""The exponential backoff of a failed batch."""
+
+BULK_ATTEMPTS_MAX = 5
+"""Attempts of one batch, after which its bulk job fails."""
+
+BULK_JOBS_NOTED_MAX = 8
+"""The latest bulk jobs of which a WfRun remembers that they have counted it."""
 
 FORWARDED_PER_TRANSACTION_MAX = 500
 """NodeRuns that one transaction sends a correlated event or a variable's change to."""

@@ -13,6 +13,7 @@ from bisect import insort
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TypeVar
 
 from google.protobuf.message import Message
@@ -67,7 +68,7 @@ from konik.statemachine.splits.views import SplitViews
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFERRED
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.timing import timers
+from konik.statemachine.timing import batches, timers
 from konik.statemachine.topology import routes, routing
 from konik.statemachine.values.work import WorkExceeded, too_much
 
@@ -178,7 +179,7 @@ class Machine:
 
         The caller may do other work between two outputs, but must not start another entry. The order is:
 
-        1. Timers that are due at the entry's time fire.
+        1. Timers that are due at the entry's time fire, and then one batch of background work.
         2. Messages that earlier entries deferred are delivered.
         3. The commands run in order, each followed by the messages that it caused.
         4. The entry's status changes are added to the metric windows.
@@ -196,6 +197,7 @@ class Machine:
             dedup.raise_floor(self._view, floor)
         if version.TENANT_ACTIVITY.is_in(entry.version):
             budget.note_tenants(self._view, entry.commands, entry.time_ms)
+        batches.note_load(self._view, entry.commands, entry.time_ms)
         progress = _Progress(index, entry.time_ms)
         if subscriptions.exist(self._view, self._plans):
             progress.writes = recording.EntryWrites()
@@ -335,14 +337,32 @@ class Machine:
 
     def _fire_timers(self, progress: "_Progress") -> Iterator[TransactionOutput]:
         progress.begin_phase()
-        while self._has_capacity(progress) and (found := timers.first(self._view, progress.time_ms)) is not None:
+        start, batch = timers.RANGE[0], None
+        while self._has_capacity(progress) and (found := timers.first(self._view, progress.time_ms, start)) is not None:
             key, timer = found
-            timers.take(self._view, key)
-            progress.begin_cause()
-            context = self._context(timer.tenant, "", timers.due_of(key), progress.index, progress.used)
-            context = self._transact_or_recover(progress, context, timers.fire, timer, _on_timer_failed)
-            yield TransactionOutput(None, None, tuple(context.effects))
-            yield from self._deliver(progress, context)
+            if timer.batch_attempt:
+                start, batch = key + b"\0", batch or found
+            else:
+                yield from self._fire(progress, key, timer, timers.due_of(key), _on_timer_failed)
+        if batch is not None and self._has_capacity(progress):
+            key, timer = batch
+            on_failed = partial(batches.on_failed, timers.owner_of(key))
+            yield from self._fire(progress, key, timer, progress.time_ms, on_failed)
+
+    def _fire(
+        self,
+        progress: "_Progress",
+        key: bytes,
+        timer: Timer,
+        now_ms: int,
+        on_failed: Callable[[Context, Timer, str], None],
+    ) -> Iterator[TransactionOutput]:
+        timers.take(self._view, key)
+        progress.begin_cause()
+        context = self._context(timer.tenant, "", now_ms, progress.index, progress.used)
+        context = self._transact_or_recover(progress, context, timers.fire, timer, on_failed)
+        yield TransactionOutput(None, None, tuple(context.effects))
+        yield from self._deliver(progress, context)
 
     def _deliver_deferred(self, progress: "_Progress") -> Iterator[TransactionOutput]:
         """Delivers the messages that earlier entries deferred, up to this entry's limit."""
@@ -434,7 +454,9 @@ class Machine:
             if kind.order is None or sent is due:
                 progress.messages_left -= 1
                 context = context.reuse(tenant)
-                context = self._transact_or_recover(progress, context, kind.receive, request, kind.otherwise)
+                since = kind.otherwise_since
+                otherwise = kind.otherwise if since is None or since.is_active(self._view) else None
+                context = self._transact_or_recover(progress, context, kind.receive, request, otherwise)
                 pending.extend(context.sent)
                 yield TransactionOutput(None, None, tuple(context.effects))
             else:

@@ -20,7 +20,7 @@ from typing import Any, Final, Generic, TypeVar
 from google.protobuf.message import Message
 
 from konik.api.pb.internal_pb2 import DeferredMessage
-from konik.statemachine import limits, meta
+from konik.statemachine import limits, meta, version
 from konik.statemachine.context import Context, Sent
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import View
@@ -50,6 +50,8 @@ class MessageKind(Generic[R]):
     otherwise: Callable[[Context, R, str], None] | None = None
     order: Callable[[R], bytes] | None = None
     """Returns the sort key of an ordered message. Its sender must be in the home of its receiver."""
+    otherwise_since: version.Change | None = None
+    """The change that added `otherwise`. Even an empty transaction changes how an entry numbers its internal errors."""
 
     def __post_init__(self) -> None:
         if self.name in KINDS:

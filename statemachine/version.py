@@ -241,6 +241,9 @@ SENT_EVENTS: Final = Change(3)
 
 # Version 4, of release 0.4.0.
 
+BATCH_RUNNER: Final = Change(4)
+"""The pace of background work follows the load, and a failed batch is tried again."""
+
 
 class UnknownVersion(Exception):
     """The log or the state needs a later release. The replica must stop before it applies anything."""

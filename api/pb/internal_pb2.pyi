@@ -396,18 +396,32 @@ class ScheduledRunReport(_message.Message):
     def __init__(self, schedule_id: _Optional[_Union[_ids_pb2.ScheduledWfRunId, _Mapping]] = ..., run: _Optional[str] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., error_message: _Optional[str] = ...) -> None: ...
 
 class BulkWork(_message.Message):
-    __slots__ = ("id", "begin", "partition", "until_ms", "slices")
+    __slots__ = ("id", "begin", "partition", "until_ms", "slices", "place", "failures")
     ID_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     SLICES_FIELD_NUMBER: _ClassVar[int]
+    PLACE_FIELD_NUMBER: _ClassVar[int]
+    FAILURES_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.BulkJobId
     begin: bytes
     partition: int
     until_ms: int
     slices: int
-    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., begin: _Optional[bytes] = ..., partition: _Optional[int] = ..., until_ms: _Optional[int] = ..., slices: _Optional[int] = ...) -> None: ...
+    place: bytes
+    failures: int
+    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., begin: _Optional[bytes] = ..., partition: _Optional[int] = ..., until_ms: _Optional[int] = ..., slices: _Optional[int] = ..., place: _Optional[bytes] = ..., failures: _Optional[int] = ...) -> None: ...
+
+class QueuedBulkJob(_message.Message):
+    __slots__ = ("id", "incident", "waiting")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    INCIDENT_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FIELD_NUMBER: _ClassVar[int]
+    id: _ids_pb2.BulkJobId
+    incident: str
+    waiting: BulkWork
+    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., incident: _Optional[str] = ..., waiting: _Optional[_Union[BulkWork, _Mapping]] = ...) -> None: ...
 
 class BulkBatch(_message.Message):
     __slots__ = ("job", "work", "repair")
@@ -420,7 +434,7 @@ class BulkBatch(_message.Message):
     def __init__(self, job: _Optional[_Union[_bulk_job_pb2.BulkJob, _Mapping]] = ..., work: _Optional[_Union[BulkWork, _Mapping]] = ..., repair: _Optional[_Union[BulkRepair, _Mapping]] = ...) -> None: ...
 
 class BulkBatchResult(_message.Message):
-    __slots__ = ("work", "reached", "next", "last_start", "judged", "fuel", "outcome")
+    __slots__ = ("work", "reached", "next", "last_start", "judged", "fuel", "outcome", "is_busy", "failure")
     WORK_FIELD_NUMBER: _ClassVar[int]
     REACHED_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
@@ -428,6 +442,8 @@ class BulkBatchResult(_message.Message):
     JUDGED_FIELD_NUMBER: _ClassVar[int]
     FUEL_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    IS_BUSY_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_FIELD_NUMBER: _ClassVar[int]
     work: BulkWork
     reached: int
     next: bytes
@@ -435,15 +451,19 @@ class BulkBatchResult(_message.Message):
     judged: _bulk_migration_pb2.MigrationReport
     fuel: int
     outcome: IncidentOutcome
-    def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., judged: _Optional[_Union[_bulk_migration_pb2.MigrationReport, _Mapping]] = ..., fuel: _Optional[int] = ..., outcome: _Optional[_Union[IncidentOutcome, _Mapping]] = ...) -> None: ...
+    is_busy: bool
+    failure: str
+    def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., judged: _Optional[_Union[_bulk_migration_pb2.MigrationReport, _Mapping]] = ..., fuel: _Optional[int] = ..., outcome: _Optional[_Union[IncidentOutcome, _Mapping]] = ..., is_busy: bool = ..., failure: _Optional[str] = ...) -> None: ...
 
 class BulkRepair(_message.Message):
-    __slots__ = ("action", "latest")
+    __slots__ = ("action", "latest", "latest_created_ms")
     ACTION_FIELD_NUMBER: _ClassVar[int]
     LATEST_FIELD_NUMBER: _ClassVar[int]
+    LATEST_CREATED_MS_FIELD_NUMBER: _ClassVar[int]
     action: _repairs_pb2.RepairAction
     latest: _ids_pb2.WfSpecId
-    def __init__(self, action: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
+    latest_created_ms: int
+    def __init__(self, action: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., latest_created_ms: _Optional[int] = ...) -> None: ...
 
 class RepairSlice(_message.Message):
     __slots__ = ("wf_run_id", "incident", "repair", "result")
@@ -512,12 +532,14 @@ class IncidentOutcome(_message.Message):
     def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., skipped: bool = ..., refusal: _Optional[str] = ...) -> None: ...
 
 class BulkDeletion(_message.Message):
-    __slots__ = ("id", "status")
+    __slots__ = ("id", "status", "job")
     ID_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
+    JOB_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     status: _enums_pb2.LHStatus
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ...) -> None: ...
+    job: _ids_pb2.BulkJobId
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ...) -> None: ...
 
 class MigrationWork(_message.Message):
     __slots__ = ("plan", "begin", "asked_ms")
@@ -548,7 +570,7 @@ class IndexFilling(_message.Message):
     def __init__(self, index: _Optional[bytes] = ..., begin: _Optional[bytes] = ...) -> None: ...
 
 class Timer(_message.Message):
-    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "subject_created_ms")
+    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "subject_created_ms", "batch_attempt")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     SLEEP_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
@@ -575,7 +597,9 @@ class Timer(_message.Message):
     FAILURE_HOLD_FIELD_NUMBER: _ClassVar[int]
     LIMIT_KEY_FIELD_NUMBER: _ClassVar[int]
     PERMIT_REVIEW_FIELD_NUMBER: _ClassVar[int]
+    BATCH_FIELD_NUMBER: _ClassVar[int]
     SUBJECT_CREATED_MS_FIELD_NUMBER: _ClassVar[int]
+    BATCH_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     tenant: str
     sleep: _ids_pb2.NodeRunId
     event_timeout: _ids_pb2.NodeRunId
@@ -602,8 +626,10 @@ class Timer(_message.Message):
     failure_hold: _ids_pb2.NodeRunId
     limit_key: _permits_pb2.LimitId
     permit_review: _empty_pb2.Empty
+    batch: DeferredMessage
     subject_created_ms: int
-    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., subject_created_ms: _Optional[int] = ...) -> None: ...
+    batch_attempt: int
+    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
 
 class PermitGrant(_message.Message):
     __slots__ = ("permit",)

@@ -44,7 +44,7 @@ from konik.statemachine.storage.tables import (
     bulk_repair_key,
     wf_run_key,
 )
-from konik.statemachine.timing import timers
+from konik.statemachine.timing import batches, timers
 from konik.statemachine.topology import routing
 
 _STATUSES: Final = (COMPLETED, HALTED, ERROR, EXCEPTION)
@@ -108,7 +108,7 @@ def _oldest_running(context: Context) -> BulkJobId | None:
 
 
 def _schedule_batch(context: Context, work: BulkWork, pause_ms: int = limits.BACKGROUND_PAUSE_MS) -> None:
-    timers.schedule_batch(context, keys.BULK_JOB + keys.text(context.tenant), Timer(bulk_work=work), pause_ms)
+    batches.schedule(context, keys.BULK_JOB + keys.text(context.tenant), Timer(bulk_work=work), pause_ms)
 
 
 @timers.on("bulk_work")

@@ -4,7 +4,8 @@ ApplyWorkflowMigrationPlan gives a plan to one WfRun. MigrateWfSpec gives one to
 batches, and each partition migrates its own WfRuns.
 """
 
-from itertools import islice
+import heapq
+from collections.abc import Iterator
 from typing import Final
 
 from google.protobuf.empty_pb2 import Empty
@@ -43,7 +44,7 @@ from konik.statemachine.storage.tables import (
     wf_run_key,
     wf_spec_key,
 )
-from konik.statemachine.timing import timers
+from konik.statemachine.timing import batches, timers
 from konik.statemachine.values.walk import walk
 
 
@@ -198,7 +199,7 @@ _START: Final = messages.MessageKind("StartMigration", MigrationStart, _start)
 
 def _schedule_batch(context: Context, work: MigrationWork, created_ms: int) -> None:
     timer = Timer(migration_work=work, subject_created_ms=created_ms)
-    timers.schedule_batch(context, migration_plan_key(context.tenant, work.plan), timer)
+    batches.schedule(context, migration_plan_key(context.tenant, work.plan), timer)
 
 
 @timers.on("migration_work")
@@ -207,26 +208,25 @@ def _on_batch_due(context: Context, work: MigrationWork, created_ms: int) -> Non
     plan = context.load(MIGRATION_PLANS, migration_plan_key(context.tenant, work.plan))
     if plan is None or milliseconds(plan.created_at) != created_ms:
         return
-    found = _next_batch(context, plan.old_wfSpec, work)
+    found, cursor = batches.take(_unfinished(context, plan.old_wfSpec, work), limits.MIGRATED_PER_BATCH)
     for _, id in found:
         context.send(_on_migrate, ApplyWorkflowMigrationPlanRequest(id=work.plan, wfRun_id=WfRunId.FromString(id)))
-    if len(found) == limits.MIGRATED_PER_BATCH:
-        _schedule_batch(
-            context, MigrationWork(plan=work.plan, begin=found[-1][0] + b"\0", asked_ms=work.asked_ms), created_ms
-        )
+    if cursor is not None:
+        _schedule_batch(context, MigrationWork(plan=work.plan, begin=cursor, asked_ms=work.asked_ms), created_ms)
 
 
-def _next_batch(context: Context, old: WfSpecId, work: MigrationWork) -> list[tuple[bytes, bytes]]:
-    """Returns the suffix of the index key and the id of each of the next unfinished WfRuns.
+def _unfinished(context: Context, old: WfSpecId, work: MigrationWork) -> Iterator[tuple[bytes, bytes]]:
+    """Yields the suffix of the index key and the id of each unfinished WfRun, from the cursor on.
 
     Both statuses are scanned together, so a WfRun that is stopped or resumed meanwhile is not missed.
     """
-    found = []
-    for status in (RUNNING, HALTED):
+
+    def with_status(status: int) -> Iterator[tuple[bytes, bytes]]:
         prefix = indexes.wf_runs(context.tenant, old.name, old.major_version, old.revision, status)
         entries = context.scan(prefix + work.begin, prefix + keys.long(work.asked_ms + 1))
-        found += [(key.removeprefix(prefix), id) for key, id in islice(entries, limits.MIGRATED_PER_BATCH)]
-    return sorted(found)[: limits.MIGRATED_PER_BATCH]
+        return ((key.removeprefix(prefix), id) for key, id in entries)
+
+    return heapq.merge(with_status(RUNNING), with_status(HALTED))
 
 
 @messages.on("MigrateWfRun", ApplyWorkflowMigrationPlanRequest, otherwise=lambda context, request, reason: None)

@@ -10,13 +10,12 @@ those and deletes them with itself.
 """
 
 from collections.abc import Callable
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.statemachine import limits, meta
 from konik.statemachine.context import Context
-from konik.statemachine.limits import BACKGROUND_PAUSE_MS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TIMERS
 from konik.statemachine.storage.transaction import View
@@ -103,44 +102,31 @@ def due_of(raw: bytes) -> int:
     return int.from_bytes(raw[1:9], "big")
 
 
-def first(view: View, until_ms: int | None = None) -> tuple[bytes, Timer] | None:
-    """Returns the earliest timer with its key, or None if no timer is due by `until_ms`."""
+def owner_of(raw: bytes) -> bytes:
+    return raw[_OWNER:]
+
+
+def first(view: View, until_ms: int | None = None, start_key: bytes = RANGE[0]) -> tuple[bytes, Timer] | None:
+    """Returns the earliest timer from `start_key` on with its key, or None if no timer is due by `until_ms`."""
     stop_key = RANGE[1] if until_ms is None else keys.TIMER + keys.long(until_ms + 1)
-    found = view.first(RANGE[0], stop_key)
+    found = view.first(start_key, stop_key)
     return None if found is None else (found[0], TIMERS.parse(found[1]))
 
 
 def wf_run_of(timer: Timer) -> WfRunId | None:
     """Returns the WfRun that waits for the timer, or None."""
-    subject = _subject(timer)
+    subject = subject_of(timer)
     found = _KINDS[subject].wf_run_of
     return None if found is None else found(getattr(timer, subject))
 
 
 def fire(context: Context, timer: Timer) -> None:
-    subject = _subject(timer)
+    subject = subject_of(timer)
     _KINDS[subject].handler(context, getattr(timer, subject), timer.subject_created_ms)
 
 
-def _subject(timer: Timer) -> str:
+def subject_of(timer: Timer) -> str:
     subject: str | None = timer.WhichOneof("subject")
     if subject is None:
         raise ValueError("a timer without a subject")
     return subject
-
-
-# Paces background work. It runs in batches, one at a time in the whole cluster, with a pause after each.
-#
-# A timer in the state holds the position of a job's next batch. The job therefore continues under any leader. After an
-# outage only one batch of it is due, so there is no burst to catch up.
-
-_LAST_DUE_KEY: Final = keys.META + b"turn"
-"""The due time of the last batch that has been scheduled."""
-
-
-def schedule_batch(context: Context, owner: bytes, timer: Timer, pause_ms: int = BACKGROUND_PAUSE_MS) -> None:
-    """Starts the timer for a job's next batch, after all batches already scheduled. See `timers.key` for `owner`."""
-    last_ms = int.from_bytes(context.txn.get(_LAST_DUE_KEY) or b"", "big")
-    due_ms = max(last_ms, meta.now_ms(context.txn)) + pause_ms
-    context.txn.put(_LAST_DUE_KEY, keys.long(due_ms))
-    start(context, due_ms, owner, timer)

@@ -408,7 +408,7 @@ _TENANTS_AND_SUMS = (
     Mutant(
         "a new index is filled with all that is there",
         "konik.statemachine.index_backfill",
-        "    if len(batch) == limits.INDEXED_PER_BATCH:\n",
+        "    if cursor is not None:\n",
         "    if False:\n",
         UPGRADES,
     ),

@@ -1,6 +1,5 @@
 """Adds the WfRuns that failed, or began to retry, before incidents existed. It runs once, in background batches."""
 
-from itertools import islice
 from typing import Final
 
 from konik.api.pb.ids_pb2 import WfRunId
@@ -15,7 +14,7 @@ from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TENANTS, WF_RUNS, tenant_key, wf_run_key
-from konik.statemachine.timing import timers
+from konik.statemachine.timing import batches, timers
 
 _KEY: Final = keys.META + b"incidents filling"
 """Exists during the backfill, and holds the time at which it began."""
@@ -37,11 +36,11 @@ def _on_batch_due(context: Context, filling: IncidentFilling, created_ms: int) -
     began_ms = int.from_bytes(context.txn.get(_KEY) or b"", "big")
     prefix = indexes.all_wf_runs(context.tenant)
     entries = context.scan(prefix + filling.begin, prefix + keys.long(began_ms + 1))
-    batch = list(islice(entries, limits.INCIDENTS_FILLED_PER_BATCH))
+    batch, cursor = batches.take(entries, limits.INCIDENTS_FILLED_PER_BATCH)
     for _, id in batch:
         _review(context, WfRunId.FromString(id), began_ms)
-    if len(batch) == limits.INCIDENTS_FILLED_PER_BATCH:
-        _schedule_batch(context, batch[-1][0].removeprefix(prefix) + b"\0")
+    if cursor is not None:
+        _schedule_batch(context, cursor.removeprefix(prefix))
     else:
         _next_tenant(context, tenant_key(context.tenant) + b"\0")
 
@@ -71,4 +70,4 @@ def _next_tenant(context: Context, start: bytes) -> None:
 
 
 def _schedule_batch(context: Context, begin: bytes) -> None:
-    timers.schedule_batch(context, _KEY, Timer(incident_filling=IncidentFilling(begin=begin)))
+    batches.schedule(context, _KEY, Timer(incident_filling=IncidentFilling(begin=begin)))

@@ -1,4 +1,4 @@
-"""Visits this partition's keys and claims in portions: after a limit has changed, and after a recovery.
+"""Visits this partition's keys and claims in batches: after a limit has changed, and after a recovery.
 
 A recovery can lose any message, and the end of any partition's log. Each key then repeats its permits to their runs,
 which release those that they do not know. Each claim repeats its requests, which restores the rows that a key has lost.
@@ -16,7 +16,7 @@ from konik.statemachine.partitions import outbox
 from konik.statemachine.runs.permits import limit_keys, protocol, waiters
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import CLAIMS, LIMIT_KEYS, TENANTS, limit_keys_prefix
-from konik.statemachine.timing import timers
+from konik.statemachine.timing import batches, timers
 from konik.statemachine.topology import routing
 from konik.statemachine.values import work
 
@@ -65,7 +65,7 @@ def _portion(context: Context, start: bytes, stop: bytes) -> tuple[list[bytes], 
     return [raw for _, raw in found], following
 
 
-@messages.on("SweepLimitKeys", LimitSweep)
+@batches.on("SweepLimitKeys", LimitSweep)
 def _on_sweep_keys(context: Context, sweep: LimitSweep) -> None:
     found, following = _portion(context, sweep.start, sweep.stop)
     for state in map(LIMIT_KEYS.parse, found):
@@ -73,20 +73,20 @@ def _on_sweep_keys(context: Context, sweep: LimitSweep) -> None:
         if sweep.reviews:
             context.send(_on_review_key, PermitReview(limit=state.id))
     if following is not None:
-        context.send(_on_sweep_keys, LimitSweep(start=following, stop=sweep.stop, reviews=sweep.reviews))
+        batches.send(context, _on_sweep_keys, LimitSweep(start=following, stop=sweep.stop, reviews=sweep.reviews))
 
 
-@messages.on("ReviewLimitKey", PermitReview)
+@batches.on("ReviewLimitKey", PermitReview)
 def _on_review_key(context: Context, review: PermitReview) -> None:
     rows = waiters.rows(context.tenant, review.limit)
     found, following = _portion(context, review.start or rows + waiters.HOLDERS, keys.after(rows + waiters.QUEUE))
     for raw in found:
         context.send(protocol.GRANT, PermitGrant(permit=Permit.FromString(raw)))
     if following is not None:
-        context.send(_on_review_key, PermitReview(limit=review.limit, start=following))
+        batches.send(context, _on_review_key, PermitReview(limit=review.limit, start=following))
 
 
-@messages.on("SweepClaims", LimitSweep)
+@batches.on("SweepClaims", LimitSweep)
 def _on_sweep_claims(context: Context, sweep: LimitSweep) -> None:
     """Seeks from the claims of one WfRun to those of the next."""
     start = sweep.start
@@ -102,4 +102,4 @@ def _on_sweep_claims(context: Context, sweep: LimitSweep) -> None:
             start = key + b"\0"
         else:
             start = run + keys.PART_CLAIM if key < run + keys.PART_CLAIM else keys.after(run)
-    context.send(_on_sweep_claims, LimitSweep(start=start, stop=sweep.stop))
+    batches.send(context, _on_sweep_claims, LimitSweep(start=start, stop=sweep.stop), limits.SEEKING_PAUSE_MS)
