@@ -427,6 +427,9 @@ PERMITS_LISTED_MAX = 100
 WAITERS_COUNTED_MAX = 10_000
 """The waiters that a query counts before a permit."""
 
+DELIVERY_RETENTION_MS = 24 * 3_600_000
+"""How long two partitions remember an event that has passed between them, for the review after a recovery."""
+
 RECOVERY_TERMS_MIN = 500_000
 """A term that is this much later than the one before marks a recovery or a restore, which skip a million."""
 

@@ -267,20 +267,44 @@ class EventOffer(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., event: _Optional[_Union[_external_event_pb2.ExternalEvent, _Mapping]] = ..., broadcast_id: _Optional[str] = ..., arrival: _Optional[bytes] = ..., sent_guid: _Optional[str] = ...) -> None: ...
 
 class EventOfferAnswer(_message.Message):
-    __slots__ = ("id", "guid", "taken", "held", "was_held", "sent_guid")
+    __slots__ = ("id", "guid", "taken", "held", "was_held", "sent_guid", "details")
     ID_FIELD_NUMBER: _ClassVar[int]
     GUID_FIELD_NUMBER: _ClassVar[int]
     TAKEN_FIELD_NUMBER: _ClassVar[int]
     HELD_FIELD_NUMBER: _ClassVar[int]
     WAS_HELD_FIELD_NUMBER: _ClassVar[int]
     SENT_GUID_FIELD_NUMBER: _ClassVar[int]
+    DETAILS_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     guid: str
     taken: bool
     held: bool
     was_held: bool
     sent_guid: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taken: bool = ..., held: bool = ..., was_held: bool = ..., sent_guid: _Optional[str] = ...) -> None: ...
+    details: OfferDetails
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taken: bool = ..., held: bool = ..., was_held: bool = ..., sent_guid: _Optional[str] = ..., details: _Optional[_Union[OfferDetails, _Mapping]] = ...) -> None: ...
+
+class OfferDetails(_message.Message):
+    __slots__ = ("node_run_id", "copy", "arrival", "sent_guid", "final_ms", "is_repeated")
+    NODE_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    COPY_FIELD_NUMBER: _ClassVar[int]
+    ARRIVAL_FIELD_NUMBER: _ClassVar[int]
+    SENT_GUID_FIELD_NUMBER: _ClassVar[int]
+    FINAL_MS_FIELD_NUMBER: _ClassVar[int]
+    IS_REPEATED_FIELD_NUMBER: _ClassVar[int]
+    node_run_id: _ids_pb2.NodeRunId
+    copy: str
+    arrival: bytes
+    sent_guid: str
+    final_ms: int
+    is_repeated: bool
+    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., copy: _Optional[str] = ..., arrival: _Optional[bytes] = ..., sent_guid: _Optional[str] = ..., final_ms: _Optional[int] = ..., is_repeated: bool = ...) -> None: ...
+
+class OfferInquiry(_message.Message):
+    __slots__ = ("known",)
+    KNOWN_FIELD_NUMBER: _ClassVar[int]
+    known: EventOfferAnswer
+    def __init__(self, known: _Optional[_Union[EventOfferAnswer, _Mapping]] = ...) -> None: ...
 
 class Turn(_message.Message):
     __slots__ = ("node_run_id", "order")
@@ -680,11 +704,17 @@ class SentEvent(_message.Message):
     def __init__(self, receipt: _Optional[_Union[EventReceipt, _Mapping]] = ..., to_key: _Optional[_Union[_event_requests_pb2.PutCorrelatedEventRequest, _Mapping]] = ..., to_run: _Optional[_Union[_event_requests_pb2.PutExternalEventRequest, _Mapping]] = ...) -> None: ...
 
 class EventReceipt(_message.Message):
-    __slots__ = ("sender", "incarnation", "refusal")
+    __slots__ = ("sender", "incarnation", "refusal", "id", "time_ms", "event")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    EVENT_FIELD_NUMBER: _ClassVar[int]
     sender: _ids_pb2.NodeRunId
     incarnation: str
     refusal: str
-    def __init__(self, sender: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., incarnation: _Optional[str] = ..., refusal: _Optional[str] = ...) -> None: ...
+    id: str
+    time_ms: int
+    event: str
+    def __init__(self, sender: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., incarnation: _Optional[str] = ..., refusal: _Optional[str] = ..., id: _Optional[str] = ..., time_ms: _Optional[int] = ..., event: _Optional[str] = ...) -> None: ...
