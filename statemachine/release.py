@@ -128,7 +128,9 @@ _ADDED_IN_3: Final = {
     "PutSubscriptionRequest": "name kinds max_bytes unless_known",
 }
 
-_ADDED_IN_4: Final[dict[str, str]] = {}
+_ADDED_IN_4: Final = {
+    "RepairAction.Migrate": "if_current",
+}
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(
     {

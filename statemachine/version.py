@@ -243,6 +243,8 @@ SENT_EVENTS: Final = Change(3)
 
 BATCH_RUNNER: Final = Change(4)
 """The pace of background work follows the load, and a failed batch is tried again."""
+JOB_QUEUES: Final = Change(4)
+"""Each WfSpec has a queue of bulk jobs. A job can fail or be cancelled, and a deploy cancels a migration."""
 
 
 class UnknownVersion(Exception):

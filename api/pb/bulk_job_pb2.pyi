@@ -24,7 +24,7 @@ BULK_JOB_COMPLETED: BulkJobStatus
 BULK_JOB_FAILED: BulkJobStatus
 
 class BulkJob(_message.Message):
-    __slots__ = ("id", "created_at", "status", "bulk_delete_wf_run", "incident_resolution", "bulk_migration", "subprocesses", "total_subprocesses")
+    __slots__ = ("id", "created_at", "status", "bulk_delete_wf_run", "incident_resolution", "bulk_migration", "subprocesses", "total_subprocesses", "reason", "is_cancelled")
     class Subprocess(_message.Message):
         __slots__ = ("id", "status", "last_seen_key")
         ID_FIELD_NUMBER: _ClassVar[int]
@@ -42,6 +42,8 @@ class BulkJob(_message.Message):
     BULK_MIGRATION_FIELD_NUMBER: _ClassVar[int]
     SUBPROCESSES_FIELD_NUMBER: _ClassVar[int]
     TOTAL_SUBPROCESSES_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    IS_CANCELLED_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.BulkJobId
     created_at: _timestamp_pb2.Timestamp
     status: BulkJobStatus
@@ -50,7 +52,9 @@ class BulkJob(_message.Message):
     bulk_migration: _bulk_migration_pb2.BulkMigration
     subprocesses: _containers.RepeatedCompositeFieldContainer[BulkJob.Subprocess]
     total_subprocesses: int
-    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., incident_resolution: _Optional[_Union[_incidents_pb2.IncidentResolution, _Mapping]] = ..., bulk_migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., subprocesses: _Optional[_Iterable[_Union[BulkJob.Subprocess, _Mapping]]] = ..., total_subprocesses: _Optional[int] = ...) -> None: ...
+    reason: str
+    is_cancelled: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., incident_resolution: _Optional[_Union[_incidents_pb2.IncidentResolution, _Mapping]] = ..., bulk_migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., subprocesses: _Optional[_Iterable[_Union[BulkJob.Subprocess, _Mapping]]] = ..., total_subprocesses: _Optional[int] = ..., reason: _Optional[str] = ..., is_cancelled: bool = ...) -> None: ...
 
 class BulkDeleteWfRun(_message.Message):
     __slots__ = ("wf_spec_name", "earliest_start", "latest_start", "wf_run_status")

@@ -27,7 +27,7 @@ from konik.api.pb import metadata_requests_pb2 as konik_dot_v1_dot_metadata__req
 from konik.api.pb import repairs_pb2 as konik_dot_v1_dot_repairs__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dkonik/v1/bulk_migration.proto\x12\x08konik.v1\x1a\x12konik/v1/ids.proto\x1a konik/v1/metadata_requests.proto\x1a\x16konik/v1/repairs.proto\"G\n\x14MigrateWfRunsRequest\x12/\n\x07migrate\x18\x01 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\"\x8f\x01\n\rBulkMigration\x12/\n\x07migrate\x18\x01 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\x12)\n\x06report\x18\x02 \x01(\x0b\x32\x19.konik.v1.MigrationReport\x12\"\n\x06latest\x18\x03 \x01(\x0b\x32\x12.konik.v1.WfSpecId\"\xa1\x01\n\x0fMigrationReport\x12-\n\x05lines\x18\x01 \x03(\x0b\x32\x1e.konik.v1.MigrationReport.Line\x1a_\n\x04Line\x12\"\n\x07verdict\x18\x01 \x01(\x0b\x32\x11.konik.v1.Verdict\x12\x0f\n\x07wf_runs\x18\x02 \x01(\x03\x12\"\n\x07samples\x18\x03 \x03(\x0b\x32\x11.konik.v1.WfRunId\"\xc3\x01\n\x17PreviewMigrationRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12/\n\x07migrate\x18\x02 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\x12-\n\tcandidate\x18\x03 \x01(\x0b\x32\x1a.konik.v1.PutWfSpecRequest\x12$\n\twf_run_id\x18\x04 \x01(\x0b\x32\x11.konik.v1.WfRunIdB\x0b\n\t_bookmark\"a\n\x10MigrationPreview\x12)\n\x06report\x18\x01 \x01(\x0b\x32\x19.konik.v1.MigrationReport\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmarkb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dkonik/v1/bulk_migration.proto\x12\x08konik.v1\x1a\x12konik/v1/ids.proto\x1a konik/v1/metadata_requests.proto\x1a\x16konik/v1/repairs.proto\"G\n\x14MigrateWfRunsRequest\x12/\n\x07migrate\x18\x01 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\"\xab\x01\n\rBulkMigration\x12/\n\x07migrate\x18\x01 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\x12)\n\x06report\x18\x02 \x01(\x0b\x32\x19.konik.v1.MigrationReport\x12\"\n\x06latest\x18\x03 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x1a\n\x12latest_fingerprint\x18\x04 \x01(\t\"\xa1\x01\n\x0fMigrationReport\x12-\n\x05lines\x18\x01 \x03(\x0b\x32\x1e.konik.v1.MigrationReport.Line\x1a_\n\x04Line\x12\"\n\x07verdict\x18\x01 \x01(\x0b\x32\x11.konik.v1.Verdict\x12\x0f\n\x07wf_runs\x18\x02 \x01(\x03\x12\"\n\x07samples\x18\x03 \x03(\x0b\x32\x11.konik.v1.WfRunId\"\xc3\x01\n\x17PreviewMigrationRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12/\n\x07migrate\x18\x02 \x01(\x0b\x32\x1e.konik.v1.RepairAction.Migrate\x12-\n\tcandidate\x18\x03 \x01(\x0b\x32\x1a.konik.v1.PutWfSpecRequest\x12$\n\twf_run_id\x18\x04 \x01(\x0b\x32\x11.konik.v1.WfRunIdB\x0b\n\t_bookmark\"a\n\x10MigrationPreview\x12)\n\x06report\x18\x01 \x01(\x0b\x32\x19.konik.v1.MigrationReport\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmarkb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -37,13 +37,13 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_MIGRATEWFRUNSREQUEST']._serialized_start=121
   _globals['_MIGRATEWFRUNSREQUEST']._serialized_end=192
   _globals['_BULKMIGRATION']._serialized_start=195
-  _globals['_BULKMIGRATION']._serialized_end=338
-  _globals['_MIGRATIONREPORT']._serialized_start=341
-  _globals['_MIGRATIONREPORT']._serialized_end=502
-  _globals['_MIGRATIONREPORT_LINE']._serialized_start=407
-  _globals['_MIGRATIONREPORT_LINE']._serialized_end=502
-  _globals['_PREVIEWMIGRATIONREQUEST']._serialized_start=505
-  _globals['_PREVIEWMIGRATIONREQUEST']._serialized_end=700
-  _globals['_MIGRATIONPREVIEW']._serialized_start=702
-  _globals['_MIGRATIONPREVIEW']._serialized_end=799
+  _globals['_BULKMIGRATION']._serialized_end=366
+  _globals['_MIGRATIONREPORT']._serialized_start=369
+  _globals['_MIGRATIONREPORT']._serialized_end=530
+  _globals['_MIGRATIONREPORT_LINE']._serialized_start=435
+  _globals['_MIGRATIONREPORT_LINE']._serialized_end=530
+  _globals['_PREVIEWMIGRATIONREQUEST']._serialized_start=533
+  _globals['_PREVIEWMIGRATIONREQUEST']._serialized_end=728
+  _globals['_MIGRATIONPREVIEW']._serialized_start=730
+  _globals['_MIGRATIONPREVIEW']._serialized_end=827
 # @@protoc_insertion_point(module_scope)

@@ -16,14 +16,16 @@ class MigrateWfRunsRequest(_message.Message):
     def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ...) -> None: ...
 
 class BulkMigration(_message.Message):
-    __slots__ = ("migrate", "report", "latest")
+    __slots__ = ("migrate", "report", "latest", "latest_fingerprint")
     MIGRATE_FIELD_NUMBER: _ClassVar[int]
     REPORT_FIELD_NUMBER: _ClassVar[int]
     LATEST_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     migrate: _repairs_pb2.RepairAction.Migrate
     report: MigrationReport
     latest: _ids_pb2.WfSpecId
-    def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., report: _Optional[_Union[MigrationReport, _Mapping]] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
+    latest_fingerprint: str
+    def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., report: _Optional[_Union[MigrationReport, _Mapping]] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., latest_fingerprint: _Optional[str] = ...) -> None: ...
 
 class MigrationReport(_message.Message):
     __slots__ = ("lines",)

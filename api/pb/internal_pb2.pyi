@@ -480,14 +480,14 @@ class BulkBatchResult(_message.Message):
     def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., judged: _Optional[_Union[_bulk_migration_pb2.MigrationReport, _Mapping]] = ..., fuel: _Optional[int] = ..., outcome: _Optional[_Union[IncidentOutcome, _Mapping]] = ..., is_busy: bool = ..., failure: _Optional[str] = ...) -> None: ...
 
 class BulkRepair(_message.Message):
-    __slots__ = ("action", "latest", "latest_created_ms")
+    __slots__ = ("action", "latest", "latest_fingerprint")
     ACTION_FIELD_NUMBER: _ClassVar[int]
     LATEST_FIELD_NUMBER: _ClassVar[int]
-    LATEST_CREATED_MS_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     action: _repairs_pb2.RepairAction
     latest: _ids_pb2.WfSpecId
-    latest_created_ms: int
-    def __init__(self, action: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., latest_created_ms: _Optional[int] = ...) -> None: ...
+    latest_fingerprint: str
+    def __init__(self, action: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., latest_fingerprint: _Optional[str] = ...) -> None: ...
 
 class RepairSlice(_message.Message):
     __slots__ = ("wf_run_id", "incident", "repair", "result")

@@ -8,7 +8,7 @@ from konik.statemachine import version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context
 from konik.statemachine.registry import command
-from konik.statemachine.runs import migration_reports
+from konik.statemachine.runs import bulk_migration
 
 
 @command(
@@ -16,6 +16,5 @@ from konik.statemachine.runs import migration_reports
 )
 def migrate_wf_runs(context: Context, request: MigrateWfRunsRequest) -> BulkJob:
     """Starts the job. Raises NOT_FOUND, or FAILED_PRECONDITION for a version without a module."""
-    name = migration_reports.target(context, request.migrate.wf_spec_id).spec.id.name
-    migration = BulkMigration(migrate=request.migrate, latest=migration_reports.latest_id(context, name))
+    migration = bulk_migration.with_latest(context, BulkMigration(migrate=request.migrate), request.migrate)
     return bulk_jobs.start(context, BulkJob(id=BulkJobId(id=context.new_id()), bulk_migration=migration))

@@ -30,6 +30,7 @@ from konik.statemachine.metrics import counters
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.incidents import backfill as incident_backfill
+from konik.statemachine.runs.jobs import queue as job_queue
 from konik.statemachine.runs.tasks import attempts, queue
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
@@ -47,12 +48,14 @@ def raise_version(context: Context, request: RaiseVersion) -> Empty:
     version.check(request.version, context.release.known, "the log")
     if request.version <= version.active(context.txn):
         return Empty()
-    had_incidents = version.INCIDENTS.is_active(context.txn)
+    before = version.active(context.txn)
     context.txn.put(version.KEY, keys.number(request.version))
     for letter in sorted(context.inactive_indexes - context.release.inactive_indexes(context.txn)):
         index_backfill.begin(context, letter)
-    if version.INCIDENTS.is_active(context.txn) and not had_incidents:
+    if version.INCIDENTS.is_active(context.txn) and not version.INCIDENTS.is_in(before):
         incident_backfill.begin(context)
+    if not version.JOB_QUEUES.is_in(before):
+        job_queue.restart_all(context)
     return Empty()
 
 

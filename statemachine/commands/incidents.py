@@ -10,7 +10,7 @@ from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.runs import migration_reports
+from konik.statemachine.runs import bulk_migration
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records
 from konik.statemachine.storage.tables import BULK_REPAIRS, INCIDENTS, bulk_repair_key
@@ -90,9 +90,8 @@ def _repair(context: Context, request: ResolveIncidentRequest, incident: Inciden
     if action.HasField("migrate"):
         if action.migrate.wf_spec_id.name != request.wf_spec_name:
             raise invalid("a run can only move to another version of its own workflow")
-        migration_reports.target(context, action.migrate.wf_spec_id)
         action.migrate.failed |= incident.state == Incident.FAILED
-        return BulkRepair(action=action, latest=migration_reports.latest_id(context, request.wf_spec_name))
+        return bulk_migration.with_latest(context, repair, action.migrate)
     return repair
 
 

@@ -108,8 +108,8 @@ def _destination(reader: Reader, request: PreviewMigrationRequest) -> tuple[Plan
 
 def _candidate(reader: Reader, request: PutWfSpecRequest) -> Plan:
     """Compiling costs more than a page, so the node keeps the last candidate of each registered WfSpec."""
-    latest = migration_reports.latest_id(reader, request.name)
-    if latest is None:
+    latest = migration_reports.latest(reader, request.name).id
+    if not latest.name:
         raise not_found(f"Couldn't find WfSpec {request.name}")
     id = WfSpecId(name=latest.name, major_version=latest.major_version, revision=latest.revision + 1)
     key = wf_spec_prefix(reader.tenant, request.name)  # No definition has this key.

@@ -1,25 +1,57 @@
 """The batches of a bulk job that migrates the WfRuns of a WfSpec by retracing.
 
-A batch is one slice of one WfRun, because every other caller of the partition waits for it. The pause after it is in
-proportion to its fuel. The job stores only its position and a bounded report, whatever the number of WfRuns.
+A batch is one slice of one WfRun, because every other caller of the partition waits for it. The job stores only its
+position and a bounded report, whatever the number of WfRuns.
 """
 
-from typing import Final
+from typing import TypeVar
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.bulk_migration_pb2 import BulkMigration
-from konik.api.pb.ids_pb2 import BulkJobId, WfRunId, WfSpecId
-from konik.api.pb.internal_pb2 import BulkBatchResult, BulkWork, MigrationSlice
+from konik.api.pb.ids_pb2 import BulkJobId, WfSpecId
+from konik.api.pb.internal_pb2 import BulkBatchResult, BulkRepair, BulkWork, MigrationSlice
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
+from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import migration_reports, wf_runs
 from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.jobs import progress
 from konik.statemachine.storage import keys
 
-BATCH_DONE: Final = messages.MessageKind("RecordBatchOfBulkJob", BulkBatchResult)
-"""Every batch of every bulk job ends with exactly one. `commands/bulk_jobs.py` has its handler."""
+Operation = TypeVar("Operation", BulkMigration, BulkRepair)
+
+
+def with_latest(context: Context, operation: Operation, migrate: RepairAction.Migrate) -> Operation:
+    """Checks the version that a new job migrates to, and records which one is the latest. Raises Rejection."""
+    migration_reports.target(context, migrate.wf_spec_id)
+    require_current(context, migrate)
+    latest = migration_reports.latest(context, migrate.wf_spec_id.name)
+    operation.latest.CopyFrom(latest.id)
+    if version.JOB_QUEUES.is_active(context.txn):
+        operation.latest_fingerprint = latest.fingerprint
+    return operation
+
+
+def require_current(context: Context, migrate: RepairAction.Migrate) -> None:
+    id = migrate.wf_spec_id
+    if migrate.if_current and migration_reports.latest(context, id.name).id != id:
+        raise failed_precondition(
+            f"a deploy or a rollback has replaced {id.name} {id.major_version}.{id.revision}, so no run moves to it. "
+            "Migrate again to move runs to the current version"
+        )
+
+
+def is_superseded(context: Context, operation: BulkMigration | BulkRepair) -> bool:
+    """Returns whether the operation is a migration, and the latest version has changed since its start.
+
+    A deploy is answered when every partition has it. Each slice asks this, so no WfRun moves after that answer.
+    """
+    if not operation.HasField("latest") or not version.JOB_QUEUES.is_active(context.txn):
+        return False
+    latest = migration_reports.latest(context, operation.latest.name)
+    return latest.id != operation.latest or operation.latest_fingerprint not in ("", latest.fingerprint)
 
 
 def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
@@ -36,7 +68,9 @@ def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
         if _is_due(context, job.id, migration, wf_run):
             if position != work.begin:
                 result.work.slices = 0
-            operation = BulkMigration(migrate=migration.migrate, latest=migration.latest)
+            operation = BulkMigration(
+                migrate=migration.migrate, latest=migration.latest, latest_fingerprint=migration.latest_fingerprint
+            )
             context.send(_on_slice, MigrationSlice(wf_run_id=wf_run.id, migration=operation, result=result))
             return
         if passed == limits.MIGRATION_PASSED_PER_BATCH:
@@ -44,7 +78,7 @@ def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
     else:
         result.ClearField("next")
     result.work.slices = 0
-    context.send(BATCH_DONE, result)
+    progress.answer(context, result)
 
 
 def _is_due(context: Context, job: BulkJobId, migration: BulkMigration, wf_run: WfRun) -> bool:
@@ -52,7 +86,7 @@ def _is_due(context: Context, job: BulkJobId, migration: BulkMigration, wf_run: 
     return (
         migration_reports.is_subject(wf_run, migration.migrate)
         and not is_later(wf_run.wf_spec_id, migration.latest)
-        and not is_judged(context, wf_run.id, job)
+        and not progress.is_handled(context, wf_run.id, job)
     )
 
 
@@ -67,7 +101,9 @@ def _on_refused(context: Context, request: MigrationSlice, reason: str) -> None:
 @messages.on("MigrateWfRunOfBulkJob", MigrationSlice, otherwise=_on_refused)
 def _on_slice(context: Context, request: MigrationSlice) -> None:
     run, work = wf_runs.find(context, request.wf_run_id), request.result.work
-    if run is None or not _is_due(context, work.id, request.migration, run.wf_run):
+    if is_superseded(context, request.migration):
+        continue_later(context, request.result)  # The job ends at its next batch.
+    elif run is None or not _is_due(context, work.id, request.migration, run.wf_run):
         _conclude(context, request, None)
     elif work.slices == limits.MIGRATION_SLICES_MAX:
         _conclude(context, request, migration_reports.staying("it has too many steps for a job; migrate it alone"))
@@ -85,25 +121,15 @@ def _conclude(context: Context, request: MigrationSlice, verdict: Verdict | None
     if verdict is not None:
         migration_reports.count(result.judged, request.wf_run_id, verdict)
         if not verdict.moves:
-            mark_judged(context, request.wf_run_id, result.work.id)
-    context.send(BATCH_DONE, result)
-
-
-def mark_judged(context: Context, id: WfRunId, job: BulkJobId) -> None:
-    """A split can give the WfRun to a partition that the job has yet to visit. It must not be counted again there."""
-    if (run := wf_runs.find(context, id)) is not None:
-        context.txn.put(run.prefix + keys.PART_JUDGED_BY, job.id.encode())
-
-
-def is_judged(context: Context, id: WfRunId, job: BulkJobId) -> bool:
-    return context.txn.get(keys.wf_run(context.tenant, id) + keys.PART_JUDGED_BY) == job.id.encode()
+            progress.mark_handled(context, request.wf_run_id, result.work.id)
+    progress.answer(context, result)
 
 
 def continue_later(context: Context, so_far: BulkBatchResult) -> None:
     """Ends a batch whose WfRun needs another slice."""
     result = _result(context, so_far)
     result.work.slices += 1
-    context.send(BATCH_DONE, result)
+    progress.answer(context, result)
 
 
 def after_wf_run(context: Context, so_far: BulkBatchResult) -> BulkBatchResult:
@@ -119,8 +145,3 @@ def _result(context: Context, so_far: BulkBatchResult) -> BulkBatchResult:
     result.CopyFrom(so_far)
     result.fuel += context.fuel
     return result
-
-
-def pause_ms(result: BulkBatchResult) -> int:
-    """Returns the time from a batch to the next one."""
-    return limits.MIGRATION_PAUSE_MS_MIN + result.fuel // limits.MIGRATION_FUEL_PER_MS

@@ -9,6 +9,7 @@ from konik.api.pb.enums_pb2 import ERROR, HALTED, HALTING, RUNNING, STARTING
 from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
 from konik.api.pb.repairs_pb2 import Finding, RepairAction, Verdict
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import latest_key
@@ -36,10 +37,11 @@ def target(reader: Reader, id: WfSpecId) -> Plan:
     return plan
 
 
-def latest_id(reader: Reader, name: str) -> WfSpecId | None:
+def latest(reader: Reader, name: str) -> WfSpec:
+    """Returns the latest version, or an empty WfSpec if there is none."""
     key = latest_key(reader, name)
     plan = None if key is None else reader.plan(key)
-    return None if plan is None else plan.spec.id
+    return WfSpec() if plan is None else plan.spec
 
 
 def wf_runs(

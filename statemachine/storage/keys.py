@@ -31,6 +31,7 @@ SCHEDULED_WF_RUN = b"l"
 SCHEDULE_STATE = b"L"
 BULK_JOB = b"B"
 BULK_REPAIR = b"A"
+BULK_QUEUE = b"Y"
 WF_RUN = b"r"
 CORRELATED_EVENT = b"c"
 CORRELATION_WAITER = b"k"
@@ -71,6 +72,7 @@ HOMES: Final[dict[bytes, int]] = {
     SCHEDULE_STATE: 2,
     BULK_JOB: 1,
     BULK_REPAIR: 1,
+    BULK_QUEUE: 1,
     WF_RUN: 2,
     CORRELATED_EVENT: 3,
     CORRELATION_WAITER: 3,

@@ -37,6 +37,7 @@ from konik.api.pb.internal_pb2 import (
     EventQueue,
     IncidentMembership,
     KeptValue,
+    QueuedBulkJob,
     RunInputs,
     Timer,
     WaitingTicket,
@@ -98,6 +99,7 @@ SCHEDULED_WF_RUNS = Table(ScheduledWfRun)
 SCHEDULE_STATES = Table(ScheduleState)
 BULK_JOBS = Table(BulkJob)
 BULK_REPAIRS = Table(BulkRepair)
+BULK_QUEUE = Table(QueuedBulkJob)
 WF_RUNS = Table(WfRun, keys.PART_WF_RUN)
 NODE_RUNS = Table(NodeRun, keys.PART_NODE_RUN)
 TASK_RUNS = Table(TaskRun, keys.PART_TASK_RUN)

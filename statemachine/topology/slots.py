@@ -39,7 +39,7 @@ def of_schedule(tenant: str, id: ScheduledWfRunId) -> int:
 
 
 def of_bulk_jobs(tenant: str) -> int:
-    """Returns the slot of a tenant's bulk jobs. They share a home, because they run one after the other."""
+    """Returns the slot of a tenant's bulk jobs. They share a home, because they wait for each other."""
     return _hash(keys.text(tenant))
 
 

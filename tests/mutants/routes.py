@@ -29,8 +29,8 @@ MUTANTS = (
     ),
     Mutant(
         "a bulk job visits a partition that split off after its start",
-        "konik.statemachine.commands.bulk_jobs",
-        "    _cover(context, job)  #",
+        "konik.statemachine.runs.jobs.progress",
+        "    cover(context, job)  #",
         "    #",
         COMMANDS + "test_a_bulk_job_finds_the_runs_that_a_split_moves",
     ),

@@ -380,8 +380,8 @@ _TENANTS_AND_SUMS = (
     Mutant(
         "a bulk job goes on until all is deleted that it is for",
         BULK_JOBS,
-        "if len(found) == limits.BULK_DELETED_PER_BATCH:",
-        "if False:",
+        "next=cursor",
+        "next=None",
         NODES,
     ),
     Mutant(

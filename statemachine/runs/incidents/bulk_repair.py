@@ -15,19 +15,16 @@ from konik.statemachine.runs import bulk_migration, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records, resolution
+from konik.statemachine.runs.jobs import progress
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS
-
-
-def is_repair(job: BulkJob) -> bool:
-    return job.incident_resolution.request.HasField("repair")
 
 
 def run_batch(context: Context, job: BulkJob, work: BulkWork, repair: BulkRepair) -> None:
     """Sends a message to this partition's next WfRun, which answers the job."""
     result = BulkBatchResult(work=work)
     if (found := next(resolution.entries(context, job, work.begin), None)) is None:
-        context.send(bulk_migration.BATCH_DONE, result)
+        progress.answer(context, result)
         return
     result.next, result.fuel = found[0], limits.FUEL_PER_PASSED_WF_RUN + repair.ByteSize()
     if result.next != work.begin:
@@ -43,6 +40,9 @@ def _on_refused(context: Context, request: RepairSlice, reason: str) -> None:
 @messages.on("RepairWfRunOfIncident", RepairSlice, otherwise=_on_refused)
 def _on_slice(context: Context, request: RepairSlice) -> None:
     run, action = wf_runs.find(context, request.wf_run_id), request.repair.action
+    if bulk_migration.is_superseded(context, request.repair):
+        bulk_migration.continue_later(context, request.result)
+        return
     if run is None or not _is_due(run, request):
         _conclude(context, request, None)
         return
@@ -62,8 +62,8 @@ def _on_slice(context: Context, request: RepairSlice) -> None:
 def _is_due(run: Run, request: RepairSlice) -> bool:
     """The WfRun still has the entry that the batch has found, and the job has not reached it in another partition."""
     joined = run.context.load(INCIDENT_MEMBERSHIPS, records.membership_key(run.prefix, request.incident))
-    is_judged = bulk_migration.is_judged(run.context, request.wf_run_id, request.result.work.id)
-    return joined is not None and joined.entry == request.result.next and not is_judged
+    is_handled = progress.is_handled(run.context, request.wf_run_id, request.result.work.id)
+    return joined is not None and joined.entry == request.result.next and not is_handled
 
 
 def _conclude(context: Context, request: RepairSlice, outcome: IncidentOutcome | None) -> None:
@@ -73,8 +73,8 @@ def _conclude(context: Context, request: RepairSlice, outcome: IncidentOutcome |
         outcome.wf_run_id.CopyFrom(request.wf_run_id)
         result.outcome.CopyFrom(outcome)
         result.reached = 1
-        bulk_migration.mark_judged(context, request.wf_run_id, result.work.id)  # It can stay in the incident.
-    context.send(bulk_migration.BATCH_DONE, result)
+        progress.mark_handled(context, request.wf_run_id, result.work.id)  # It can stay in the incident.
+    progress.answer(context, result)
 
 
 def _reason_to_stay(verdict: Verdict, migrate: RepairAction.Migrate) -> str:

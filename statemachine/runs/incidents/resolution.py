@@ -8,7 +8,7 @@ from itertools import islice
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import TaskRunId
-from konik.api.pb.incidents_pb2 import Incident, IncidentResolution, IncidentRun, ResolveIncidentRequest
+from konik.api.pb.incidents_pb2 import Incident, IncidentRun, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentMembership, IncidentOutcome
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
@@ -16,11 +16,12 @@ from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import compensations, holds, membership, records, steps
+from konik.statemachine.runs.jobs import progress
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
-from konik.statemachine.storage.tables import BULK_JOBS, INCIDENT_MEMBERSHIPS, INCIDENTS, bulk_job_key
+from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS, INCIDENTS
 
 
 def entries(context: Context, job: BulkJob, begin: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -43,14 +44,8 @@ def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
     return BulkBatchResult(reached=len(batch), next=batch[-1][0] + b"\0" if batch else None)
 
 
-def awaits_outcomes(job: BulkJob) -> bool:
-    """Returns whether the job has reached WfRuns whose outcomes have not arrived. A deletion has no outcomes."""
-    progress = job.incident_resolution
-    return progress.succeeded + progress.refused + progress.skipped < progress.reached
-
-
 def _on_refused(context: Context, action: IncidentAction, reason: str) -> None:
-    context.send(_on_outcome, IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id, refusal=reason))
+    _conclude(context, IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id, refusal=reason))
 
 
 @messages.on("ActOnWfRunOfIncident", IncidentAction, otherwise=_on_refused)
@@ -59,7 +54,8 @@ def _on_action(context: Context, action: IncidentAction) -> None:
     is_abort = request.action == ResolveIncidentRequest.ABORT
     outcome = IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id)
     joined = None if run is None else context.load(INCIDENT_MEMBERSHIPS, records.membership_key(run.prefix, request.id))
-    if run is None or joined is None or joined.entry != action.entry:
+    is_handled = progress.is_handled(context, action.wf_run_id, action.job)
+    if run is None or joined is None or joined.entry != action.entry or is_handled:
         outcome.skipped = True
     elif (incident := _incident(context, joined)).state == Incident.HELD and not is_abort:
         holds.decide(run, request.action, request.id)
@@ -78,7 +74,13 @@ def _on_action(context: Context, action: IncidentAction) -> None:
         records.leave(context, run.prefix, membership.FAILURE)
     else:
         engine_of(run.plan).rescue(run, None, skip=request.action == ResolveIncidentRequest.SKIP)
-    context.send(_on_outcome, outcome)
+    _conclude(context, outcome)
+
+
+def _conclude(context: Context, outcome: IncidentOutcome) -> None:
+    if not outcome.skipped and version.JOB_QUEUES.is_active(context.txn):
+        progress.mark_handled(context, outcome.wf_run_id, outcome.job)  # It can stay in the incident.
+    context.send(progress.OUTCOME, outcome)
 
 
 def _incident(context: Context, joined: IncidentMembership) -> Incident:
@@ -114,23 +116,3 @@ def _has_survived_abort(run: Run) -> bool:
     if not version.REPEATED_ABORTS.is_active(run.context.txn):
         return False
     return not any(run.node_plan(each).node.shielded for each in steps.waiting(run.context, run.wf_run))
-
-
-@messages.on("RecordOutcomeOfIncidentAction", IncidentOutcome)
-def _on_outcome(context: Context, outcome: IncidentOutcome) -> None:
-    key = bulk_job_key(context.tenant, outcome.job)
-    job = context.load(BULK_JOBS, key)
-    assert job is not None, "a job was deleted before its outcomes had arrived"
-    count(job.incident_resolution, outcome)
-    context.save(BULK_JOBS, key, job)
-
-
-def count(progress: IncidentResolution, outcome: IncidentOutcome) -> None:
-    if outcome.skipped:
-        progress.skipped += 1
-    elif outcome.HasField("refusal"):
-        progress.refused += 1
-        if len(progress.refusals) < limits.BULK_REFUSALS_LISTED_MAX:
-            progress.refusals.add(wf_run_id=outcome.wf_run_id, reason=outcome.refusal)
-    else:
-        progress.succeeded += 1

@@ -1,6 +1,7 @@
 """MigrateWfRuns and PreviewMigration over several partitions, with failovers and splits."""
 
 from collections import Counter
+from unittest.mock import patch
 
 import pytest
 
@@ -19,7 +20,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Event, task, to_value, workflow
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
-from konik.statemachine.runs import migration_reports
+from konik.statemachine.runs import bulk_migration, migration_reports
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Refused
 from tests.engine.partitions.harness import Partitioned
@@ -133,14 +134,27 @@ def test_a_split_makes_a_job_neither_miss_a_run_nor_count_it_twice(cluster, pare
     assert_finishes(cluster, job)
 
 
-def test_a_job_does_not_move_back_the_runs_of_a_later_deploy(cluster):
+@pytest.mark.parametrize("batches_before", [0, 3, 12, 22])
+def test_a_later_deploy_ends_a_job_even_if_a_batch_is_on_its_way(cluster, batches_before):
     job = migrate(cluster)
+    for _ in range(batches_before):
+        cluster.wait(PAUSE_SECONDS)
+    for partition in cluster.partitions:
+        partition.wait(PAUSE_SECONDS)
+    before = [revision(cluster, number) for number in range(RUNS)]
     deploy(cluster, later_buy)
-    later = range(RUNS, 2 * RUNS)
-    for number in later:
-        start(cluster, number)
+    start(cluster, RUNS)
+    for _ in range(5):
+        cluster.wait(PAUSE_SECONDS)
+    assert job_of(cluster, job.id).is_cancelled
+    assert [revision(cluster, number) for number in range(RUNS + 1)] == [*before, 2]
+
+
+def test_a_batch_that_fails_in_another_partition_is_tried_again(cluster):
+    job = migrate(cluster)
+    with patch.object(bulk_migration, "run_batch", side_effect=RuntimeError), pytest.raises(RuntimeError):
+        cluster.wait(PAUSE_SECONDS)
     assert_finishes(cluster, job)
-    assert {revision(cluster, number) for number in later} == {2}
 
 
 def test_a_job_passes_runs_that_have_the_version_in_bounded_batches(cluster, monkeypatch):

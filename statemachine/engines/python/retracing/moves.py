@@ -8,7 +8,7 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, Verdict
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python import handover, inputs, migration, rescue, wakeups
 from konik.statemachine.engines.python.control import deadline
 from konik.statemachine.engines.python.host import RunHost
@@ -42,7 +42,9 @@ def migrate(run: Run, plan: Plan, request: RepairAction.Migrate, fuel: int = 0) 
     """Does one slice of the move."""
     if (refusal := _refusal(run, plan, request)) is not None:
         return RepairResult(is_done=True, verdict=refusal)
-    space = workspace.for_command(run, request)
+    # A cancelled move leaves its workspace, and after a deletion other code can get the version's numbers.
+    code = plan.spec.fingerprint.encode() if version.JOB_QUEUES.is_active(run.context.txn) else b""
+    space = workspace.for_command(run, request, code)
     if _is_outdated(run, space):
         workspace.discard(run)
         space.clear()

@@ -77,9 +77,9 @@ def stored(run: Run) -> Workspace | None:
     return workspace
 
 
-def for_command(run: Run, request: Message) -> Workspace:
-    """Returns what the last slice of this request has stored, or else an empty workspace."""
-    purpose, found = purpose_of(run, request), stored(run)
+def for_command(run: Run, request: Message, subject: bytes = b"") -> Workspace:
+    """Returns what the last slice of this request and `subject` has stored, or else an empty workspace."""
+    purpose, found = purpose_of(run, request) + subject, stored(run)
     if found is not None and found.progress.purpose == purpose:
         return found
     discard(run)

@@ -106,6 +106,7 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "SearchVariable": {"wf_spec_name": "order", "var_name": "n"},
     "CreateBulkJob": {"bulk_delete_wf_run": {"wf_spec_name": "order"}},
     "GetBulkJob": {"id": JOB},
+    "CancelBulkJob": {"id": JOB.id},
     "DeleteBulkJob": {"id": JOB},
     "MigrateWfSpec": {"old_wf_spec": WfSpecId(name="order")},
     "GetWfSpecMetricsWindow": {"wf_spec_id": WfSpecId(name="order")},
