@@ -102,6 +102,7 @@ if TYPE_CHECKING:
     from konik.sdk.client.collector import collect_objects
     from konik.sdk.client.environment import from_environment
     from konik.sdk.client.incidents import Incident, Resolution, StepCount
+    from konik.sdk.client.jobs import BulkJob
     from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
     from konik.sdk.client.sync_client import SyncClient, SyncRun, SyncSchedule
     from konik.sdk.clock import Clock, SystemClock
@@ -112,6 +113,7 @@ __all__ = [
     "AddressError",
     "AlreadyExists",
     "Cause",
+    "BulkJob",
     "Change",
     "Client",
     "Clock",
@@ -231,6 +233,7 @@ _LAZY = {
     "Incident": "client.incidents",
     "LimitKeyStatus": "client.limits",
     "LimitStatus": "client.limits",
+    "BulkJob": "client.jobs",
     "Resolution": "client.incidents",
     "StepCount": "client.incidents",
     "SubscriptionStatus": "client.changes",

@@ -185,6 +185,8 @@ export interface BulkJob {
   bulkMigration?: BulkMigration;
   subprocesses?: BulkJob_Subprocess[];
   totalSubprocesses?: number;
+  reason?: string;
+  isCancelled?: boolean;
 }
 
 export interface BulkJobId {
@@ -206,6 +208,7 @@ export interface BulkMigration {
   migrate?: RepairAction_Migrate;
   report?: MigrationReport;
   latest?: WfSpecId;
+  latestFingerprint?: string;
 }
 
 export interface CancelUserTaskRunRequest {
@@ -1669,6 +1672,7 @@ export interface RepairAction_Migrate {
   wfSpecId?: WfSpecId;
   accept?: string[];
   failed?: boolean;
+  ifCurrent?: boolean;
 }
 
 export interface RepairAction_Rewind {
@@ -3248,6 +3252,7 @@ export interface Methods {
   "konik.v1.Runs/RepairWfRun": [RepairWfRunRequest, RepairResult];
   "konik.v1.Runs/GetVariablesAtStep": [NodeRunId, StepVariables];
   "konik.v1.Runs/MigrateWfRuns": [MigrateWfRunsRequest, BulkJob];
+  "konik.v1.Runs/CancelBulkJob": [BulkJobId, BulkJob];
   "konik.v1.Runs/PreviewMigration": [PreviewMigrationRequest, MigrationPreview];
   "konik.v1.Runs/ListThreadRuns": [ListThreadRunsRequest, ThreadRunList];
   "konik.v1.Runs/AwaitWfRun": [WfRunId, WfRun];

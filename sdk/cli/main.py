@@ -21,6 +21,7 @@ from konik.sdk.cli.commands.administrator import administrator
 from konik.sdk.cli.commands.audit import audit
 from konik.sdk.cli.commands.backup import app as backups
 from konik.sdk.cli.commands.backup import backup
+from konik.sdk.cli.commands.bulk import app as bulk
 from konik.sdk.cli.commands.compact import compact
 from konik.sdk.cli.commands.complete import assign, complete
 from konik.sdk.cli.commands.control import abort, delete, fail, pause, rescue, resume, terminate
@@ -169,6 +170,7 @@ app.command()(administrator)
 app.command()(rebalance)
 app.command()(compact)
 app.add_typer(backups, name="backups")
+app.add_typer(bulk, name="bulk")
 app.add_typer(export, name="export")
 app.add_typer(incidents, name="incidents")
 app.add_typer(leader, name="leader")

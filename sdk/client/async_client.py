@@ -28,12 +28,13 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.sdk.arguments import require_event, require_incident, require_workflow
-from konik.sdk.client import changes, completion, incidents, limits, migrations, owners
+from konik.sdk.client import changes, completion, incidents, jobs, limits, migrations, owners
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.client.deployment import plans
 from konik.sdk.client.feed_reader import Readers
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
+from konik.sdk.client.jobs import BulkJob
 from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.marked_places import require_searchable
@@ -216,13 +217,22 @@ class Client(Connection):
         past their failure. `dry_run` changes nothing.
 
         It returns when every run has been judged, and calls `on_progress` with the report so far. The cluster does the
-        work as a bulk job, which continues if the caller stops waiting.
+        work as a bulk job, which continues if the caller stops waiting. Raises WorkflowError if the job is cancelled,
+        as by a later deploy or a rollback.
         """
         consents = migrations.consents(accept)
         current = await migrations.current(self, workflow if isinstance(workflow, str) else workflow.name)
         return await migrations.migrate(
             self, [current], consents, dry_run=dry_run, failed=failed, on_progress=on_progress
         )
+
+    async def bulk_jobs(self) -> list[BulkJob]:
+        """Returns the running bulk jobs, then the latest 20 that have completed and the latest 20 that have not."""
+        return await jobs.list_jobs(self)
+
+    async def cancel_bulk_job(self, id: str) -> BulkJob:
+        """Stops a bulk job, unless it has ended, and returns it. The changes that it has made stay. Raises NotFound."""
+        return await jobs.cancel(self, id)
 
     async def rollback(
         self, workflow: "WorkflowFunction[..., Any] | str", to: str | None = None, *, force: bool = False

@@ -7,11 +7,11 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Literal
 
 from konik.api.pb import incidents_pb2 as pb
-from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
+from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client import migrations, repairs
+from konik.sdk.client import jobs, migrations, repairs
 from konik.sdk.client.deployment.specs import latest_version, version_text, versions
 from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.searches import every_page, pages
@@ -24,9 +24,6 @@ if TYPE_CHECKING:
     from konik.sdk.language.workflows import WorkflowFunction
 
 log = logger(__name__)
-
-_POLL_S = 0.2
-
 
 _STATES: dict[int, Literal["retrying", "stuck", "held"]] = {
     pb.Incident.RETRYING: "retrying",
@@ -206,7 +203,7 @@ async def repair_action(
 async def migration(client: ApiClient, incident: Incident, consents: Iterable[str]) -> RepairAction:
     """Returns the migration to the current version of the incident's workflow."""
     current = await migrations.current(client, incident.workflow)
-    return RepairAction(migrate=RepairAction.Migrate(wf_spec_id=current.id, accept=consents))
+    return RepairAction(migrate=RepairAction.Migrate(wf_spec_id=current.id, accept=consents, if_current=True))
 
 
 async def repair(
@@ -222,15 +219,11 @@ async def repair(
 async def _resolve(client: ApiClient, request: pb.ResolveIncidentRequest, on_progress: OnProgress | None) -> Resolution:
     """Starts the bulk job and follows it to its end."""
     with _requiring_incidents():
-        job = await client.call("ResolveIncident", request, BulkJob)
-    while True:
-        resolution = _resolution(job)
+        job = started = await client.call("ResolveIncident", request, BulkJob)
+    async for job in jobs.follow(client, started):
         if on_progress is not None:
-            on_progress(resolution)
-        if resolution.is_finished:
-            return resolution
-        await client.clock.sleep(_POLL_S)
-        job = await client.call("GetBulkJob", GetBulkJobRequest(id=job.id), BulkJob)
+            on_progress(_resolution(job))
+    return _resolution(job)
 
 
 def _resolution(job: BulkJob) -> Resolution:

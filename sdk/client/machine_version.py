@@ -30,6 +30,9 @@ HEADERS: Final = 3
 CHANGE_FEED: Final = 3
 """The first version of the state machine that has subscriptions."""
 
+CANCELLED_JOBS: Final = 4
+"""The first version of the state machine that cancels bulk jobs."""
+
 LANGUAGE: Final = 4
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

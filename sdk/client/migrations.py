@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from konik.api.pb import bulk_migration_pb2 as pb
 from konik.api.pb import repairs_pb2
-from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
+from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client import repairs
+from konik.sdk.client import jobs, repairs
 from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.migration_reports import Finding, MigrationGroup, MigrationReport
 from konik.sdk.client.searches import pages
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
 log = logger(__name__)
 
-_POLL_S: Final = 0.2
 _SAMPLES_MAX: Final = 3
 _GROUPS_MAX: Final = 30
 """A dry run groups like the cluster's job: further runs of a workflow are counted only by their verdict."""
@@ -101,7 +100,7 @@ async def migrate(
             on_progress(MigrationReport((*finished, *groups)))
 
     for destination in destinations:
-        action = RepairAction.Migrate(wf_spec_id=destination.id, accept=accept, failed=failed)
+        action = RepairAction.Migrate(wf_spec_id=destination.id, accept=accept, failed=failed, if_current=True)
         if dry_run:
             request = pb.PreviewMigrationRequest(migrate=action, candidate=destination.candidate)
             finished += await _preview(client, request, show)
@@ -116,7 +115,7 @@ async def migrate_run(client: "ApiClient", run: WfRun, accept: Sequence[str], *,
     destination = await current(client, run.wf_spec_id.name)
     if destination.id == run.wf_spec_id:
         return MigrationReport()
-    action = RepairAction.Migrate(wf_spec_id=destination.id, accept=accept, failed=True)
+    action = RepairAction.Migrate(wf_spec_id=destination.id, accept=accept, failed=True, if_current=True)
     if dry_run:
         request = pb.PreviewMigrationRequest(migrate=action, wf_run_id=run.id)
         return _concluded(await _preview(client, request, lambda groups: None), accept)
@@ -127,14 +126,11 @@ async def migrate_run(client: "ApiClient", run: WfRun, accept: Sequence[str], *,
 async def _follow_job(
     client: "ApiClient", action: RepairAction.Migrate, show: Callable[[list[MigrationGroup]], None]
 ) -> list[MigrationGroup]:
-    job = await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action), BulkJob)
-    while True:
-        groups = _ordered(_groups(action.wf_spec_id.name, job.bulk_migration.report))
-        show(groups)
-        if job.status != BULK_JOB_RUNNING:
-            return groups
-        await client.clock.sleep(_POLL_S)
-        job = await client.call("GetBulkJob", GetBulkJobRequest(id=job.id), BulkJob)
+    started = await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action), BulkJob)
+    groups = list[MigrationGroup]()
+    async for job in jobs.follow(client, started):
+        show(groups := _ordered(_groups(action.wf_spec_id.name, job.bulk_migration.report)))
+    return groups
 
 
 async def _preview(

@@ -15,6 +15,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Kind, SubscriptionStatus, SyncChange
 from konik.sdk.client.deployment.plans import require_migrate
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
+from konik.sdk.client.jobs import BulkJob
 from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
 from konik.sdk.client.long_polls import Published
 from konik.sdk.client.loop_thread import LoopThread
@@ -130,6 +131,14 @@ class SyncClient:
         return self.wait_for(
             self._client.migrate(workflow, accept=accept, dry_run=dry_run, failed=failed, on_progress=on_progress)
         )
+
+    def bulk_jobs(self) -> list[BulkJob]:
+        """Returns the running bulk jobs and the latest that have ended, like `Client.bulk_jobs`."""
+        return self.wait_for(self._client.bulk_jobs())
+
+    def cancel_bulk_job(self, id: str) -> BulkJob:
+        """Stops a bulk job, like `Client.cancel_bulk_job`."""
+        return self.wait_for(self._client.cancel_bulk_job(id))
 
     def rollback(
         self, workflow: WorkflowFunction[..., Any] | str, to: str | None = None, *, force: bool = False

@@ -1,9 +1,10 @@
-/** The progress of bulk jobs: actions on incidents, and migrations. */
+/** Shows and cancels bulk jobs: actions on incidents, migrations and deletions. */
 
 import { useEffect, useState } from "preact/hooks";
 import { call } from "../api/calls";
 import { useCurrent } from "../api/hooks";
 import { idText } from "../api/ids";
+import { Action } from "../components/dialog";
 import { Panel, Trouble } from "../components/layout";
 import { runsText } from "../components/run_link";
 import type { BulkJob, Incident, RepairAction, ResolveIncidentRequest } from "../contract";
@@ -13,7 +14,8 @@ import { versionOf } from "./workflows/versions";
 
 export type Verb = NonNullable<ResolveIncidentRequest["action"]>;
 
-const JOBS_SHOWN = 5;
+const ENDED_SHOWN = 5;
+const STOPPED_SHOWN_MS = 24 * 3_600_000;
 const PROGRESS_MS = 400;
 
 /** The name of each action and its past participle. The same action means something else for retrying runs. */
@@ -34,19 +36,28 @@ function wordsOf({ migrate, assign }: RepairAction): [string, string] {
   return assign ? [`Set ${Object.keys(assign.variables ?? {}).join(", ")}`, "changed"] : ["Rewind", "rewound"];
 }
 
-/** The jobs for which `isShown` holds: the running ones, and those that it has seen or started, latest first. */
-export function useJobs(isShown: (job: BulkJob) => unknown) {
+export function workflowOf({ bulkMigration, incidentResolution, bulkDeleteWfRun }: BulkJob): string | undefined {
+  return bulkMigration?.migrate?.wfSpecId?.name ?? (incidentResolution?.request ?? bulkDeleteWfRun)?.wfSpecName;
+}
+
+/** Searching needs the permission to read all workflows. Without it, the page shows only its own jobs. */
+async function search(status: BulkJob["status"], limit?: number): Promise<string[]> {
+  const page = call("littlehorse.LittleHorse/SearchBulkJob", { status, limit }, { lastFirst: !!limit });
+  return ((await page.catch(() => undefined))?.results ?? []).map((id) => id.id!);
+}
+
+/** The jobs for which `isShown` holds: those that it has seen or started, the running ones, and recent stopped ones. */
+export function useJobs(isShown: (job: BulkJob) => unknown = () => true) {
   const [seen, see] = useState<string[]>([]);
   const add = (ids: string[]) =>
     see((before) => (ids.every((id) => before.includes(id)) ? before : [...new Set([...ids, ...before])]));
   const found = useCurrent(async () => {
-    // Searching needs the permission to read all workflows. Without it, the page shows only its own jobs.
-    const search = call("littlehorse.LittleHorse/SearchBulkJob", { status: "BULK_JOB_RUNNING", limit: JOBS_SHOWN });
-    const running = ((await search.catch(() => undefined))?.results ?? []).map((id) => id.id!);
+    const [running, stopped] = await Promise.all([search("BULK_JOB_RUNNING"), search("BULK_JOB_FAILED", ENDED_SHOWN)]);
     add(running);
-    const ids = [...new Set([...seen.slice(0, JOBS_SHOWN), ...running])];
+    const ids = [...new Set([...seen.slice(0, ENDED_SHOWN), ...running, ...stopped])];
     const jobs = await Promise.all(ids.map((id) => call("littlehorse.LittleHorse/GetBulkJob", { id: { id } })));
-    return jobs.filter(isShown);
+    const isRecent = (job: BulkJob) => Date.now() - Date.parse(job.createdAt!) < STOPPED_SHOWN_MS;
+    return jobs.filter((job) => isShown(job) && (isRunning(job) || seen.includes(job.id!.id!) || isRecent(job)));
   }, [seen]);
   const isBusy = found.answer?.some(isRunning);
   useEffect(() => {
@@ -61,31 +72,58 @@ function isRunning(job: BulkJob): boolean {
   return (job.status ?? "BULK_JOB_RUNNING") === "BULK_JOB_RUNNING";
 }
 
-export function Jobs({ answer = [], trouble }: { answer?: BulkJob[]; trouble?: Error }) {
+function endOf(job: BulkJob): string {
+  return job.isCancelled ? "Cancelled" : job.status === "BULK_JOB_FAILED" ? "Failed" : "Finished";
+}
+
+export function Jobs({ answer = [], trouble, again }: { answer?: BulkJob[]; trouble?: Error; again: () => void }) {
   if (answer.length === 0) return null;
   return (
     <Panel title="Bulk jobs" note="They run in the cluster, and continue if you leave this page.">
       <Trouble of={trouble} />
       <ul class="jobs">
         {answer.map((job) => (
-          <li key={job.id?.id}>{job.bulkMigration ? <Migration of={job} /> : <Resolution of={job} />}</li>
+          <li key={job.id?.id}>
+            {job.bulkMigration && <Migration of={job} />}
+            {job.incidentResolution && <Resolution of={job} />}
+            {job.bulkDeleteWfRun && <Deletion of={job} />}
+            {job.reason && <span class="detail">Reason: {job.reason}</span>}
+            {isRunning(job) && (
+              <Action
+                name="Cancel the job"
+                question="The job handles no further runs. The changes that it has made stay."
+                act={() => call("konik.v1.Runs/CancelBulkJob", job.id!)}
+                done={again}
+                isDangerous
+              />
+            )}
+          </li>
         ))}
       </ul>
     </Panel>
   );
 }
 
+function Deletion({ of }: { of: BulkJob }) {
+  return (
+    <p>
+      <b>Deletion of runs of {workflowOf(of)}</b>
+      <span role="status">{isRunning(of) ? "Running" : endOf(of)}</span>
+    </p>
+  );
+}
+
 /** The number of runs is not known in advance. */
 function Migration({ of }: { of: BulkJob }) {
   const { migrate, report: { lines = [] } = {} } = of.bulkMigration!;
-  const title = `Migration to ${versionOf(migrate?.wfSpecId)}`;
+  const title = `Migration of ${workflowOf(of)} to ${versionOf(migrate?.wfSpecId)}`;
   const moved = runsIn(lines.filter((line) => line.verdict?.moves));
   return (
     <>
       <p>
         <b>{title}</b>
         <span role="status">
-          {isRunning(of) ? "So far " : of.status === "BULK_JOB_FAILED" ? "Stopped: " : "Finished: "}
+          {isRunning(of) ? "So far " : `${endOf(of)}: `}
           {moved.toLocaleString()} of {runsText(runsIn(lines))} moved
         </span>
       </p>
@@ -100,7 +138,7 @@ function Resolution({ of }: { of: BulkJob }) {
   const total = Number(counts.total ?? 0);
   const succeeded = Number(counts.succeeded ?? 0);
   const refused = Number(counts.refused ?? 0);
-  const left = isRunning(of) ? 0 : total - succeeded - refused;
+  const left = of.status === "BULK_JOB_COMPLETED" ? total - succeeded - refused : 0;
   const [name, done] = request!.repair ? wordsOf(request!.repair) : WORDS[state][request!.action!]!;
   const title = `${name} in ${request!.wfSpecName}`;
   return (
@@ -108,7 +146,7 @@ function Resolution({ of }: { of: BulkJob }) {
       <p>
         <b>{title}</b>
         <span role="status">
-          {isRunning(of) ? "" : "Finished: "}
+          {isRunning(of) ? "" : `${endOf(of)}: `}
           {succeeded.toLocaleString()} of {runsText(total)} {done}
           {refused > 0 && <span class="trouble">, {refused.toLocaleString()} refused</span>}
           {left > 0 && `, ${left.toLocaleString()} no longer in the incident`}

@@ -33,7 +33,7 @@ function useIncidents(wfSpecName: string, jobs?: BulkJob[]) {
 }
 
 export function Incidents({ workflow = "" }: { workflow?: string }) {
-  const jobs = useJobs((job) => job.incidentResolution);
+  const jobs = useJobs();
   const found = useIncidents(workflow, jobs.answer);
   const specs = useCalled("littlehorse.LittleHorse/SearchWfSpec", { limit: 1000 }).answer?.results ?? [];
   const answer = found.answer?.wfSpecName === workflow ? found.answer : undefined;

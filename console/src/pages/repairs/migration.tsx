@@ -78,7 +78,7 @@ export function Migrate(props: {
   const [isOpen, open] = useState(false);
   const [accept, consent] = useState<string[]>([]);
   const [withFailed, include] = useState(false);
-  const migrate = { wfSpecId: to, accept, failed: props.failed ?? withFailed };
+  const migrate = { wfSpecId: to, accept, failed: props.failed ?? withFailed, ifCurrent: true };
   const { lines, state, trouble, stop } = useDryRun(isOpen && !target.obstacle ? migrate : undefined, props.runs);
   // The choices stay in place while the dry run is repeated.
   const offered = useRef(new Set<string>()).current;

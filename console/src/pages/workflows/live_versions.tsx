@@ -6,7 +6,7 @@ import { useCurrent } from "../../api/hooks";
 import { useRepairDenial } from "../../api/permissions";
 import { Panel, Trouble } from "../../components/layout";
 import type { WfSpecId } from "../../contract";
-import { Jobs, useJobs } from "../jobs";
+import { Jobs, useJobs, workflowOf } from "../jobs";
 import { Migrate } from "../repairs/migration";
 import { NOT_PYTHON, type Target } from "../repairs/target";
 import { versionOf } from "./versions";
@@ -37,7 +37,7 @@ async function liveRuns(id: WfSpecId): Promise<Live> {
 export function LiveVersions(props: { ids: WfSpecId[]; choose: (id: WfSpecId) => void; hasModule: boolean }) {
   const { ids, choose } = props;
   const name = ids[0]!.name;
-  const jobs = useJobs((job) => job.bulkMigration?.migrate?.wfSpecId?.name === name);
+  const jobs = useJobs((job) => workflowOf(job) === name);
   const denial = useRepairDenial(name);
   const target: Target = {
     name: "Each run of an earlier version",

@@ -9,6 +9,7 @@ from typing import Annotated
 import pytest
 from typer.testing import CliRunner
 
+from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
 from konik.sdk import Finding, InvalidArgument, MigrationGroup, MigrationReport, Var, sleep, workflow
 from konik.sdk.cli.main import app
 from konik.testing import Cluster
@@ -55,6 +56,15 @@ def test_a_dry_run_shows_samples_and_deploys_nothing(cluster):
     )
     assert "registered" not in shown and "continue unchanged" not in shown
     assert "no run needs to move" in konik("migrate", "buy").stdout
+
+
+def test_a_migration_is_listed_and_cancelled(cluster):
+    konik("deploy", NEW)
+    cluster.engine.call("MigrateWfRuns", MigrateWfRunsRequest(migrate={"wf_spec_id": {"name": "buy", "revision": 1}}))
+    (job,) = json.loads(konik("bulk", "list", "-o", "json").stdout)
+    assert (job["workflow"], job["action"], job["state"], job["runs"]) == ("buy", "migrate to 0.1", "running", 0)
+    assert "cancelled: the principal anonymous" in konik("bulk", "cancel", job["id"]).stdout
+    assert "Couldn't find BulkJob other" in konik("bulk", "cancel", "other", code=1).stderr
 
 
 def test_the_question_of_a_deploy_follows_its_dry_run(cluster):

@@ -1,0 +1,283 @@
+"""Bulk jobs can be stopped, wait for each other only where they must, and follow the load."""
+
+from datetime import timedelta
+from unittest.mock import patch
+
+import pytest
+
+from konik.api.pb.bulk_job_pb2 import BulkJob, CreateBulkJobRequest, DeleteBulkJobRequest
+from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
+from konik.api.pb.enums_pb2 import COMPLETED, ERROR
+from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
+from konik.api.pb.internal_pb2 import RaiseVersion
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_METADATA, PutPrincipalRequest
+from konik.sdk import Event, PermissionDenied, WorkflowError, task, to_value, workflow
+from konik.statemachine import limits, version
+from konik.statemachine.commands import bulk_jobs
+from konik.statemachine.runs import deletion
+from konik.statemachine.runs.jobs import progress
+from konik.statemachine.storage import keys
+from konik.testing import Cluster
+from konik.testing.client import EngineClient, finish
+from konik.testing.engine import Refused
+
+go = Event("go", str)
+RUNS = 30
+
+
+@task(retries=0)
+def charge(cents: int) -> int:
+    if cents < 0:
+        raise ValueError("a negative amount")
+    return cents
+
+
+@workflow(name="order")
+def good(key: str, cents: int = 100) -> int:
+    go.wait(key)
+    return charge(cents)
+
+
+@workflow(name="order")
+def bad(key: str, cents: int = 100) -> int:
+    go.wait(key)
+    return charge(cents * 100)
+
+
+@workflow(name="order")
+def newer(key: str, cents: int = 100) -> int:
+    go.wait(key)
+    return charge(cents + 1)
+
+
+@workflow
+def done() -> int:
+    return 1
+
+
+class Shop:
+    """Has waiting runs of `good`, three that have failed, and `bad` as the current version."""
+
+    def __init__(self):
+        self.cluster = cluster = Cluster(good, done)
+        self.engine, self.client = cluster.engine, EngineClient(cluster.engine)
+        self.runs = [cluster.start(good, f"k{number}") for number in range(RUNS)]
+        self.failed = [cluster.start(good, f"f{number}", -1) for number in range(3)]
+        for number in range(3):
+            cluster.send(go, f"f{number}", "")
+            cluster.start(done)
+        cluster.deploy(bad)
+
+    def migrate(self, **options):
+        request = MigrateWfRunsRequest(migrate={"wf_spec_id": {"name": "order", "revision": 1}, **options})
+        return self.engine.call("MigrateWfRuns", request, BulkJob).id.id
+
+    def resolve(self, action, **repair):
+        (incident,) = self.cluster.incidents()
+        request = ResolveIncidentRequest(wf_spec_name="order", id=incident.id, action=action, repair=repair or None)
+        return self.engine.call("ResolveIncident", request, BulkJob).id.id
+
+    def delete(self, name="done", status=COMPLETED, id=None):
+        period = {"earliest_start": {"seconds": 1}, "latest_start": {"seconds": 10**10}}
+        operation = {"wf_spec_name": name, "wf_run_status": status, **period}
+        return self.engine.call(
+            "CreateBulkJob", CreateBulkJobRequest(id=id, bulk_delete_wf_run=operation), BulkJob
+        ).id.id
+
+    def job(self, id):
+        return next(job for job in finish(self.client.bulk_jobs()) if job.id == id)
+
+    def cancel(self, id):
+        return finish(self.client.cancel_bulk_job(id))
+
+    def step(self, entries=1):
+        """Applies the next entries that are due. Internal errors collect in `engine.unexpected`."""
+        for _ in range(entries):
+            self.engine.now_ms = max(self.engine.now_ms, self.engine.next_due_ms())
+            self.engine.apply()
+
+    def until_ended(self, id):
+        for _ in range(10 * RUNS):
+            if (job := self.job(id)).state != "running":
+                return job
+            self.step()
+        raise AssertionError(f"{job} does not end")
+
+    def overcharged(self):
+        self.cluster.skip(timedelta(minutes=1))
+        for number in range(RUNS):
+            self.cluster.send(go, f"k{number}", "")
+        return sum(run.result != 100 for run in self.runs)
+
+
+@pytest.fixture
+def shop():
+    shop = Shop()
+    yield shop
+    assert not shop.engine.unexpected
+    rows = [key for key in shop.engine.view.pairs if key.startswith(keys.BULK_QUEUE)]
+    assert len(rows) == sum(job.state == "running" for job in finish(shop.client.bulk_jobs()))
+
+
+STOPS = {
+    "rollback": lambda shop, id: shop.cluster.rollback(bad),
+    "deploy": lambda shop, id: shop.cluster.deploy(newer),
+    "undeploy": lambda shop, id: finish(shop.client.undeploy("order", "0.1", force=True)),
+    "cancel": Shop.cancel,
+}
+
+
+@pytest.mark.parametrize("stop", STOPS)
+def test_a_stopped_migration_moves_no_further_run(shop, stop):
+    id = shop.migrate()
+    shop.step(4)
+    STOPS[stop](shop, id)
+    assert shop.overcharged() == shop.job(id).runs == 4
+    assert shop.job(id).state == "cancelled"
+
+
+def test_a_migration_does_not_take_other_code_with_its_versions_numbers(shop):
+    id = shop.migrate()
+    finish(shop.client.undeploy("order", "0.1"))
+    shop.cluster.deploy(newer)
+    assert (shop.overcharged(), shop.job(id).state) == (0, "cancelled")
+
+
+def test_a_rollback_ends_the_migration_of_an_incident(shop):
+    id = shop.resolve("REPAIR", migrate={"wf_spec_id": {"name": "order", "revision": 1}})
+    shop.cluster.rollback(bad)
+    assert (shop.until_ended(id).state, shop.job(id).runs) == ("cancelled", 0)
+
+
+def test_a_request_from_before_a_rollback_starts_no_migration(shop):
+    shop.cluster.rollback(bad)
+    with pytest.raises(Refused, match="has replaced order 0.1"):
+        shop.migrate(if_current=True)
+
+
+def test_the_caller_of_a_cancelled_migration_gets_an_error(shop):
+    with pytest.raises(WorkflowError, match=r"order: migrate to 0.1\) has stopped, because a deploy or a rollback"):
+        shop.cluster.migrate(bad, on_progress=lambda report: shop.cluster.rollback(bad))
+
+
+def test_cancelling_a_job_starts_the_next_and_changes_none_that_has_ended(shop):
+    first, second, third = shop.migrate(), shop.migrate(), shop.migrate()
+    shop.step(2)
+    assert [shop.cancel(id).runs for id in (second, first)] == [0, 2]
+    assert shop.until_ended(third) == shop.cancel(third)
+    assert (shop.job(third).state, shop.job(third).runs) == ("completed", RUNS - 2)
+
+
+def test_the_batch_of_a_cancelled_job_does_not_continue_a_new_one_with_its_id(shop):
+    shop.cancel(shop.delete(id="tidy"))
+    shop.engine.call("DeleteBulkJob", DeleteBulkJobRequest(id={"id": "tidy"}))
+    shop.delete(id="tidy")
+    shop.step()
+    assert shop.job("tidy").state == "running"
+    assert shop.until_ended("tidy").state == "completed"
+
+
+@pytest.mark.parametrize("action", [READ, RUN, REPAIR, WRITE_METADATA])
+def test_cancelling_needs_the_permission_to_start_that_kind_of_job(shop, action):
+    jobs = {REPAIR: shop.migrate(), RUN: shop.resolve("ABORT"), WRITE_METADATA: shop.delete()}
+    acls = {"acls": [{"resources": [ACL_WORKFLOW], "allowed_actions": [READ, action]}]}
+    shop.engine.call("PutPrincipal", PutPrincipalRequest(id="ada", per_tenant_acls={"default": acls}))
+    shop.engine.principal = "ada"
+    for needed, id in jobs.items():
+        if needed == action:
+            assert "ada" in shop.cancel(id).reason
+        else:
+            with pytest.raises(PermissionDenied):
+                shop.cancel(id)
+
+
+@pytest.mark.parametrize("action", ["ABORT", "RESCUE"])
+def test_an_action_on_an_incident_interrupts_a_migration(shop, action):
+    migration = shop.migrate()
+    shop.step(4)
+    assert shop.until_ended(shop.resolve(action)).runs == 3
+    assert shop.job(migration).runs == 4
+    assert shop.until_ended(migration).state == "completed"
+    assert shop.overcharged() == RUNS
+
+
+def test_a_rescue_waits_for_the_repair_of_its_incident_and_a_deletion_for_both(shop):
+    shop.resolve("REPAIR", assign={"variables": {"cents": to_value(7)}})
+    shop.resolve("RESCUE")
+    shop.delete("order", ERROR)
+    shop.cluster.skip(timedelta(seconds=5))
+    assert [run.result for run in shop.failed] == [7, 7, 7]
+
+
+def test_an_abort_overtakes_the_repair_of_its_incident_but_not_its_rescue(shop):
+    rescue = shop.resolve("RESCUE")
+    repair = shop.resolve("REPAIR", assign={"variables": {"cents": to_value(7)}})
+    assert shop.until_ended(shop.resolve("ABORT")).runs == 0
+    assert (shop.job(rescue).runs, shop.job(repair).state) == (3, "running")
+
+
+def test_the_jobs_of_different_workflows_take_turns_with_one_batch_in_an_entry(shop):
+    migration, deleting = shop.migrate(), shop.delete()
+    shop.engine.wait(10)
+    assert (shop.job(migration).runs, shop.job(deleting).state) == (1, "running")
+    shop.engine.wait(10)
+    assert (shop.job(migration).runs, shop.job(deleting).state) == (1, "completed")
+
+
+def test_a_failed_batch_is_tried_again(shop):
+    first, second = shop.delete(), shop.delete()
+    with patch.object(bulk_jobs, "_delete_batch", side_effect=RuntimeError):
+        shop.step()
+    assert shop.engine.unexpected.pop()
+    shop.engine.begin_term(2)
+    assert shop.until_ended(second).state == shop.job(first).state == "completed"
+
+
+@pytest.mark.parametrize(
+    ("module", "function", "errors", "reason"),
+    [
+        (bulk_jobs, "_delete_batch", limits.BULK_ATTEMPTS_MAX, "a batch has failed 5 times"),
+        (deletion, "delete", 3, "could not be deleted"),
+    ],
+)
+def test_a_lasting_error_fails_its_job_alone(shop, module, function, errors, reason):
+    first, second, migration = shop.delete(), shop.delete(), shop.migrate()
+    with patch.object(module, function, side_effect=RuntimeError):
+        failed = shop.until_ended(first)
+    assert failed.state == "failed" and reason in failed.reason and len(shop.engine.unexpected) == errors
+    shop.engine.unexpected.clear()
+    assert shop.until_ended(second).state == shop.until_ended(migration).state == "completed"
+
+
+def test_a_job_that_cannot_record_a_result_fails(shop):
+    first, second = shop.migrate(), shop.migrate()
+    with patch.object(progress, "_continue", side_effect=RuntimeError):
+        assert "could not be recorded" in shop.until_ended(first).reason
+    assert shop.engine.unexpected.pop()
+    assert shop.until_ended(second).runs == RUNS - 1
+
+
+def test_the_upgrade_continues_the_jobs_that_a_failed_batch_had_blocked(shop):
+    shop.engine.view.put(version.KEY, keys.number(3))
+    first, second = shop.delete(), shop.delete()
+    with patch.object(bulk_jobs, "_delete_batch", side_effect=RuntimeError):
+        shop.step()
+    assert shop.engine.unexpected.pop()
+    shop.cluster.skip(timedelta(hours=1))
+    assert shop.job(first).state == "running"
+    shop.engine.call("konik.RaiseVersion", RaiseVersion(version=4))
+    assert shop.until_ended(second).state == shop.job(first).state == "completed"
+
+
+def test_a_job_pauses_only_while_callers_send_commands(shop):
+    def pause_ms():
+        shop.step()
+        return shop.engine.next_due_ms() - shop.engine.now_ms
+
+    shop.migrate()
+    shop.engine.wait(1)
+    assert [pause_ms(), pause_ms()] == [1, 1]
+    shop.cluster.start(done)
+    assert min(pause_ms(), pause_ms()) >= limits.MIGRATION_PAUSE_MS_MIN
+    shop.engine.wait(1)
+    assert pause_ms() == 1
