@@ -245,6 +245,8 @@ BATCH_RUNNER: Final = Change(4)
 """The pace of background work follows the load, and a failed batch is tried again."""
 JOB_QUEUES: Final = Change(4)
 """Each WfSpec has a queue of bulk jobs. A job can fail or be cancelled, and a deploy cancels a migration."""
+WAIT_REVIEWS: Final = Change(4)
+"""Partitions record the events that pass between them, and review their waits after a recovery."""
 
 
 class UnknownVersion(Exception):
