@@ -35,6 +35,7 @@ from konik.statemachine import (
 )
 from konik.statemachine.budget import FuelBudget
 from konik.statemachine.commands import security
+from konik.statemachine.commands.reviews import rounds
 from konik.statemachine.context import Context, Counted, Plans, Reader, Sent
 from konik.statemachine.entry import (
     Accepted,
@@ -171,8 +172,9 @@ class Machine:
         context = self._context("", "", progress.time_ms, index, progress.used)
         self._transact_or_recover(progress, context, lambda context, _: queue.drop_all(context), None, None)
         if is_recovered:
-            context = self._context("", "", progress.time_ms, index, progress.used)
-            self._transact_or_recover(progress, context, lambda context, _: sweeps.on_recovered(context), None, None)
+            for review in (sweeps.on_recovered, rounds.on_recovered):
+                context = self._context("", "", progress.time_ms, index, progress.used)
+                self._transact_or_recover(progress, context, lambda context, start: start(context), review, None)
 
     def apply(self, index: int, entry: Batch) -> Iterator[TransactionOutput]:
         """Applies one entry, and yields between its transactions.

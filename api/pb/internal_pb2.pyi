@@ -594,7 +594,7 @@ class IndexFilling(_message.Message):
     def __init__(self, index: _Optional[bytes] = ..., begin: _Optional[bytes] = ...) -> None: ...
 
 class Timer(_message.Message):
-    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "subject_created_ms", "batch_attempt")
+    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "delivery_retention", "subject_created_ms", "batch_attempt")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     SLEEP_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
@@ -622,6 +622,7 @@ class Timer(_message.Message):
     LIMIT_KEY_FIELD_NUMBER: _ClassVar[int]
     PERMIT_REVIEW_FIELD_NUMBER: _ClassVar[int]
     BATCH_FIELD_NUMBER: _ClassVar[int]
+    DELIVERY_RETENTION_FIELD_NUMBER: _ClassVar[int]
     SUBJECT_CREATED_MS_FIELD_NUMBER: _ClassVar[int]
     BATCH_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     tenant: str
@@ -651,9 +652,10 @@ class Timer(_message.Message):
     limit_key: _permits_pb2.LimitId
     permit_review: _empty_pb2.Empty
     batch: DeferredMessage
+    delivery_retention: bytes
     subject_created_ms: int
     batch_attempt: int
-    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
+    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., delivery_retention: _Optional[bytes] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
 
 class PermitGrant(_message.Message):
     __slots__ = ("permit",)

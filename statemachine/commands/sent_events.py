@@ -16,6 +16,8 @@ def _on_refused(context: Context, sent: SentEvent, reason: str) -> None:
 def _on_sent(context: Context, sent: SentEvent) -> None:
     """The receipt goes first, so that the sender has succeeded before the event can interrupt or cancel it."""
     context.send(sends.RECEIPT, sent.receipt)
+    if not sends.admit(context, sent):
+        return
     if sent.HasField("to_key"):
         events.put_correlated_event(context, sent.to_key)
     else:

@@ -149,6 +149,11 @@ def task_runs(tenant: str, task_def: str, status: int | None = None) -> bytes:
     return under(tenant, _TASK_RUN, task_def) + optional(status)
 
 
+def all_node_runs(tenant: str) -> bytes:
+    """The common prefix of `node_runs`."""
+    return keys.INDEX + keys.text(tenant) + _NODE_RUN
+
+
 def node_runs(tenant: str, external_event_def: str, status: int | None = None) -> bytes:
     """NodeRuns that wait, or waited, for an ExternalEvent."""
     return under(tenant, _NODE_RUN, external_event_def) + optional(status)

@@ -8,6 +8,7 @@ from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import Message
 
 from konik.api.pb import internal_pb2 as internal
+from konik.api.pb import reviews_pb2 as reviews
 from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.feed_pb2 import FeedTrim
@@ -46,7 +47,7 @@ def _permit_owner(tenant: str, permit: Permit) -> int:
     return slots.of_wf_run(tenant, (permit.task if permit.HasField("task") else permit.thread).wf_run_id)
 
 
-def _recipient(tenant: str, sent: internal.SentEvent) -> int:
+def recipient(tenant: str, sent: internal.SentEvent) -> int:
     if sent.HasField("to_run"):
         return slots.of_wf_run(tenant, sent.to_run.wf_run_id)
     key = CorrelatedEventId(key=sent.to_key.key, external_event_def_id=sent.to_key.external_event_def_id)
@@ -65,7 +66,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.BulkDeletion: _run("id"),
     internal.EventOffer: _run("event.id.wf_run_id"),
     internal.EventReceipt: _run("sender.wf_run_id"),
-    internal.SentEvent: _recipient,
+    internal.SentEvent: recipient,
     internal.IncidentAction: _run("wf_run_id"),
     internal.LostAttempt: _run("attempt.task_run_id.wf_run_id"),
     internal.MigrationSlice: _run("wf_run_id"),
@@ -88,6 +89,13 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.ScheduledRunReport: _at("schedule_id", slots.of_schedule),
     internal.BulkBatchResult: lambda tenant, result: slots.of_bulk_jobs(tenant),
     internal.IncidentOutcome: lambda tenant, outcome: slots.of_bulk_jobs(tenant),
+    internal.OfferInquiry: _run("known.details.node_run_id.wf_run_id"),
+    reviews.Loss: _run("wf_run_id"),
+    reviews.ScheduledRunCheck: _run("wf_run_id"),
+    reviews.ScheduledRunFinding: _at("run.scheduled_by.schedule_id", slots.of_schedule),
+    reviews.WaiterCursor: _at("lost.id", slots.of_correlation),
+    reviews.Review: None,
+    reviews.ReviewCursor: None,
     RunWfRequest: None,  # Only version 1 sends it, which has one partition.
     internal.BulkBatch: None,
     internal.LimitSweep: None,

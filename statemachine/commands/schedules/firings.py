@@ -128,13 +128,7 @@ def start(schedule: Schedule, time_ms: int, cause: Firing.Cause) -> Firing:
     context, state = schedule.context, schedule.state
     firing = Firing(cause=cause, wf_run_id=_new_run_id(context, cause), status=RUNNING)
     set_timestamp(firing.time, time_ms)
-    request = ScheduledRunRequest(
-        run=schedule.request(time_ms),
-        scheduled_by=ScheduledBy(schedule_id=schedule.definition.id, time=firing.time, cause=cause),
-        has_options=schedule.definition.HasField("options"),
-    )
-    request.run.id = firing.wf_run_id.id
-    context.send(runs.START, request)
+    context.send(runs.START, request_for(schedule, firing))
     state.started += 1
     if len(state.running) == limits.SCHEDULE_RUNNING_MAX:
         # The backfill waits for its one run, so that stays.
@@ -142,6 +136,16 @@ def start(schedule: Schedule, time_ms: int, cause: Firing.Cause) -> Firing:
     state.running.append(firing)
     _record(state, firing)
     return firing
+
+
+def request_for(schedule: Schedule, firing: Firing) -> ScheduledRunRequest:
+    request = ScheduledRunRequest(
+        run=schedule.request(milliseconds(firing.time)),
+        scheduled_by=ScheduledBy(schedule_id=schedule.definition.id, time=firing.time, cause=firing.cause),
+        has_options=schedule.definition.HasField("options"),
+    )
+    request.run.id = firing.wf_run_id.id
+    return request
 
 
 def _skip(state: ScheduleState, time_ms: int, outcome: Firing.Outcome) -> None:

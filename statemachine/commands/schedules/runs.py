@@ -4,8 +4,10 @@ from contextlib import suppress
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import ScheduledRunReport, ScheduledRunRequest
+from konik.api.pb.reviews_pb2 import DeliveryRecord, ScheduledRunCheck
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest
+from konik.api.pb.schedules_pb2 import Firing
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, messages
@@ -14,8 +16,9 @@ from konik.statemachine.context import Context
 from konik.statemachine.definitions import latest_key
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs import failures, starts, variables, wf_runs
+from konik.statemachine.runs import deliveries, failures, starts, variables, wf_runs
 from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.topology import slots
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 
@@ -44,9 +47,14 @@ def _on_start(context: Context, request: ScheduledRunRequest) -> None:
     run = wf_runs.require(context, _run_id(request.run))
     run.wf_run.scheduled_by.CopyFrom(request.scheduled_by)
     run.save()
+    id, by = run.wf_run.id, request.scheduled_by
+    if by.cause == Firing.CRON and deliveries.crosses(context, slots.of_schedule(context.tenant, by.schedule_id)):
+        record = DeliveryRecord(slot=slots.of_wf_run(context.tenant, id), time_ms=context.now_ms)
+        record.scheduled.CopyFrom(ScheduledRunCheck(wf_run_id=id, scheduled_by=by))
+        deliveries.save(context, deliveries.of_run(context, deliveries.SCHEDULED, id), record)
 
 
-def _on_start_refused(context: Context, request: ScheduledRunRequest, reason: str) -> None:
+def record_refusal(context: Context, request: ScheduledRunRequest, reason: str) -> None:
     """Records the refusal in another transaction. If that is refused too, the schedule still gets a report."""
     request.error_message = failures.cut(reason, limits.SCHEDULE_ERROR_BYTES_MAX)
     context.send(_RECORD_REFUSAL, request)
@@ -104,7 +112,7 @@ def _on_untracked_start(context: Context, request: RunWfRequest) -> None:
     run_wf(context, request)
 
 
-START = messages.MessageKind("StartScheduledRun", ScheduledRunRequest, _on_start, _on_start_refused)
+START = messages.MessageKind("StartScheduledRun", ScheduledRunRequest, _on_start, record_refusal)
 _RECORD_REFUSAL = messages.MessageKind("RecordRefusedRun", ScheduledRunRequest, _on_refusal, _report_without_run)
 ABORT = messages.MessageKind("AbortScheduledRun", AbortWfRunRequest, _on_abort)
 START_UNTRACKED = messages.MessageKind("RunScheduledWf", RunWfRequest, _on_untracked_start, lambda *_: None)

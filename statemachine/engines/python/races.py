@@ -49,10 +49,10 @@ def on_wait_began(at: At) -> None:
     races = _races_of(at) if remote_waits.is_open(run.context, at.node_run) else []
     if any(_takers(run, race) > 1 for race in races) and version.ORDERED_TURNS.is_active(run.context.txn):
         wakeups.add(run, _of(wakeups.UNCONFIRMED, races[-1]), at.thread.number)
-        run.context.send(_on_confirm, external_events.wait_request(at.node_run))
+        run.context.send(remote_waits.CONFIRM, external_events.wait_request(at.node_run))
 
 
-@messages.on("ConfirmWait", CorrelationWait)
+@remote_waits.CONFIRM.on_receipt()
 def _on_confirm(context: Context, wait: CorrelationWait) -> None:
     context.send(_on_confirmed, wait.node_run_id)
 

@@ -19,7 +19,7 @@ from konik.api.pb.ids_pb2 import CorrelatedEventId, NodeRunId
 from konik.api.pb.internal_pb2 import CorrelationWaiter, EventOffer, EventOfferAnswer, EventQueue
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.runs.events import external_events
+from konik.statemachine.runs.events import external_events, offer_records
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import EVENT_QUEUES, QUEUED_EVENTS, correlation_waiters_prefix, event_queue_key
 
@@ -56,12 +56,13 @@ def new_waiter(context: Context, id: CorrelatedEventId, node_run: NodeRunId) -> 
 
 def offer_batch(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     """Offers the event to as many waiters as one transaction may, and saves the queue."""
-    broadcast, event = queue.broadcast, _event(context, id, queue)
+    broadcast, event = queue.broadcast, hidden_event(context, id, queue)
     remaining = context.txn.scan(broadcast.next_waiter, keys.after(_waiters(context, id)))
     waiting = list(islice(remaining, limits.FORWARDED_PER_TRANSACTION_MAX))
     in_time = [each for each in waiting if CorrelationWaiter.FromString(each[1]).missed_broadcast != broadcast.id]
     for copy in external_events.copies_for(context, event, in_time):
         offer = EventOffer(id=id, event=copy, broadcast_id=broadcast.id, arrival=event.arrival, sent_guid=event.guid)
+        offer_records.on_offered(context, offer)
         context.send(OFFER, offer)
     broadcast.unanswered += len(in_time)
     # The next batch skips the last thread, which may take this event and wait again before that batch.
@@ -74,7 +75,8 @@ def offer_batch(context: Context, id: CorrelatedEventId, queue: EventQueue) -> N
 def count(queue: EventQueue, answer: EventOfferAnswer) -> None:
     """The second answer of a held thread can overtake its first, so the result does not depend on the order."""
     broadcast = queue.broadcast
-    broadcast.unanswered -= not answer.was_held
+    if broadcast.unanswered:  # A recovered key also gets the answers to a batch that it has lost.
+        broadcast.unanswered -= not answer.was_held
     broadcast.holders += answer.held - answer.was_held
     broadcast.taken |= answer.taken
 
@@ -87,7 +89,7 @@ def is_decided(queue: EventQueue) -> bool:
 
 def end(context: Context, id: CorrelatedEventId, queue: EventQueue) -> CorrelatedEvent:
     """Removes the hidden event and returns it. The caller must save or remove the queue."""
-    event = _event(context, id, queue)
+    event = hidden_event(context, id, queue)
     context.remove(QUEUED_EVENTS, _event_key(context, id, queue))
     queue.ClearField("broadcast")
     return event
@@ -96,7 +98,7 @@ def end(context: Context, id: CorrelatedEventId, queue: EventQueue) -> Correlate
 @contextmanager
 def set_aside(context: Context, id: CorrelatedEventId, queue: EventQueue) -> Iterator[None]:
     """Frees the place before the earliest event, so that the block can put another event there."""
-    event = _event(context, id, queue) if queue.HasField("broadcast") else None
+    event = hidden_event(context, id, queue) if queue.HasField("broadcast") else None
     if event is not None:
         context.remove(QUEUED_EVENTS, _event_key(context, id, queue))
     yield
@@ -112,7 +114,7 @@ def _event_key(context: Context, id: CorrelatedEventId, queue: EventQueue) -> by
     return event_queue_key(context.tenant, id) + keys.long(queue.first - 1)
 
 
-def _event(context: Context, id: CorrelatedEventId, queue: EventQueue) -> CorrelatedEvent:
+def hidden_event(context: Context, id: CorrelatedEventId, queue: EventQueue) -> CorrelatedEvent:
     event = context.load(QUEUED_EVENTS, _event_key(context, id, queue))
     if event is None:
         raise AssertionError(f"a broadcast of {id.external_event_def_id.name} lacks its event")

@@ -7,29 +7,42 @@ the path in `broadcasts`.
 """
 
 from itertools import islice
+from typing import Final
 
 from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
-from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId
+from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, NodeRunId
 from konik.api.pb.internal_pb2 import CorrelationWait, EventOffer
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.reviews_pb2 import DeliveryRecord
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.runs import dispatch, wf_runs
+from konik.statemachine.runs import deliveries, dispatch, wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.events import broadcasts, external_events, guids, offers, queues, remote_waits
+from konik.statemachine.runs.events import (
+    broadcasts,
+    external_events,
+    guids,
+    offer_records,
+    offers,
+    queues,
+    remote_waits,
+)
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
     correlated_event_key,
     correlation_waiters_prefix,
 )
-from konik.statemachine.topology import routing
+from konik.statemachine.topology import routing, slots
+
+WAIT: Final = messages.MessageKind("WaitForCorrelatedEvent", CorrelationWait)
 
 
 def wait(context: Context, node_run: NodeRun) -> None:
     """Registers the NodeRun as a waiter for its correlation key. An existing event is forwarded to it at once."""
-    context.send(_on_wait, external_events.wait_request(node_run))
+    deliveries.report_earlier_losses(context, node_run.id.wf_run_id)
+    context.send(WAIT, external_events.wait_request(node_run))
 
 
 def stop_waiting(context: Context, node_run: NodeRun) -> None:
@@ -40,7 +53,7 @@ def stop_waiting(context: Context, node_run: NodeRun) -> None:
         context.send(_on_stop_waiting, external_events.wait_request(node_run))
 
 
-@messages.on("WaitForCorrelatedEvent", CorrelationWait)
+@WAIT.on_receipt()
 def _on_wait(context: Context, request: CorrelationWait) -> None:
     id = CorrelatedEventId(key=request.key, external_event_def_id=ExternalEventDefId(name=request.external_event_def))
     waiter = broadcasts.new_waiter(context, id, request.node_run_id)
@@ -59,10 +72,20 @@ def _on_stop_waiting(context: Context, request: CorrelationWait) -> None:
     context.txn.delete(_waiter_key(context, request))
 
 
+def unregister(context: Context, id: CorrelatedEventId, waiter: NodeRunId) -> None:
+    """Removes a waiter, in the key's home."""
+    request = CorrelationWait(external_event_def=id.external_event_def_id.name, key=id.key, node_run_id=waiter)
+    context.txn.delete(_waiter_key(context, request))
+
+
 @remote_waits.CLOSE.on_receipt()
 def _on_closing(context: Context, request: WaitClosing) -> None:
     wait = request.wait
     id = CorrelatedEventId(key=wait.key, external_event_def_id=ExternalEventDefId(name=wait.external_event_def))
+    if deliveries.is_suspended(context):
+        record = DeliveryRecord(slot=slots.of_correlation(context.tenant, id), closing=request)
+        deliveries.save(context, remote_waits.record_key(context, deliveries.POSTPONED, wait.node_run_id), record)
+        return
     waiter, queue = _waiter_key(context, wait), queues.find(context, id)
     if context.txn.get(waiter) is not None and queue is not None and not queues.awaits_answer(queue):
         # The queue is still dropping expired events or sending offers, and may have an event for this wait.
@@ -117,7 +140,10 @@ def _is_broadcast(context: Context, event: CorrelatedEvent, *, has_waiters: bool
     # An event that lists copies was already received, so it must not come back.
     if not has_waiters or event.external_events or not broadcasts.applies(context, config):
         return False
-    queues.start_broadcast(context, event, queues.new(context, 1))
+    if deliveries.is_suspended(context) or offer_records.claims_on(context, event):
+        queues.adopt(context, event)
+    else:
+        queues.start_broadcast(context, event, queues.new(context, 1))
     return True
 
 

@@ -23,6 +23,11 @@ def begin(context: Context, event: CorrelatedEvent, offer: str, holders: int) ->
     context.txn.put(key, EventLoan(event=event, holders=holders).SerializeToString(deterministic=True))
 
 
+def find(context: Context, id: CorrelatedEventId, offer: str) -> CorrelatedEvent | None:
+    raw = context.txn.get(_loans(context, id) + keys.rare_text(offer))
+    return None if raw is None else EVENT_LOANS.parse(raw).event
+
+
 def on_answer(context: Context, answer: EventOfferAnswer) -> CorrelatedEvent | None:
     """Counts a holder's answer. Returns the event if it must return to the queue."""
     key = _loans(context, answer.id) + keys.rare_text(answer.guid)

@@ -8,13 +8,14 @@ A thread that cannot move says so in between (`hold`), so that the key can serve
 from typing import Final
 
 from konik.api.pb.ids_pb2 import ExternalEventId
-from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer
-from konik.api.pb.node_run_pb2 import ExternalEventNodeRun, NodeRun
+from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer, OfferDetails
+from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.runs import dispatch, wf_runs
-from konik.statemachine.runs.events import broadcasts, external_events, remote_waits
+from konik.statemachine.runs import deliveries, dispatch, wf_runs
+from konik.statemachine.runs.events import broadcasts, external_events, offer_records, remote_waits
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key
+from konik.statemachine.topology import slots
 
 OFFER: Final = messages.MessageKind("OfferEvent", EventOffer)
 ANSWER: Final = messages.MessageKind("AnswerEventOffer", EventOfferAnswer)
@@ -24,6 +25,8 @@ def answer(context: Context, offer: EventOffer, *, taken: bool, sent_guid: str =
     """Gives the final answer to an offer that no NodeRun holds."""
     guid = offer.broadcast_id or offer.event.id.guid
     final = EventOfferAnswer(id=offer.id, guid=guid, taken=taken, sent_guid=sent_guid)
+    if deliveries.are_recorded(context):
+        _add_details(context, final, offer_records.details_of(offer), is_final=True)
     context.send(broadcasts.ANSWER if offer.broadcast_id else ANSWER, final)
 
 
@@ -83,9 +86,14 @@ def hold(run: wf_runs.Run, node_run: NodeRun) -> None:
     """Tells the key that the final answer to the NodeRun's offer, if it has one, may take long."""
     waiting = node_run.external_event
     if waiting.offered_guid and not waiting.offer_is_held:
-        _send(run.context, waiting, EventOfferAnswer(held=True))
+        _send(run.context, node_run, EventOfferAnswer(held=True), is_final=False)
         waiting.offer_is_held = True
         run.save_node_run(node_run)
+
+
+def repeat_open(context: Context, node_run: NodeRun) -> None:
+    """Tells a key that may have lost its offer that the NodeRun has it."""
+    _send(context, node_run, EventOfferAnswer(held=node_run.external_event.offer_is_held), is_final=False)
 
 
 def answer_offer(context: Context, node_run: NodeRun) -> None:
@@ -99,13 +107,27 @@ def answer_offer(context: Context, node_run: NodeRun) -> None:
         )
         if (copy := context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, copy_id))) is not None:
             external_events.forget_unclaimed(context, copy)
-    _send(context, waiting, EventOfferAnswer(taken=taken, was_held=waiting.offer_is_held, sent_guid=waiting.sent_guid))
+    final = EventOfferAnswer(taken=taken, was_held=waiting.offer_is_held, sent_guid=waiting.sent_guid)
+    _send(context, node_run, final, is_final=True)
     if version.HELD_EVENTS.is_active(context.txn):  # A NodeRun that a migration has left must not answer again.
         for field in ("offered_guid", "offered_broadcast", "offered_arrival", "offer_is_held"):
             waiting.ClearField(field)
 
 
-def _send(context: Context, waiting: ExternalEventNodeRun, answer: EventOfferAnswer) -> None:
+def _send(context: Context, node_run: NodeRun, answer: EventOfferAnswer, *, is_final: bool) -> None:
+    waiting = node_run.external_event
     answer.id.key, answer.guid = waiting.correlation_key, waiting.offered_broadcast or waiting.offered_guid
     answer.id.external_event_def_id.CopyFrom(waiting.external_event_def_id)
+    if deliveries.are_recorded(context):
+        details = OfferDetails(node_run_id=node_run.id, copy=waiting.offered_guid)
+        details.arrival, details.sent_guid = waiting.offered_arrival, waiting.sent_guid
+        _add_details(context, answer, details, is_final=is_final)
     context.send(broadcasts.ANSWER if waiting.offered_broadcast else ANSWER, answer)
+
+
+def _add_details(context: Context, answer: EventOfferAnswer, details: OfferDetails, *, is_final: bool) -> None:
+    answer.details.CopyFrom(details)
+    if is_final:
+        answer.details.final_ms = context.now_ms
+        if deliveries.crosses(context, slots.of_correlation(context.tenant, answer.id)):
+            offer_records.save(context, deliveries.ANSWERED, answer)

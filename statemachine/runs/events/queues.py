@@ -21,6 +21,8 @@ searches find it, and the others are in QUEUED_EVENTS. A queue is in one of four
 `advance` is the only way out of the idle state, and does nothing while an answer is due, so it is safe to call at any
 time. An answer names the offer that it is for. It is ignored if a client has deleted the event meanwhile. A loan that
 returns takes its place by its arrival, in any state.
+
+After a recovery, an idle queue is suspended until the review has shown which events runs have (`offer_records.py`).
 """
 
 from typing import Final
@@ -31,7 +33,8 @@ from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer, EventQueue, 
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.runs.events import broadcasts, external_events, guids, loans, offers
+from konik.statemachine.runs import deliveries
+from konik.statemachine.runs.events import broadcasts, external_events, guids, loans, offer_records, offers
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
@@ -104,7 +107,8 @@ def append(context: Context, event: CorrelatedEvent, limit: int) -> int:
 
 def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     """Drops the earliest event if it has expired, and otherwise offers it to a waiter or starts its expiry timer."""
-    relative = _waiter_beside_holder(context, id, queue) if queue.is_held else None
+    may_offer = not deliveries.is_suspended(context)
+    relative = _waiter_beside_holder(context, id, queue) if queue.is_held and may_offer else None
     if relative is not None:
         _lend_head(context, id, queue)
     elif queue.offered_guid or (queue.HasField("broadcast") and not _advance_broadcast(context, id, queue)):
@@ -114,9 +118,13 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     created_ms = milliseconds(head.created_at)
     expiry_ms = created_ms + config.ttl_seconds * 1000 if config.HasField("ttl_seconds") else 0
     waiters = correlation_waiters_prefix(context.tenant, name, id.key)
-    if expiry_ms and expiry_ms <= context.now_ms:
+    claims = offer_records.claims_on(context, head)
+    if (expiry_ms and expiry_ms <= context.now_ms) or any(each.taken for each in claims):
         pop(context, id, queue)
-    elif (waiter := relative or context.txn.first(waiters, keys.after(waiters))) is not None:
+    elif may_offer and claims:
+        loans.begin(context, head, claims[0].guid, holders=sum(each.guid == claims[0].guid for each in claims))
+        _remove_head(context, id, queue)
+    elif may_offer and (waiter := relative or context.txn.first(waiters, keys.after(waiters))) is not None:
         if broadcasts.applies(context, config):
             start_broadcast(context, head, queue)
         else:
@@ -128,6 +136,32 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
             timers.start(context, expiry_ms, head_key, Timer(correlated_event_expiry=id, subject_created_ms=created_ms))
         queue.expiry_ms = expiry_ms
         context.save(EVENT_QUEUES, event_queue_key(context.tenant, id), queue)
+
+
+def adopt(context: Context, event: CorrelatedEvent) -> None:
+    """Makes the event of a key without a queue the head of one, so that `advance` decides about it."""
+    context.save(CORRELATED_EVENTS, correlated_event_key(context.tenant, event.id), event)
+    context.save(EVENT_QUEUES, event_queue_key(context.tenant, event.id), queue := new(context, 1))
+    advance(context, event.id, queue)
+
+
+@offer_records.SETTLE.on_receipt()
+def _on_settle(context: Context, id: CorrelatedEventId) -> None:
+    event = context.load(CORRELATED_EVENTS, correlated_event_key(context.tenant, id))
+    if (queue := find(context, id)) is not None:
+        advance(context, id, queue)
+    elif event is not None and offer_records.claims_on(context, event):
+        adopt(context, event)
+
+
+def offered_event(context: Context, id: CorrelatedEventId, offer: str) -> CorrelatedEvent | None:
+    """Returns the event that answers name by the guid `offer`, if the key still has it."""
+    queue = find(context, id)
+    if queue is not None and queue.offered_guid == offer:
+        return _event(context, id, queue, queue.first)
+    if queue is not None and queue.broadcast.id == offer:
+        return broadcasts.hidden_event(context, id, queue)
+    return loans.find(context, id, offer)
 
 
 def _waiter_beside_holder(context: Context, id: CorrelatedEventId, queue: EventQueue) -> tuple[bytes, bytes] | None:
@@ -249,6 +283,8 @@ def _on_loan_answer(context: Context, answer: EventOfferAnswer) -> None:
 
 @broadcasts.ANSWER.on_receipt()
 def _on_broadcast_answer(context: Context, answer: EventOfferAnswer) -> None:
+    if not offer_records.admit(context, answer):
+        return
     guids.retain(context, answer.id, answer.sent_guid)
     queue = find(context, answer.id)
     if queue is None or queue.broadcast.id != answer.guid:
@@ -272,6 +308,7 @@ def _offer(context: Context, queue: EventQueue, head: CorrelatedEvent, to: NodeR
     head.external_events.append(offer.event.id)
     context.save(CORRELATED_EVENTS, correlated_event_key(context.tenant, head.id), head)
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, head.id), queue)
+    offer_records.on_offered(context, offer)
     context.send(offers.OFFER, offer)
 
 
@@ -283,6 +320,8 @@ def _on_advance(context: Context, id: CorrelatedEventId) -> None:
 
 @offers.ANSWER.on_receipt()
 def _on_answer(context: Context, answer: EventOfferAnswer) -> None:
+    if not offer_records.admit(context, answer):
+        return
     guids.retain(context, answer.id, answer.sent_guid)
     queue = find(context, answer.id)
     if queue is None or queue.offered_guid != answer.guid:

@@ -8,18 +8,21 @@ wait, and the timer fires again after the answer. Messages keep their order, so 
 from typing import Final
 
 from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
-from konik.api.pb.ids_pb2 import CorrelatedEventId
-from konik.api.pb.internal_pb2 import Timer
+from konik.api.pb.ids_pb2 import CorrelatedEventId, NodeRunId
+from konik.api.pb.internal_pb2 import CorrelationWait, Timer
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.reviews_pb2 import DeliveryRecord
 from konik.statemachine import messages
 from konik.statemachine.context import Context
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import deliveries, wf_runs
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
-from konik.statemachine.storage.tables import node_run_key
+from konik.statemachine.storage.tables import node_run_key, node_run_part
 from konik.statemachine.timing import timers
 from konik.statemachine.topology import routing, slots
 
+CONFIRM: Final = messages.MessageKind("ConfirmWait", CorrelationWait)
+"""Asks the key to answer after any offer that it has for the wait. Only the races of the Python engine need that."""
 CLOSE: Final = messages.MessageKind("CloseWait", WaitClosing)
 CLOSED: Final = messages.MessageKind("WaitIsClosed", WaitClosed)
 
@@ -45,14 +48,24 @@ def postpones(context: Context, node_run: NodeRun, timer: Timer) -> bool:
     if not is_open(context, node_run):
         return False
     timer.subject_created_ms = milliseconds(node_run.arrival_time)
-    context.send(CLOSE, WaitClosing(wait=external_events.wait_request(node_run), timer=timer))
+    closing = WaitClosing(wait=external_events.wait_request(node_run), timer=timer)
+    if deliveries.are_recorded(context):
+        record = DeliveryRecord(slot=slots.of_wf_run(context.tenant, node_run.id.wf_run_id), closing=closing)
+        deliveries.save(context, record_key(context, deliveries.CLOSING, node_run.id), record)
+    context.send(CLOSE, closing)
     return True
+
+
+def record_key(context: Context, kind: bytes, id: NodeRunId) -> bytes:
+    return deliveries.of_run(context, kind, id.wf_run_id) + node_run_part(id.thread_run_number, id.position)
 
 
 @CLOSED.on_receipt()
 def _on_closed(context: Context, answer: WaitClosed) -> None:
     """The timer fires in a later entry, after the thread has looked at an event that came just before."""
     id = answer.node_run_id
+    if deliveries.are_recorded(context):
+        context.txn.delete(record_key(context, deliveries.CLOSING, id))
     run = wf_runs.find(context, id.wf_run_id)
     node_run = None if run is None else run.find_node_run(id.thread_run_number, id.position)
     if run is None or node_run is None or node_run.status in wf_runs.TERMINAL:

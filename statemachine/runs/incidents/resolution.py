@@ -15,7 +15,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.incidents import compensations, holds, membership, records, steps
+from konik.statemachine.runs.incidents import compensations, holds, losses, membership, records, steps
 from konik.statemachine.runs.jobs import progress
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -59,6 +59,9 @@ def _on_action(context: Context, action: IncidentAction) -> None:
         outcome.skipped = True
     elif (incident := _incident(context, joined)).state == Incident.HELD and not is_abort:
         holds.decide(run, request.action, request.id)
+    elif incident.state == Incident.STUCK and losses.dismiss(run, request.id):
+        if is_abort and run.wf_run.status not in TERMINAL:
+            _abort(run, request.reason)
     elif incident.step.is_failed_compensation:
         if request.action == ResolveIncidentRequest.RESCUE and not joined.rescuable:
             raise failed_precondition(

@@ -277,5 +277,10 @@ def describe(reader: Reader, node_run: NodeRun) -> Step:
             step.name = "" if source is None else source.node.run_child_wf.wf_spec_name
     if step.kind == Step.CODE and node_run.failures and node_run.failures[-1].place:
         step.place = node_run.failures[-1].place
+    return labelled(step)
+
+
+def labelled(step: Step) -> Step:
+    """Gives the step the label for its kind and name."""
     step.label = step.name if step.kind == Step.TASK and step.name else f"{_LABELS[step.kind]} {step.name}".strip()
     return step

@@ -29,7 +29,7 @@ def _send(at: At) -> None:
         run = WfRunId(id=sending.wf_run_id)
         sent.to_run.CopyFrom(PutExternalEventRequest(wf_run_id=run, external_event_def_id=definition, content=content))
     at.run.context.fuel += limits.FUEL_PER_NODE
-    at.run.context.send(sends.SEND, sent)
+    sends.send(at.run.context, sent, is_masked=node.content.masked)
 
 
 def _recipient(at: At, assignment: VariableAssignment, what: str) -> str:
@@ -43,6 +43,7 @@ def _recipient(at: At, assignment: VariableAssignment, what: str) -> str:
 @sends.RECEIPT.on_receipt()
 def _on_receipt(context: Context, receipt: EventReceipt) -> None:
     """The sender may have been terminated, deleted or replaced meanwhile."""
+    sends.on_receipt(context, receipt)
     at = at_node(context, receipt.sender)
     if at is None or at.run.wf_run.incarnation != receipt.incarnation or at.node_run.status in TERMINAL:
         return

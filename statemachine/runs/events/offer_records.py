@@ -1,0 +1,137 @@
+"""The delivery records of offers. With them, an answer can be repeated, and a key learns of offers that it has lost.
+
+An event is identified by its arrival. If it was sent again after a recovery, it has a new arrival and the same guid.
+"""
+
+from collections.abc import Iterator
+from typing import Final
+
+from konik.api.pb.external_event_pb2 import CorrelatedEvent
+from konik.api.pb.ids_pb2 import CorrelatedEventId, NodeRunId
+from konik.api.pb.internal_pb2 import EventOffer, EventOfferAnswer, OfferDetails, OfferInquiry
+from konik.api.pb.reviews_pb2 import DeliveryRecord, Loss
+from konik.statemachine import messages
+from konik.statemachine.context import Context
+from konik.statemachine.runs import deliveries
+from konik.statemachine.topology import slots
+
+INQUIRE: Final = messages.MessageKind("InquireAboutOffer", OfferInquiry)
+SETTLE: Final = messages.MessageKind("SettleCorrelationKey", CorrelatedEventId)
+
+
+def details_of(offer: EventOffer) -> OfferDetails:
+    copy = offer.event
+    to = NodeRunId(
+        wf_run_id=copy.id.wf_run_id, thread_run_number=copy.thread_run_number, position=copy.node_run_position
+    )
+    return OfferDetails(node_run_id=to, copy=copy.id.guid, arrival=offer.arrival, sent_guid=offer.sent_guid)
+
+
+def is_final(answer: EventOfferAnswer) -> bool:
+    return bool(answer.details.final_ms)
+
+
+def is_of_broadcast(answer: EventOfferAnswer) -> bool:
+    return answer.guid != answer.details.copy
+
+
+def run_slot(context: Context, answer: EventOfferAnswer) -> int:
+    return slots.of_wf_run(context.tenant, answer.details.node_run_id.wf_run_id)
+
+
+def find(context: Context, kind: bytes, answer: EventOfferAnswer) -> EventOfferAnswer | None:
+    """Returns what one side has recorded for the offer that `answer` is about."""
+    record = deliveries.find(context, _key(context, kind, answer))
+    return None if record is None else record.answer
+
+
+def save(context: Context, kind: bytes, answer: EventOfferAnswer) -> None:
+    at_run = kind == deliveries.ANSWERED
+    slot = run_slot(context, answer) if at_run else slots.of_correlation(context.tenant, answer.id)
+    record = DeliveryRecord(slot=slot, time_ms=answer.details.final_ms, answer=answer)
+    deliveries.save(context, _key(context, kind, answer), record)
+
+
+def report(context: Context, answer: EventOfferAnswer, kind: Loss.Kind) -> None:
+    """Puts the WfRun that has got the offer into an incident."""
+    run, name = answer.details.node_run_id.wf_run_id, answer.id.external_event_def_id.name
+    context.send(deliveries.LOSS, Loss(wf_run_id=run, kind=kind, id=answer.details.copy, event=name))
+
+
+def on_offered(context: Context, offer: EventOffer) -> None:
+    if context.is_partitioned and deliveries.crosses(
+        context, slots.of_wf_run(context.tenant, offer.event.id.wf_run_id)
+    ):
+        guid = offer.broadcast_id or offer.event.id.guid
+        save(context, deliveries.OFFERED, EventOfferAnswer(id=offer.id, guid=guid, details=details_of(offer)))
+
+
+def admit(context: Context, answer: EventOfferAnswer) -> bool:
+    """Records an answer at its key. Returns whether the key must act on it, which it does only once for each."""
+    if not answer.HasField("details"):
+        return True
+    is_suspended = deliveries.is_suspended(context)
+    rivals = list(_disputing(context, answer.id, answer.details.arrival, "")) if answer.taken else []
+    if not (is_suspended or rivals or deliveries.crosses(context, run_slot(context, answer))):
+        return True
+    known = find(context, deliveries.OFFERED, answer)
+    if known is None:
+        if answer.details.is_repeated and deliveries.may_have_expired(context, answer.details.final_ms):
+            return False
+        if is_suspended:
+            _dispute(context, answer)
+    elif is_final(known):
+        if is_final(answer) and answer.taken != known.taken:
+            _on_contradiction(context, known, answer)
+        return False
+    elif known.held and not is_final(answer):
+        return False
+    else:
+        answer.was_held = known.held
+    if any(each.taken and each.guid != answer.guid for each in rivals):
+        report(context, answer, Loss.EVENT_TAKEN_TWICE)
+    save(context, deliveries.OFFERED, answer)
+    return answer.held or is_final(answer)
+
+
+def _on_contradiction(context: Context, known: EventOfferAnswer, answer: EventOfferAnswer) -> None:
+    """The WfRun has lost its first answer, and has decided otherwise the second time."""
+    if answer.taken:
+        report(context, answer, Loss.EVENT_TAKEN_TWICE)
+        save(context, deliveries.OFFERED, answer)
+        _dispute(context, answer)
+    else:
+        context.send(INQUIRE, OfferInquiry(known=known))
+
+
+def _dispute(context: Context, answer: EventOfferAnswer) -> None:
+    if answer.details.arrival and (answer.taken or not is_final(answer)):
+        slot = slots.of_correlation(context.tenant, answer.id)
+        for mark in filter(None, (answer.details.arrival, answer.details.sent_guid.encode())):
+            record = DeliveryRecord(slot=slot, time_ms=context.now_ms, answer=answer)
+            deliveries.save(context, _of_event(context, deliveries.DISPUTED, answer.id, mark), record)
+        context.send(SETTLE, answer.id)
+
+
+def claims_on(context: Context, event: CorrelatedEvent) -> list[EventOfferAnswer]:
+    """Returns the answers of the WfRuns that have taken or still hold an event which its key is not offering."""
+    if not context.is_partitioned:
+        return []
+    answers = _disputing(context, event.id, event.arrival, event.guid)
+    return [each for each in answers if each.taken or not is_final(each)]
+
+
+def _disputing(context: Context, id: CorrelatedEventId, arrival: bytes, guid: str) -> Iterator[EventOfferAnswer]:
+    for mark in filter(None, (arrival, guid.encode())):
+        if (dispute := deliveries.find(context, _of_event(context, deliveries.DISPUTED, id, mark))) is not None:
+            offers = _of_event(context, deliveries.OFFERED, id, dispute.answer.details.arrival)
+            yield from (record.answer for _, record in deliveries.under(context, offers))
+            return
+
+
+def _of_event(context: Context, kind: bytes, id: CorrelatedEventId, mark: bytes) -> bytes:
+    return deliveries.prefix(context.tenant, kind) + deliveries.digest(id.SerializeToString(deterministic=True) + mark)
+
+
+def _key(context: Context, kind: bytes, answer: EventOfferAnswer) -> bytes:
+    return _of_event(context, kind, answer.id, answer.details.arrival) + answer.details.copy.encode()

@@ -1,0 +1,96 @@
+"""Random histories in which messages are late, and any partition is recovered from any earlier state."""
+
+from contextlib import suppress
+from datetime import timedelta
+from random import Random
+
+import pytest
+
+from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, RunWfRequest, StopWfRunRequest
+from konik.sdk import Event, from_value, sleep, workflow
+from konik.sdk.client.deployment.registration import register_workflows
+from konik.statemachine import limits
+from konik.testing.client import EngineClient, finish
+from konik.testing.engine import Refused
+from tests.campaigns import FIRST_SEED, sized
+from tests.engine.partitions import routed
+from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.recovering import Survivor, errors_of, finish_review
+from tests.engine.reading import status_of, thread
+
+PAIRS, STEPS = 4, 120
+SEEDS = range(FIRST_SEED + 1, FIRST_SEED + sized(20, 150))
+part = Event("part", int, queue=10)
+last = Event("last", int)
+
+
+@workflow
+def producer(key: str) -> None:
+    for number in range(3):
+        sleep(timedelta(milliseconds=300))
+        part.send(key, number)
+    last.send(key, 3)
+
+
+@workflow
+def consumer(key: str) -> list[int]:
+    found: list[int] = []
+    for _ in range(3):
+        found.append(part.wait(key))
+    found.append(last.wait(key))
+    try:
+        found.append(part.wait(key, timeout=timedelta(seconds=1)))
+    except TimeoutError:
+        pass
+    return sorted(found)
+
+
+def tell(seed, loses):
+    """Returns each consumer's result, the errors of its incidents, and those of its producer's."""
+    random, cluster = Random(seed), Partitioned(3)
+    finish(register_workflows(EngineClient(cluster.partitions[0]), [producer.compiled, consumer.compiled]))
+    cluster.deliver()
+    names = [f"{seed}-{number}" for number in range(PAIRS)]
+    for key in names:
+        for name in ("producer", "consumer"):
+            request = RunWfRequest(wf_spec_name=name, id=f"{name}-{key}", variables={"key": {"str": key}})
+            routed.call(cluster, "RunWf", request)
+    survivors = list(map(Survivor, cluster.partitions))
+    for _ in range(STEPS):
+        number, draw = random.randrange(3), random.random()
+        partition = cluster.partitions[number]
+        if draw < 0.5:
+            cluster.carry(number, down=[random.randrange(3)])
+        elif draw < 0.75:
+            partition.wait(0.2)
+        elif draw < 0.88:
+            control(cluster, random.choice(names), pauses=draw < 0.8)
+        else:
+            if draw > 0.96:
+                (survivors[number] if loses else Survivor(partition)).recover()
+            survivors[number] = Survivor(partition)
+    finish_review(cluster)
+    for key in names:
+        control(cluster, key, pauses=False)
+    finish_review(cluster)
+    for key in names:
+        home, source = cluster.home(id := f"consumer-{key}"), cluster.home(sender := f"producer-{key}")
+        assert status_of(source, sender) == "COMPLETED"
+        result = from_value(thread(home, 0, id).output, list[int]) if status_of(home, id) == "COMPLETED" else None
+        yield result, errors_of(home.view, id), errors_of(source.view, sender)
+
+
+def control(cluster, key, pauses):
+    method, request = ("StopWfRun", StopWfRunRequest) if pauses else ("ResumeWfRun", ResumeWfRunRequest)
+    with suppress(Refused):
+        routed.call(cluster, method, request(wf_run_id=WfRunId(id=f"consumer-{key}")))
+
+
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.thorough) for seed in SEEDS)])
+@pytest.mark.parametrize("loses", [True, False])
+def test_each_event_arrives_once_or_its_loss_is_an_incident(seed, loses, monkeypatch):
+    monkeypatch.setattr(limits, "SWEPT_PER_TRANSACTION_MAX", (100, 7)[seed % 2])
+    for result, errors, errors_of_sender in tell(seed, loses):
+        assert not errors_of_sender
+        assert loses if errors else result == [0, 1, 2, 3], (result, errors)
