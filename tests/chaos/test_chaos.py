@@ -2,15 +2,18 @@
 
 import asyncio
 from collections.abc import Iterator
+from random import Random
 
 import pytest
 
+from tests.campaigns import FIRST_SEED, sized
 from tests.chaos.faults import FAULTS, permitted
 from tests.chaos.machines import Machines
 from tests.chaos.privileges import permitted_or_skipped
 from tests.chaos.rounds import Round, Rounds
 
 SEED = 1
+SAMPLED_KINDS = 4
 SECONDS_MAX, CALM_SECONDS = 1.0, 0.3
 """The duration of each fault, and of the calm period before and after it."""
 
@@ -21,16 +24,18 @@ def machines() -> Iterator[Machines]:
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("lasts_until_named", [False, True])
+@pytest.mark.parametrize("lasts_until_named", sized([True], [False, True]))
 def test_no_kind_of_fault_causes_a_violation(machines: Machines, lasts_until_named: bool) -> None:
+    kinds = sized(Random(FIRST_SEED).sample(permitted(), SAMPLED_KINDS), permitted())
+
     async def scenario() -> Round:
         async with Rounds(machines, SEED, SECONDS_MAX, CALM_SECONDS) as rounds:
             rounds.named.update(() if lasts_until_named else FAULTS)
-            return await rounds.round(*permitted())
+            return await rounds.round(*kinds)
 
     round = asyncio.run(scenario())
     assert round.violations == [], "\n".join([*map(str, round.injections), str(round), *round.violations])
-    assert [injection.fault for injection in round.injections] == [kind.name for kind in permitted()]
+    assert [injection.fault for injection in round.injections] == [kind.name for kind in kinds]
     assert round.acknowledged > 0
 
 

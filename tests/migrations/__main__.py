@@ -1,6 +1,6 @@
 """Migrates runs of random workflows to random edits, and prints the failures. Exits with 1 if there is any.
 
-python -m tests.migrations --cases 20000     what `make thorough` checks
+python -m tests.migrations --cases 20000     what `make thorough ALL=1` checks
 python -m tests.migrations --seeds 17 18     one seed
 """
 

@@ -3,6 +3,7 @@
 import pytest
 
 from konik.statemachine.programs.language import LANGUAGES
+from tests.campaigns import FIRST_SEED, IS_SAMPLE, sized
 from tests.migrations import campaigns
 
 FAILURES_SHOWN_MAX = 3
@@ -36,8 +37,11 @@ def test_a_sample_of_runs_moves_rightly():
 
 
 @pytest.mark.thorough
-def test_twenty_thousand_runs_move_rightly(capsys):
+def test_many_runs_move_rightly(capsys):
+    """A sample is a stretch of the whole campaign's seeds. It is too short to have every feature."""
+    first, cases = sized((FIRST_SEED % 100, 1_500), (0, 20_000))
     with capsys.disabled():
-        counts = checked(range(*campaigns.SEEDS), 2, 20_000)
-    assert counts["cases"] >= 20_000
-    assert [each for each in (*campaigns.VERDICTS, *(f"moved {name}" for name in FEATURES)) if not counts[each]] == []
+        counts = checked(range(*campaigns.SEEDS)[first:], 2, cases)
+    assert counts["cases"] >= cases and counts["moved"]
+    if not IS_SAMPLE:
+        assert [it for it in (*campaigns.VERDICTS, *(f"moved {name}" for name in FEATURES)) if not counts[it]] == []

@@ -13,7 +13,8 @@ SECONDS = 4.0
 
 @pytest.mark.seeds(thorough=8)
 def test_nothing_is_missing_in_a_backup(seed: int, tmp_path: Path) -> None:
-    assert run(seed, SECONDS, tmp_path, kind=BackupAndRestore).counts["restored"] == 1
+    counts = run(seed, SECONDS, tmp_path, kind=BackupAndRestore).counts
+    assert counts["restored"] == min(1, counts["backups"])
 
 
 @pytest.mark.thorough

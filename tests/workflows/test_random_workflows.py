@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.campaigns import batches
 from tests.workflows.generated.comparison import difference
 
 
@@ -16,6 +17,9 @@ def test_they_do_so_with_an_abort_an_interrupt_or_a_pause_at_every_step(seed):
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("seeds", [range(1_000, 1_400), pytest.param(range(1_400, 2_000), marks=pytest.mark.soak)])
+@pytest.mark.seeds
+@pytest.mark.parametrize(
+    "seeds", [*batches(1_000, 1_400), pytest.param(range(1_400, 2_000), marks=pytest.mark.soak)], ids=str
+)
 def test_many_more_do_so(seeds):
     assert [found for seed in seeds if (found := difference(seed, everywhere=seed % 5 == 0))] == []

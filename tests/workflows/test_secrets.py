@@ -11,6 +11,7 @@ from konik.api.pb.queries_pb2 import SearchVariableRequest, VariableIdList
 from konik.sdk import HandlerFailed, to_value
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.campaigns import batches
 from tests.engine.feed import Feed
 from tests.workflows.generated.comparison import load
 from tests.workflows.secrets import library
@@ -77,7 +78,7 @@ def test_a_secret_stays_masked_however_the_run_ends(ending):
     assert not leaks(Story("input", (), ending))
 
 
-@pytest.mark.parametrize("seeds", [range(15), pytest.param(range(15, 400), marks=pytest.mark.thorough)], ids=str)
+@pytest.mark.parametrize("seeds", [range(15), *batches(15, 400)], ids=str)
 def test_a_secret_stays_masked_in_random_workflows(seeds):
     assert {story: found for story in map(Story.drawn, seeds) if (found := leaks(story))} == {}
 

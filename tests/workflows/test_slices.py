@@ -22,6 +22,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import VARIABLES
 from konik.testing import Cluster, Run
 from konik.testing.engine import MemoryView
+from tests.campaigns import batches
 from tests.workflows.generated.comparison import difference
 
 
@@ -35,7 +36,7 @@ def empty(machine):
         machine._plans.computations.popitem()[1].close()
 
 
-@pytest.mark.parametrize("seeds", [range(1, 13), pytest.param(range(13, 300), marks=pytest.mark.thorough)])
+@pytest.mark.parametrize("seeds", [range(1, 13), *batches(13, 300)], ids=str)
 def test_random_workflows_give_the_same_bytes_and_fuel_with_the_cache_on_off_and_emptied(seeds, monkeypatch):
     """Two more replicas apply each entry. `difference` compares the outcome with Python's."""
     apply, chance, kept = Machine.apply, Random(1), []
