@@ -77,17 +77,18 @@ test-waiting: setup ## The rest of `test`: real processes, sockets and the brows
 	$(V)/pytest -q -rs tests/chaos
 	$(V)/pytest -q -rs tests/console # Separately: Playwright's event loop conflicts with asyncio tests.
 
-thorough: setup thorough-programs ## `test` and the slow tests, without the parts that have passed on this commit: PARTS="chaos mutants"; OPTIONS=--list
-	@$(V)/python -m tests.thorough $(OPTIONS) $(PARTS)
+thorough: setup thorough-programs ## A sample of the slow tests whose files have changed: ALL=1; SINCE=COMMIT; MINUTES=12; SEED=1; PARTS="chaos mutants"; OPTIONS=--help
+	@$(V)/python -m tests.thorough $(if $(filter-out 0,$(ALL)),--all) $(if $(SINCE),--since "$(SINCE)") \
+		$(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) $(OPTIONS) $(PARTS)
 
 soak: setup thorough-programs ## More seeds and longer fault injection than `thorough` has: SECONDS=600 for each; PARTS and OPTIONS as above
-	@$(V)/python -m tests.thorough --soak $(or $(SECONDS),600) $(OPTIONS) $(PARTS)
+	@$(V)/python -m tests.thorough --soak $(or $(SECONDS),600) $(if $(SEED),--seed $(SEED)) $(OPTIONS) $(PARTS)
 
 CLIENT_TESTS = $(shell grep -l client_cluster tests/compat/test_*.py tests/processes/test_*.py) \
 	tests/processes/test_sdk.py tests/processes/test_published_client.py
 
 partitioned: setup ## The tests of the SDK and of LittleHorse's clients, against three partitions
-	KONIK_TEST_PARTITIONS=3 $(V)/pytest -q -rs -n 2 --dist loadfile $(CLIENT_TESTS)
+	KONIK_TEST_PARTITIONS=3 $(V)/python -m pytest -q -rs -n 2 --dist loadfile $(CLIENT_TESTS)
 
 unit: setup test-programs ## Tests within one process
 	$(V)/pytest -q -n 2 $(filter-out tests/unit/%,$(COMPUTING)) tests/unit tests/security

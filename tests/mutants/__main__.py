@@ -1,6 +1,6 @@
 """Breaks each rule in turn, and checks that its test fails.
 
-usage: python -m tests.mutants [--only TEXT]
+usage: python -m tests.mutants [--only TEXT] [--changed] [--since COMMIT]
 
 Exits with code 1 if a test passes with its mutant, or fails without one.
 """
@@ -48,6 +48,7 @@ from tests.mutants import (
     workflows,
 )
 from tests.mutants.mutant import Mutant
+from tests.mutants.selection import Selection
 
 ROOT = Path(__file__).parents[2]
 PRELOADED = (
@@ -130,11 +131,21 @@ def pass_without_mutants(mutants: Sequence[Mutant]) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("--only", default="", metavar="TEXT", help="only the mutants whose rule or test contains this")
+    parser.add_argument("--changed", action="store_true", help="skip those that were noticed with the same files")
+    parser.add_argument("--since", metavar="COMMIT", help="also skip those whose files are as in this commit")
     arguments = parser.parse_args()
     mutants = [mutant for mutant in MUTANTS if arguments.only in mutant.rule or arguments.only in mutant.test]
     if not mutants:
         parser.error(f"no mutant's rule or test contains {arguments.only!r}")
     os.chdir(ROOT)
+    selection = Selection(ROOT, arguments.since)
+    if arguments.changed or arguments.since:
+        total, mutants = len(mutants), list(filter(selection.must_run, mutants))
+        assumed = f" or are unchanged since {arguments.since}" if arguments.since else ""
+        others = f"; the others passed earlier{assumed}" if len(mutants) < total else ""
+        print(f"Running {len(mutants)} of {total} mutants{others}", flush=True)
+        if not mutants:
+            return 0
     if not pass_without_mutants(mutants):
         return 1
     multiprocessing.set_start_method("forkserver")
@@ -142,6 +153,7 @@ def main() -> int:
     unnoticed = 0
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         for number, (mutant, found) in enumerate(zip(mutants, pool.map(outcome, mutants), strict=True), 1):
+            selection.record(mutant, found.is_noticed)
             if not found.is_noticed:
                 unnoticed += 1
                 print(f"not noticed: {mutant.rule}\n{found.output}")

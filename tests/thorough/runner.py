@@ -1,25 +1,49 @@
-"""Runs parts in their lanes, and remembers which of them have passed on a commit."""
+"""Runs parts in their lanes, and skips those that have passed with the files that they depend on."""
 
 import os
+import random
 import re
+import shlex
 import subprocess
+import sys
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tests.thorough.parts import Lane, Part, command_line
+from tests.thorough.parts import MUTANTS, Lane, Part, command_line, dependencies
+from tests.thorough.records import RECORDS, Journal, Record, State
+from tests.thorough.sources import Sources
 
-RECORDS = ".thorough"
-"""Holds the parts' logs, and a folder for each commit with a file for each part that has passed. Git ignores it."""
-
-NARROWING_VARIABLES = ("KONIK_SEEDS", "KONIK_FIRST_SEED", "PYTEST_ADDOPTS")
+NARROWING_VARIABLES = ("KONIK_SEEDS", "KONIK_FIRST_SEED", "KONIK_SAMPLE", "PYTEST_ADDOPTS")
 """A part does not inherit these, or it could be recorded as passed after running fewer tests."""
+
+WAITING_FRACTION = 0.7
+"""The waiting lane leaves the rest of the time to the computing lane, which gets little CPU time beside it."""
+
+SHARE_FRACTION_MIN = 0.025
+"""Each share is at least this fraction of the time, even if earlier parts have used it all."""
 
 LOW_PRIORITY = ("nice", "-n", "15")
 POLL_SECONDS = 0.05
 PROGRESS_SECONDS = 30.0
 FAILURE_LINES = 30
+
+
+@dataclass(frozen=True)
+class Options:
+    """See `python -m tests.thorough --help`."""
+
+    all: bool = False
+    again: bool = False
+    more: bool = False
+    since: str | None = None
+    seed: int | None = None
+    minutes: float = 12.0
+
+    @property
+    def trusts_records(self) -> bool:
+        return not self.again and self.seed is None and (self.more or not self.all)
 
 
 @dataclass
@@ -32,44 +56,48 @@ class Outcome:
 @dataclass
 class _Running:
     part: Part
+    record: Record
     process: subprocess.Popen[bytes]
     started: float
 
 
 class Runner:
-    def __init__(self, root: Path, parts: tuple[Part, ...], *, skips_passed: bool = True) -> None:
+    def __init__(self, root: Path, parts: tuple[Part, ...], options: Options) -> None:
         """`root` is the repository's folder. `parts` are all parts, also those that will not be run."""
-        self._root, self._parts, self._skips_passed = root, parts, skips_passed
-        self._records = root / RECORDS
-        self._commit = self._clean_commit()
-        self.outcomes: dict[str, Outcome] = {}
+        self._root, self._parts, self._options = root, parts, options
+        self._sources = Sources(root, options.since if options.trusts_records and not options.all else None)
+        self._seed = random.randrange(10**9) if options.seed is None else options.seed
+        self.outcomes: dict[Part, Outcome] = {}
 
     def run(self, chosen: Sequence[Part]) -> bool:
         """Runs these parts, also after one has failed. Returns whether all have passed."""
-        self._records.mkdir(exist_ok=True)
-        if self._skips_passed and self._commit is None:
-            print("The working tree has changes, so no part is skipped or recorded.", flush=True)
-        self.outcomes = {part.name: self._recorded(part) or Outcome() for part in chosen}
-        left = [part for part in chosen if not self.outcomes[part.name].has_passed]
+        (self._root / RECORDS).mkdir(exist_ok=True)
+        self.outcomes = {part: self._known(part) for part in chosen}
+        left = [part for part in chosen if not self.outcomes[part].has_passed]
         self._run_lanes([part for part in left if part.lane is Lane.ALONE])
         self._run_lanes([part for part in left if part.lane is not Lane.ALONE])
         return all(outcome.has_passed for outcome in self.outcomes.values())
 
     def table(self) -> str:
-        rows = [f"| {name} | {it.result} | {duration(it.seconds)} |" for name, it in self.outcomes.items()]
-        return "\n".join(["| part | result | time |", "|---|---|---|", *rows])
+        rows = [
+            f"| {part.name} | {it.result} | {duration(it.seconds)} | {'' if self._options.all else part.caveat} |"
+            for part, it in self.outcomes.items()
+        ]
+        return "\n".join(["| part | result | time | caveat |", "|---|---|---|---|", *rows])
 
     # -- processes --------------------------------------------------------------------------------------------------
 
     def _run_lanes(self, waiting: list[Part]) -> None:
         running: dict[Lane, _Running] = {}
-        reported = time.monotonic()
+        started = reported = time.monotonic()
         try:
             while waiting or running:
                 for part in list(waiting):
                     if part.lane not in running:
+                        unfinished = [*waiting, *(it.part for it in running.values())]
+                        seconds = allowance(part, unfinished, self._options, time.monotonic() - started)
+                        running[part.lane] = self._start(part, seconds)
                         waiting.remove(part)
-                        running[part.lane] = self._start(part)
                 time.sleep(POLL_SECONDS)
                 for lane in [lane for lane, it in running.items() if it.process.poll() is not None]:
                     self._finish(running.pop(lane))
@@ -79,30 +107,51 @@ class Runner:
         finally:
             for it in running.values():
                 it.process.wait()  # Ctrl-C has reached it too, and it must stop its own servers.
-                self.outcomes[it.part.name] = Outcome(False, "interrupted", time.monotonic() - it.started)
+                self._save(it, "interrupted")
 
-    def _start(self, part: Part) -> _Running:
-        print(f"{part.name}: {part.about}", flush=True)
-        if (record := self._record(part)) is not None:
-            record.unlink(missing_ok=True)
-        command = (*(LOW_PRIORITY if part.lane is Lane.COMPUTING else ()), *command_line(part, self._parts))
+    def _start(self, part: Part, seconds: float | None) -> _Running:
+        record = self._prepare(part, seconds)
+        command = [*(LOW_PRIORITY if part.lane is Lane.COMPUTING else ()), *command_line(part, self._parts)]
         environment = {name: value for name, value in os.environ.items() if name not in NARROWING_VARIABLES}
+        print(f"{part.name}: {part.about}", flush=True)
+        if part is MUTANTS and self._options.trusts_records:
+            command += ["--changed", *([f"--since={self._sources.since}"] if self._sources.since else [])]
+        if part.is_pytest:
+            plugin = shlex.join(["-p", "tests.thorough.sampling", f"--part-record={self._record(part)}"])
+            environment |= _variables(record) | {"PYTEST_ADDOPTS": plugin}
+            target = "soak" if part.name.startswith("soak") else "thorough" if record.is_sample else "thorough ALL=1"
+            print(f"  to repeat its seeds: make {target} PARTS={part.name} SEED={record.seed}", flush=True)
         with self._log(part).open("wb") as log:
             process = subprocess.Popen(command, cwd=self._root, env=environment, stdout=log, stderr=log)
-        return _Running(part, process, time.monotonic())
+        return _Running(part, record, process, time.monotonic())
 
     def _finish(self, running: _Running) -> None:
-        part, output = running.part, self._output(running.part)
-        has_passed = running.process.returncode == 0
-        skipped = sum(map(int, re.findall(r"\b(\d+) skipped\b.* in [\d.]+s", output)))
-        result = ("passed" if has_passed else "FAILED") + (f", {skipped} skipped" if skipped else "")
-        self.outcomes[part.name] = outcome = Outcome(has_passed, result, time.monotonic() - running.started)
-        print(f"{part.name}: {result} after {duration(outcome.seconds)}", flush=True)
+        part, journal = running.part, Journal(self._record(running.part))
+        if has_passed := running.process.returncode == 0:
+            journal.keep(State.PASSED, State.SKIPPED, State.OMITTED)  # Any other test no longer exists.
+        outcome = self._save(running, ", ".join(["passed" if has_passed else "FAILED", *self._extent(running)]))
+        print(f"{part.name}: {outcome.result}, after {duration(outcome.seconds)}", flush=True)
         if not has_passed:
-            print(*output.splitlines()[-FAILURE_LINES:], f"The whole output is in {self._log(part)}.", sep="\n")
-        elif (record := self._record(part)) is not None and self._clean_commit() == self._commit:
-            record.parent.mkdir(exist_ok=True)
-            record.write_text(f"{outcome.seconds} {result}")
+            print(*self._output(part).splitlines()[-FAILURE_LINES:], sep="\n")
+            print(f"The whole output is in {self._log(part)}.", flush=True)
+            if part.paths and (failed := sorted(journal.tests(State.FAILED))):
+                variables = map("=".join, _variables(running.record).items())
+                print("To repeat one failure:", shlex.join([*variables, ".venv/bin/pytest", "-m", "", failed[0]]))
+
+    def _extent(self, running: _Running) -> list[str]:
+        """Says what the part has left out, and its seed."""
+        part, record = running.part, running.record
+        if not part.is_pytest:
+            output = self._output(part)
+            return re.findall(r"(?m)^Running (\d+ of .*)", output) + re.findall(r"(\d+ skipped).* in [\d.]+s", output)
+        counts = Journal(self._record(part)).counts()
+        total, omitted, skipped = counts.total(), counts[State.OMITTED], counts[State.SKIPPED]
+        remarks = {
+            f"a sample: {total - omitted} of {total} tests": omitted,
+            f"a sample: {part.sample}": part.sample and record.is_sample,
+            f"{skipped} skipped": skipped,
+        }
+        return [*filter(remarks.get, remarks), f"seed {record.seed}"]
 
     def _progress(self, running: _Running) -> str:
         """Describes a part with the last percentage or count in its output."""
@@ -110,29 +159,88 @@ class Runner:
         return f"{running.part.name} {', '.join([duration(time.monotonic() - running.started), *counts[-1:]])}"
 
     def _log(self, part: Part) -> Path:
-        return self._records / f"{part.name}.log"
+        return self._record(part).with_suffix(".log")
 
     def _output(self, part: Part) -> str:
         return self._log(part).read_text(errors="replace")
 
     # -- records ----------------------------------------------------------------------------------------------------
 
-    def _clean_commit(self) -> str | None:
-        """Returns the current commit, or None if the working tree differs from it or is not in a repository."""
-        status, head = (
-            subprocess.run(["git", *arguments], cwd=self._root, capture_output=True, text=True)
-            for arguments in (("status", "--porcelain"), ("rev-parse", "HEAD"))
+    def _known(self, part: Part) -> Outcome:
+        """Returns an outcome that has passed if the part need not run."""
+        earlier = self._earlier(part)
+        if earlier is not None and not earlier.has_passed:
+            return Outcome()
+        if earlier is not None and self._counts(earlier, self._current(part, self._sources)):
+            is_continued = self._options.more and Journal(self._record(part)).tests(State.OMITTED, State.SKIPPED)
+            # The mutants have their own records, and this one may rest on another `since`.
+            return Outcome() if is_continued or part is MUTANTS else Outcome(True, f"{earlier.result} (earlier)")
+        if self._sources.are_unchanged(dependencies(part, self._parts, self._sources)):
+            return Outcome(True, f"not run: unchanged since {self._sources.since}")
+        return Outcome()
+
+    def _prepare(self, part: Part, seconds: float | None) -> Record:
+        """Writes the record for a run that starts now, and removes the passes that no longer count from the journal."""
+        record, journal = (
+            replace(self._current(part, Sources(self._root)), seconds=seconds),
+            Journal(self._record(part)),
         )
-        return None if status.returncode or status.stdout or head.returncode else head.stdout.strip()
+        changed, kept = set(self._sources.changed), [State.FAILED, State.UNFINISHED]
+        if (earlier := self._earlier(part)) is not None:
+            changed |= {path for path, _ in record.hashes.items() - earlier.hashes.items()}
+            if is_continued := self._counts(earlier, record):
+                changed |= set(earlier.changed)
+                kept.append(State.PASSED)
+            # Another seed or a smaller campaign would hide a failure.
+            if is_continued or (not earlier.has_passed and self._options.seed is None):
+                record.seed = earlier.seed
+            if journal.tests(State.FAILED):
+                record.is_sample &= earlier.is_sample
+        record.changed = sorted(changed)
+        journal.keep(*kept)
+        record.write(self._record(part))
+        return record
 
-    def _record(self, part: Part) -> Path | None:
-        return None if self._commit is None else self._records / self._commit / part.name
+    def _save(self, running: _Running, result: str) -> Outcome:
+        part, record = running.part, replace(running.record, result=result)
+        if record.hashes != self._current(part, Sources(self._root)).hashes:
+            record.hashes = {}
+            result += " (its files changed meanwhile)"
+        record.write(self._record(part))
+        self.outcomes[part] = Outcome(record.has_passed, result, time.monotonic() - running.started)
+        return self.outcomes[part]
 
-    def _recorded(self, part: Part) -> Outcome | None:
-        if not self._skips_passed or (record := self._record(part)) is None or not record.exists():
-            return None
-        seconds, _, result = record.read_text().partition(" ")
-        return Outcome(True, f"{result} (earlier)", float(seconds))
+    def _counts(self, earlier: Record, now: Record) -> bool:
+        """Returns whether a test that passed in the earlier run need not run now."""
+        is_same = (earlier.hashes, earlier.command) == (now.hashes, now.command)
+        return self._options.trusts_records and is_same and (now.is_sample or not earlier.is_sample)
+
+    def _current(self, part: Part, sources: Sources) -> Record:
+        command = shlex.join([sys.version, *command_line(part, self._parts)])
+        hashes = sources.hashes(dependencies(part, self._parts, sources))
+        return Record(hashes, command, self._seed, is_sample=not self._options.all)
+
+    def _earlier(self, part: Part) -> Record | None:
+        return Record.read(self._record(part)) if self._record(part).exists() else None
+
+    def _record(self, part: Part) -> Path:
+        return self._root / RECORDS / f"{part.name}.json"
+
+
+def allowance(part: Part, unfinished: Sequence[Part], options: Options, elapsed: float) -> float | None:
+    """Returns the part's share of the seconds that its lane has left, or None if it runs all its tests."""
+    if options.all or not part.share:
+        return None
+    seconds = options.minutes * 60
+    if part.lane is Lane.WAITING and any(other.lane is Lane.COMPUTING for other in unfinished):
+        seconds *= WAITING_FRACTION
+    shares = sum(other.share for other in unfinished if other.lane is part.lane)
+    return max((seconds - elapsed) * part.share / shares, options.minutes * 60 * SHARE_FRACTION_MIN * part.share)
+
+
+def _variables(record: Record) -> dict[str, str]:
+    """Returns the environment that `tests.campaigns` reads."""
+    return {"KONIK_FIRST_SEED": str(record.seed), "KONIK_SAMPLE": str(int(record.is_sample))}
 
 
 def duration(seconds: float) -> str:

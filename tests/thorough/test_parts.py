@@ -1,13 +1,15 @@
 """Every test that `make test` leaves out runs in exactly one part of `make thorough` or `make soak`."""
 
 import subprocess
+import sys
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 
-from tests.thorough.parts import PYTEST, THOROUGH, command_line, soak
+from tests.thorough.parts import PYTEST, THOROUGH, command_line, dependencies, soak
+from tests.thorough.sources import Sources
 
 ROOT = Path(__file__).parents[2]
 SOAK = soak(1)
@@ -30,6 +32,30 @@ def test_every_test_file_is_given_to_exactly_one_part() -> None:
         ignored = [it.removeprefix("--ignore=") for it in command_line(part, THOROUGH) if it.startswith("--ignore=")]
         given.update(file for file in files if is_below(file, part.paths) and not is_below(file, ignored))
     assert given == Counter(files)
+
+
+def test_every_source_file_belongs_to_a_part_that_names_it() -> None:
+    sources = Sources(ROOT)
+    patterns = {pattern for part in THOROUGH for pattern in part.sources} - {"*"}
+    assert [pattern for pattern in patterns if not sources.matching([pattern])] == []
+    assert sources.paths - sources.matching([*patterns, "*.md", "LICENSE", ".ci"]) == set()
+
+
+IMPORTED = """
+import sys, pytest
+assert pytest.main([*sys.argv[1:], "--collect-only"]) == 0
+print(*(vars(it).get("__file__") for name, it in sys.modules.items() if name.startswith(("tests", "konik"))), sep="\\n")
+"""
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("part", [part for part in THOROUGH if "pytest" in part.command], ids=lambda part: part.name)
+def test_a_part_depends_on_the_modules_that_it_imports(part) -> None:
+    command = [sys.executable, "-c", IMPORTED, *command_line(part, THOROUGH)[3:]]
+    lines = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
+    sources = Sources(ROOT)
+    imported = {line.removeprefix(f"{ROOT}/") for line in lines if line.startswith(f"{ROOT}/")} & sources.paths
+    assert imported and imported - dependencies(part, THOROUGH, sources) == set()
 
 
 def test_contributing_names_every_part() -> None:
