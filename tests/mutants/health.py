@@ -18,9 +18,16 @@ MUTANTS = (
     Mutant(
         "health: a partition with a working majority is not sent to a recovery",
         REPLICATION,
-        "2 * len(voters - self._faults.keys()) > len(voters)",
+        "2 * len(voters.difference(nodes)) > len(voters)",
         "False",
         RULES + "replicas_that_only_lack_a_connection_are_not_sent_to_a_recovery",
+    ),
+    Mutant(
+        "health: an outage with a curable cause is not sent to a recovery",
+        REPLICATION,
+        " if kind not in _CURABLE",
+        "",
+        RULES + "a_curable_cause_comes_first_and_no_recovery_is_advised",
     ),
     Mutant(
         "health: a planned restart does not hide a lost majority",

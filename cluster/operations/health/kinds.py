@@ -48,4 +48,4 @@ LOST_NODE_RUNBOOK: Final = "lost-node"
 """For a dead node that is not a member, as after a recovery of partition 0. Starting it would not bring it back."""
 
 KINDS: Final = tuple(each for each in list(globals().values()) if isinstance(each, ProblemKind))
-"""In the order in which problems are listed: the critical ones first, and causes before their effects."""
+"""In the order in which problems are listed after the causes of an outage: the critical ones first."""

@@ -1,6 +1,6 @@
 """The problems of nodes, links, partitions and replicas. Each is a pure function of a survey."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from konik.api.pb.cluster_pb2 import LEADER, NodeStatus, Problem
@@ -29,6 +29,9 @@ class _Fault(NamedTuple):
 
 _OF_ONE_REPLICA: Final = (kinds.REPLICA_DOWN, kinds.REPLICA_WITHOUT_VOTE, kinds.REPLICA_BEHIND)
 """The other faults are reported once for a node or a link, instead of once for each partition."""
+
+_CURABLE: Final = (kinds.CERTIFICATE_EXPIRES, kinds.DISK_FULL, kinds.REPLICA_DOWN)
+"""The faults that are no sign of lost data, in the order in which to cure them."""
 
 
 def problems(survey: Survey) -> Iterator[Problem]:
@@ -105,10 +108,16 @@ class _Partition:
             return False
         return node not in self._replicas or self._replicas[node].status.uptime_s < JOIN_SECONDS_MAX
 
+    def _has_expired(self, node: str) -> bool:
+        facts = self._survey.facts.get(node)
+        return facts is not None and 0 < facts.certificate_expires_ms <= self._survey.time_ms
+
     def _fault(self, node: str) -> _Fault | None:
         if node in self._survey.rejoining:
             return _Fault(kinds.REPLICA_WITHOUT_VOTE, f"{node} has lost its data, and waits to be admitted again")
         if node not in self._running:
+            if self._has_expired(me := self._survey.node):
+                return _Fault(kinds.CERTIFICATE_EXPIRES, f"{node} does not answer {me}, whose certificate has expired")
             return _Fault(kinds.NODE_DOWN, f"{node} does not answer")
         if node not in self._survey.facts:
             return None
@@ -169,16 +178,35 @@ class _Partition:
             yield kinds.UNDER_REPLICATED(message, partition=self._number)
 
     def _unavailable(self, causes: str) -> Problem:
-        """A partition with a majority of working replicas needs no recovery, so it gets another runbook."""
-        runbook = kinds.PARTITION_RUNBOOK if len(self._survey.table.placements) > 1 else ""
-        voters = self._voters or set(self._holders)
-        if 2 * len(voters - self._faults.keys()) > len(voters):
-            is_cut = bool(self.cuts())
-            reason = "its replicas cannot connect to each other" if is_cut else "its replicas have not elected one"
+        if not self._is_majority_without(self._faults):
+            runbook = self._cure()
+        else:
+            cut = {node for pair in self.cuts() for node in pair}
+            reason = "its replicas cannot connect to each other" if cut else "its replicas have not elected one"
             causes = f"{reason}; {causes}" if causes else reason
-            runbook = (kinds.LINK_DOWN if is_cut else kinds.REPLICA_BEHIND).runbook
+            of_cut = kinds.CERTIFICATE_EXPIRES if any(map(self._has_expired, cut)) else kinds.LINK_DOWN
+            runbook = (of_cut if cut else kinds.REPLICA_BEHIND).runbook
         message = f"{self._name} has no working leader and serves no calls: {causes}"
         return kinds.PARTITION_UNAVAILABLE(message, partition=self._number, runbook=runbook)
+
+    def _cure(self) -> str:
+        """Returns the runbook that restores a majority. A recovery loses commands, so it is the last resort."""
+        survey = self._survey
+        causes = {node: self._cause(node) for node in self._faults if node not in survey.restarting}
+        if self._is_majority_without(node for node, kind in causes.items() if kind not in _CURABLE):
+            return next((kind for kind in _CURABLE if kind in causes.values()), kinds.NODE_DOWN).runbook
+        return kinds.PARTITION_RUNBOOK if len(survey.table.placements) > 1 else kinds.PARTITION_UNAVAILABLE.runbook
+
+    def _cause(self, node: str) -> ProblemKind:
+        """A process that cannot start on a full disk cannot report it either, but the node's other replicas do."""
+        kind = self._faults[node].kind
+        if kind is kinds.REPLICA_DOWN and any(each.disk_trouble for each in self._survey.facts[node].replicas.values()):
+            return kinds.DISK_FULL
+        return kind
+
+    def _is_majority_without(self, nodes: Iterable[str]) -> bool:
+        voters = self._voters or set(self._holders)
+        return 2 * len(voters.difference(nodes)) > len(voters)
 
     def cuts(self) -> set[tuple[str, str]]:
         """Returns the pairs of running nodes that need a connection for this partition, and have none."""

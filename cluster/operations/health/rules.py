@@ -25,7 +25,7 @@ UPGRADE_PAUSE_SECONDS_MAX: Final = 3_600
 
 
 def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
-    """Returns the problems in the order of their kinds."""
+    """Returns the problems in the order of their kinds, except that the cause of an outage comes first."""
     found = [
         *replication.problems(survey),
         *_disks(survey),
@@ -36,7 +36,19 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
         *_versions(survey),
     ]
     order = [kind.name for kind in kinds.KINDS]
-    return sorted(found, key=lambda problem: order.index(problem.kind))
+    outages = [each for each in found if each.kind == kinds.PARTITION_UNAVAILABLE.name]
+
+    def rank(problem: Problem) -> tuple[bool, int]:
+        return not any(_explains(survey, problem, outage) for outage in outages), order.index(problem.kind)
+
+    return sorted(found, key=rank)
+
+
+def _explains(survey: Survey, problem: Problem, outage: Problem) -> bool:
+    """Whether the problem concerns a replica of the unavailable partition, and has the same cure."""
+    if problem.HasField("partition") and problem.partition != outage.partition:
+        return False
+    return problem.runbook == outage.runbook and not set(problem.nodes).isdisjoint(survey.holders(outage.partition))
 
 
 def _statuses(survey: Survey) -> dict[str, NodeStatus]:

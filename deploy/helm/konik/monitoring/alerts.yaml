@@ -43,7 +43,7 @@ groups:
         annotations:
           summary: "No node reaches a majority of the members{{ with $labels.partition }} (partition {{ . }}){{ end }}, so no leader can be elected."
           description: Bring back enough machines with their disks. Only if the disks are lost, recover or restore.
-          runbook: lost-majority
+          runbook: unreachable-node
       - alert: KonikMemberMissing
         expr: max by (namespace, job, subject) (konik:problem{kind="node-down"})
         for: 1m
@@ -69,7 +69,7 @@ groups:
         annotations:
           summary: "{{ $value }} of the partitions have no running replica."
           description: Their runs wait, and searches fail. `konik status` shows which nodes hold them.
-          runbook: lost-majority
+          runbook: unreachable-node
       - alert: KonikMessagesWait
         expr: max by (namespace, job, partition) (konik_outbox_messages) > 10000
         for: 5m

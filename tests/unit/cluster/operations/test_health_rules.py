@@ -53,6 +53,72 @@ def test_replicas_that_only_lack_a_connection_are_not_sent_to_a_recovery(cluster
     assert problems["link-down c d"].message == "c and d have no connection for partition 2"
 
 
+def fill_disk(cluster, node):
+    for replica in cluster.facts[node].replicas.values():
+        replica.disk_trouble = "the disk is full"
+
+
+def end_process(cluster, node):
+    del cluster.facts[node].replicas[2]
+
+
+def end_process_on_full_disk(cluster, node):
+    fill_disk(cluster, node)
+    end_process(cluster, node)
+
+
+def cut_links(cluster, node):
+    for member in cluster.listings(node, [2]):
+        member.connected = False
+
+
+def expire_certificate(cluster, node):
+    cluster.facts[node].certificate, cluster.facts[node].certificate_expires_ms = "node.pem", NOW_MS - 1
+    cut_links(cluster, node)
+
+
+def slow_disk(cluster, node):
+    cluster.status(node, 2).recent_sync_ms = 5_000
+
+
+@pytest.mark.parametrize("is_other_dead", [False, True])
+@pytest.mark.parametrize(
+    ("damage", "kind", "runbook"),
+    [
+        (fill_disk, "disk-full", "full-disk"),
+        (end_process, "replica-down", "lost-replica"),
+        (end_process_on_full_disk, "disk-full", "full-disk"),
+        (cut_links, "link-down", "unreachable-link"),
+        (expire_certificate, "certificate-expires", "expired-certificate"),
+        (slow_disk, "disk-slow", "slow-cluster"),
+    ],
+)
+def test_a_curable_cause_comes_first_and_no_recovery_is_advised(cluster, damage, kind, runbook, is_other_dead):
+    damage(cluster, "d")
+    (Sketch.kill if is_other_dead else damage)(cluster, "e")
+    cluster.lose_leader(2)
+    problems = cluster.problems()
+    assert next(iter(problems.values())).kind == kind
+    assert problems["partition-unavailable 2"].runbook == runbook
+
+
+def test_a_cure_that_restores_no_majority_does_not_hide_the_recovery(cluster):
+    fill_disk(cluster, "c")
+    cluster.kill("d", "e")
+    cluster.lose_leader(2)
+    assert next(iter(cluster.problems().values())).runbook == "lost-partition"
+
+
+def test_a_node_with_an_expired_certificate_does_not_take_the_others_for_lost():
+    cluster = Sketch("abc", [])
+    expire_certificate(cluster, "a")
+    cluster.kill("b", "c")
+    cluster.lose_leader(0)
+    problems = cluster.problems()
+    assert list(problems)[:2] == ["certificate-expires a", "partition-unavailable 0"]
+    assert problems["partition-unavailable 0"].runbook == "expired-certificate"
+
+
 def test_an_empty_replica_has_no_vote_although_the_others_list_its_predecessor(cluster):
     empty = cluster.facts["b"].replicas[1]
     empty.is_current = False
@@ -91,7 +157,8 @@ def test_a_planned_restart_is_no_problem_unless_it_costs_a_majority(cluster):
     assert cluster.problems() == {}
     cluster.kill("e")
     cluster.lose_leader(2)
-    assert list(cluster.problems()) == ["partition-unavailable 2", "node-down e", "under-replicated 0"]
+    assert list(cluster.problems()) == ["node-down e", "partition-unavailable 2", "under-replicated 0"]
+    assert cluster.problems()["partition-unavailable 2"].runbook == "unreachable-node"
 
 
 def test_a_move_is_no_problem(cluster):
