@@ -106,6 +106,7 @@ async def _serve(config: Config, stop: asyncio.Event) -> None:
         await supervisor.start()
         await runtime.first_of(supervisor.run(), _serve_clients(config, partitions, server, running, stop))
         log.info("stopping", node=config.node)
+        supervisor.crashes.on_stop()
         announced = asyncio.create_task(announce_stop(partitions, config.node))
         if router.direct is None:
             await router.drain()  # The replicas must still run while the workers' tickets are withdrawn.

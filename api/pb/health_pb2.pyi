@@ -8,7 +8,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class NodeFacts(_message.Message):
-    __slots__ = ("replicas", "is_complete", "unserved", "broken_links", "certificate", "certificate_expires_ms", "time_ms", "presence")
+    __slots__ = ("replicas", "is_complete", "unserved", "broken_links", "certificate", "certificate_expires_ms", "time_ms", "presence", "crashes")
     class ReplicasEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -24,6 +24,7 @@ class NodeFacts(_message.Message):
     CERTIFICATE_EXPIRES_MS_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     PRESENCE_FIELD_NUMBER: _ClassVar[int]
+    CRASHES_FIELD_NUMBER: _ClassVar[int]
     replicas: _containers.MessageMap[int, ReplicaFacts]
     is_complete: bool
     unserved: _containers.RepeatedScalarFieldContainer[int]
@@ -32,7 +33,16 @@ class NodeFacts(_message.Message):
     certificate_expires_ms: int
     time_ms: int
     presence: Presence
-    def __init__(self, replicas: _Optional[_Mapping[int, ReplicaFacts]] = ..., is_complete: bool = ..., unserved: _Optional[_Iterable[int]] = ..., broken_links: _Optional[_Iterable[_Union[BrokenLink, _Mapping]]] = ..., certificate: _Optional[str] = ..., certificate_expires_ms: _Optional[int] = ..., time_ms: _Optional[int] = ..., presence: _Optional[_Union[Presence, _Mapping]] = ...) -> None: ...
+    crashes: _containers.RepeatedCompositeFieldContainer[CrashCount]
+    def __init__(self, replicas: _Optional[_Mapping[int, ReplicaFacts]] = ..., is_complete: bool = ..., unserved: _Optional[_Iterable[int]] = ..., broken_links: _Optional[_Iterable[_Union[BrokenLink, _Mapping]]] = ..., certificate: _Optional[str] = ..., certificate_expires_ms: _Optional[int] = ..., time_ms: _Optional[int] = ..., presence: _Optional[_Union[Presence, _Mapping]] = ..., crashes: _Optional[_Iterable[_Union[CrashCount, _Mapping]]] = ...) -> None: ...
+
+class CrashCount(_message.Message):
+    __slots__ = ("partition", "count")
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    partition: int
+    count: int
+    def __init__(self, partition: _Optional[int] = ..., count: _Optional[int] = ...) -> None: ...
 
 class ReplicaFacts(_message.Message):
     __slots__ = ("status", "is_current", "disk_trouble")

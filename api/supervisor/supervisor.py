@@ -6,6 +6,7 @@ and deleted only on a linearisable read of the routing table, because a restarte
 
 import asyncio
 import os
+import signal
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -23,6 +24,7 @@ from konik.cluster.data_directory import LOG_DIRECTORY
 from konik.cluster.journal.identity import DirectoryLock, DirectoryRefused
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.operations import recovery
+from konik.cluster.operations.health.crashes import Crashes
 from konik.cluster.operations.requests import CURRENT_TABLE
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement import founding
@@ -50,6 +52,7 @@ class Supervisor:
     def __init__(self, config: Config, partitions: ClusterPartitions, hosted: HostedReplica | None) -> None:
         """`hosted` is the replica of partition 0 if it runs in this process."""
         self._config, self._partitions, self._hosted = config, partitions, hosted
+        self.crashes = Crashes(config.data_dir)
         self._children: dict[int, Child] = {}
         self._lock: DirectoryLock | None = None
         self._has_failed = False
@@ -59,6 +62,7 @@ class Supervisor:
     async def start(self) -> None:
         """Starts the replicas that are on the disk. Raises DirectoryInUse if another process runs this node."""
         await self._match_directories()
+        self.crashes.on_start()
 
     async def run(self) -> None:
         """Follows the routing table until it is cancelled.
@@ -143,6 +147,8 @@ class Supervisor:
 
     def _on_exit(self, number: int, code: int) -> None:
         """Gives up if partition 0 cannot start at all, as a node in one process does. All else is restarted."""
+        if code not in (os.EX_OK, -signal.SIGTERM):
+            self.crashes.record(number)
         has_served = self._partitions.roster is not None
         if number == DEFINITIONS and code == os.EX_CONFIG and not has_served:
             self._has_failed = True

@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable
 
 from konik.api.pb.cluster_pb2 import HealthReport
+from konik.cluster.operations.health import crashes
 from tests.chaos.faults import Fault
 from tests.chaos.machines import Machines
 from tests.processes.health import PAUSE_SECONDS, health, staying_healthy
@@ -21,6 +22,10 @@ def until_named(fault: Fault) -> list[str]:
 
 
 def until_healthy(machines: Machines, after: str) -> list[str]:
+    """Deletes the records of the crashes so far, because the kills of several faults would add up to a crash loop."""
+    for node in machines.cluster.nodes:
+        for record in (node.data / crashes.DIRECTORY).glob("*"):
+            record.unlink(missing_ok=True)
     report = _until(machines, _is_empty)
     return [] if _is_empty(report) else [f"after {after}, konik health still says: {_said(report)}"]
 

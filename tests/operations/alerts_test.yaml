@@ -228,3 +228,14 @@ tests:
         exp_samples:
           - {labels: '{alertname="KonikGatewayCutOff"}', value: 1}
           - {labels: '{alertname="KonikProblem"}', value: 1}
+
+  - name: a node crashes again and again, and reports nothing while it waits for its restart
+    interval: 1m
+    input_series:
+      - {series: 'konik_health_nodes_answered{job="konik", node="n1"}', values: '3x30'}
+      - {series: 'konik_problem{job="konik", node="n1", kind="crash-loop", subject="n2"}', values: '1 stale _x4 1 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, subject) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="KonikCrashLoop", subject="n2"}', value: 1}]
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}

@@ -16,6 +16,7 @@ from konik.cluster.clock import SystemClock
 from konik.cluster.config import Config
 from konik.cluster.operations import requests
 from konik.cluster.operations.certificates import Expiry
+from konik.cluster.operations.health.crashes import Crashes
 from konik.cluster.operations.replica import READY_SECONDS_MAX
 from konik.cluster.operations.requests import ask, held_replicas
 from konik.cluster.partitions.interface import Partition, Partitions
@@ -104,7 +105,7 @@ class Surveyor:
 
     async def _own_facts(self) -> NodeFacts:
         partitions, me = self._partitions, self._config.node
-        facts = NodeFacts(is_complete=True)
+        facts = NodeFacts(is_complete=True, crashes=Crashes(self._config.data_dir).recent())
         await asyncio.gather(self._add_replicas(facts, me), self._add_presence(facts))
         for number in partitions.routing.partitions:
             if not partitions.is_serving(number):

@@ -1,4 +1,4 @@
-"""Derives all problems from a survey, and has the rules for disks, clocks, certificates, backups and releases."""
+"""Derives all problems from a survey, and has the rules that are not about replication."""
 
 from collections.abc import Iterator
 from datetime import UTC, datetime
@@ -7,12 +7,13 @@ from statistics import median
 from typing import Final
 
 from konik.api.pb.cluster_pb2 import NodeStatus, Problem
-from konik.cluster.operations.health import kinds, replication
+from konik.cluster.operations.health import crashes, kinds, replication
 from konik.cluster.operations.health.facts import Survey
 from konik.statemachine.topology.routing import DEFINITIONS
 
 DAY_SECONDS: Final = 86_400
 
+CRASHES_MAX: Final = 2
 DISK_FREE_SHARE_MIN: Final = 0.1
 SYNC_MS_MAX: Final = 100.0
 ROUND_TRIP_SHARE_MAX: Final = 1 / 3
@@ -28,6 +29,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
     """Returns the problems in the order of their kinds, except that the cause of an outage comes first."""
     found = [
         *replication.problems(survey),
+        *_crash_loops(survey),
         *_disks(survey),
         *_slow_links(survey, 1000 * min_election_timeout_s * ROUND_TRIP_SHARE_MAX),
         *_clocks(survey),
@@ -54,6 +56,16 @@ def _explains(survey: Survey, problem: Problem, outage: Problem) -> bool:
 def _statuses(survey: Survey) -> dict[str, NodeStatus]:
     """Returns the status of each node's replica of partition 0."""
     return {node: each.status for node, each in survey.replicas(DEFINITIONS).items()}
+
+
+def _crash_loops(survey: Survey) -> Iterator[Problem]:
+    for node, facts in survey.facts.items():
+        for each in facts.crashes:
+            if each.count > CRASHES_MAX:
+                partition = each.partition if each.HasField("partition") else None
+                process = node if partition is None else f"the process of partition {partition} on {node}"
+                message = f"{process} has crashed {each.count} times in the last {crashes.WINDOW_SECONDS // 60} minutes"
+                yield kinds.CRASH_LOOP(message, node, partition=partition)
 
 
 def _disks(survey: Survey) -> Iterator[Problem]:

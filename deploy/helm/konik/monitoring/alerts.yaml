@@ -60,6 +60,14 @@ groups:
           summary: The process of partition {{ or $labels.partition "0" }} on {{ $labels.subject }} does not answer.
           description: The node restarts a process that has ended, and logs why. Other nodes serve the partition meanwhile.
           runbook: lost-replica
+      # A node reports its crashes only while it runs, so the rule bridges the time between its starts.
+      - alert: KonikCrashLoop
+        expr: max by (namespace, job, subject, partition) (max_over_time(konik:problem{kind="crash-loop"}[10m]))
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subject }} keeps crashing{{ with $labels.partition }} (partition {{ . }}){{ end }}."
+          description: It has crashed at least three times within 20 minutes. Read its log, and check its memory.
+          runbook: crash-loop
       - alert: KonikPartitionDown
         expr: >-
           max by (namespace, job) (konik_partitions)
@@ -225,7 +233,7 @@ groups:
       - alert: KonikProblem
         expr: >-
           konik:problem{kind!~"partition-unavailable|gateway-cut-off|node-down|replica-down|disk-full|disk-low",
-          kind!~"certificate-expires|backup-old|mixed-versions"}
+          kind!~"crash-loop|certificate-expires|backup-old|mixed-versions"}
         for: 2m
         annotations:
           summary: "{{ $labels.kind }}{{ with $labels.subject }}: {{ . }}{{ end }}{{ with $labels.partition }} (partition {{ . }}){{ end }}."
