@@ -143,6 +143,8 @@ async def _serve_clients(
         running.push_async_callback(http.stop)
     await server.start()
     running.push_async_callback(server.stop, GRACE_SECONDS)
+    monitoring.on_readiness = server.set_ready
+    running.callback(keep_running(monitoring.watch, "readiness").cancel)
     if http is not None:
         await http.start()
     if config.otlp_endpoint is not None:
@@ -154,3 +156,4 @@ async def _serve_clients(
     runtime.tune_garbage_collector()
     await stop.wait()
     announcing.cancel()  # A node that is stopping must not announce that it is ready.
+    monitoring.on_stop()

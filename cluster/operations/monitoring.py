@@ -1,19 +1,23 @@
 """The health, readiness and measurements of a node, combined from its replicas."""
 
 import asyncio
+from collections.abc import Awaitable, Callable
+from time import monotonic
 from typing import Final, NamedTuple
 
 from konik.api.pb.cluster_pb2 import HealthReport
 from konik.cluster.config import Config
 from konik.cluster.operations import requests
-from konik.cluster.operations.health import kinds, presence
+from konik.cluster.operations.health import presence
 from konik.cluster.operations.health.checker import Checker
 from konik.cluster.operations.health.facts import Surveyor
+from konik.cluster.operations.outages import OWN_REPLICAS, Outages
 from konik.cluster.operations.replica import READY_SECONDS_MAX
 from konik.cluster.operations.requests import ask_held, held_replicas
 from konik.cluster.partitions.interface import Partitions
 from konik.cluster.replica.metrics import Measurements
 from konik.statemachine.rejection import Rejection
+from konik.statemachine.topology.routing import DEFINITIONS
 
 ANSWER_SECONDS_MAX: Final = 0.5
 """How long a probe waits for a replica's process. A frozen replica must not fail the liveness probe of its node."""
@@ -24,7 +28,9 @@ SCRAPE_SECONDS_MAX: Final = 3.0
 HEALTH_SECONDS_MAX: Final = 1.0
 """How long a scrape waits for the health check, before it exports the previous result."""
 
-START_POLL_SECONDS: Final = 0.2
+POLL_SECONDS: Final = 1.0
+URGENT_POLL_SECONDS: Final = 0.2
+"""The pause between two checks of the readiness: while all is well, and during a start or an outage."""
 
 
 class Readiness(NamedTuple):
@@ -37,12 +43,23 @@ class Readiness(NamedTuple):
 class Monitoring:
     """Answers probes and scrapes. It never waits long for another node."""
 
-    def __init__(self, partitions: Partitions, config: Config, health: Checker | None = None) -> None:
+    def __init__(
+        self,
+        partitions: Partitions,
+        config: Config,
+        health: Checker | None = None,
+        now: Callable[[], float] = monotonic,
+    ) -> None:
         """`health` is the checker of the admin service, if the two share one."""
         self._partitions, self.config = partitions, config
-        self._health = health or Checker(Surveyor(partitions, config).survey, config)
-        self._has_caught_up = False
-        """Whether all of the node's replicas have been ready at once since this process started."""
+        surveyor = Surveyor(partitions, config)
+        self._health = health or Checker(surveyor.survey, config)
+        self._outages = Outages(config, surveyor.ask_node, now)
+        self._caught_up = asyncio.Event()
+        """Set when all of the node's replicas have been ready at once since this process started."""
+        self._is_stopping = False
+        self.on_readiness: Callable[[bool], Awaitable[None]] | None = None
+        """Gets each verdict before its probe does, so that gRPC's health service agrees with `/readyz`."""
 
     @property
     def partition_count(self) -> int:
@@ -65,54 +82,49 @@ class Monitoring:
         return self._problems(await self._ask(requests.TROUBLE, ANSWER_SECONDS_MAX))
 
     async def readiness(self) -> Readiness:
-        """A node becomes ready when all of its replicas have caught up, and stays ready while any of them is current.
+        """A node becomes ready when all of its replicas have caught up, so that a rolling restart waits for them.
 
-        The first condition makes a rolling restart wait before it stops the next node. The second keeps a partition
-        without a leader from taking every node out of the load balancer, and with them the healthy partitions.
-        A node that is cut off from a partition is not ready, if another node can take all of its calls.
+        It stays ready until it can serve nothing, or another node can serve more; see `outages.py`.
         """
-        answers = await self._ask(requests.READINESS, READY_SECONDS_MAX + ANSWER_SECONDS_MAX)
-        reasons = self._problems(answers)
-        if not self._has_caught_up:
+        readiness = self._judge(await self._ask(requests.READINESS, READY_SECONDS_MAX + ANSWER_SECONDS_MAX))
+        if self.on_readiness is not None:
+            await self.on_readiness(readiness.ready)
+        return readiness
+
+    def _judge(self, answers: dict[int, bytes | Rejection]) -> Readiness:
+        if self._is_stopping:
+            return Readiness(False, ["stopping"])
+        partitions, reasons = self._partitions, self._problems(answers)
+        if not self._caught_up.is_set():
             # Partition 0 may have caught up while it was asked, and with it the table that names the other replicas.
-            held = (replica.number for replica in held_replicas(self._partitions, self.config.node))
+            held = (replica.number for replica in held_replicas(partitions, self.config.node))
             reasons += [f"partition {number}: it is new on this node" for number in held if number not in answers]
-            self._has_caught_up = not reasons
-        is_ready = self._has_caught_up and len(reasons) < len(answers)
-        if not is_ready:
-            return Readiness(False, reasons)
-        unserved = {number for number in self._partitions.routing.partitions if not self._partitions.is_serving(number)}
-        reasons += [
-            f"partition {number}: no replica with a leader can be reached" for number in sorted(unserved - set(answers))
-        ]
-        if unserved and (better := await self._better_node(unserved)):
-            return Readiness(False, [*reasons, f"this node is cut off from partitions that {better} reaches"])
-        return Readiness(True, reasons)
+            if reasons:
+                return Readiness(False, reasons)
+            self._caught_up.set()
+        unserved = [number for number in partitions.routing.partitions if not partitions.is_serving(number)]
+        is_any_current = len(reasons) < len(answers)
+        self._outages.observe(unserved if is_any_current else [OWN_REPLICAS, *unserved], partitions.nodes(DEFINITIONS))
+        elsewhere = (number for number in unserved if number not in answers)
+        reasons += [f"partition {number}: no replica with a leader can be reached" for number in elsewhere]
+        if better := self._outages.better_node():
+            return Readiness(False, [*reasons, f"this node is cut off or behind, and {better} is not"])
+        return Readiness(not self._outages.lasting >= {OWN_REPLICAS, *partitions.routing.partitions}, reasons)
 
-    async def _better_node(self, unserved: set[int]) -> str | None:
-        """Returns a node that reaches all partitions that this one does, and one that this one is cut off from.
+    async def watch(self) -> None:
+        """Checks the readiness until it is cancelled, so that the verdict does not depend on how often it is probed."""
+        try:
+            while True:
+                await asyncio.sleep(URGENT_POLL_SECONDS if (await self.readiness()).reasons else POLL_SECONDS)
+        finally:
+            self._outages.close()
 
-        The nodes that reach the most partitions have no such node, so the load balancer never loses all of them.
-        """
-        report, me = await self._health.recent(0), self.config.node
-        if report is None:
-            return None
-        cuts = (each for each in report.problems if each.kind == kinds.GATEWAY_CUT_OFF.name and me in each.nodes)
-        if unserved.isdisjoint(each.partition for each in cuts):
-            return None
-        others = self._health.unserved.items()
-        return next(
-            (node for node, theirs in others if theirs < unserved and node not in (me, *report.restarting)), None
-        )
-
-    async def until_caught_up(self) -> None:
-        """Checks the readiness until the node is first ready, so that this does not depend on being probed."""
-        while not (await self.readiness()).ready:
-            await asyncio.sleep(START_POLL_SECONDS)
+    def on_stop(self) -> None:
+        self._is_stopping = True
 
     async def run(self, *, is_own_process: bool) -> None:
         """Announces the node when it is ready. A gateway in its own process then keeps showing that it runs."""
-        await self.until_caught_up()
+        await self._caught_up.wait()
         await presence.announce_ready(self._partitions, self.config.node)
         if is_own_process:
             await presence.keep_pulsing(self._partitions, self.config.node)

@@ -19,6 +19,7 @@ from konik.api.grpc.work_stream import PATH as WORK_PATH
 from konik.cluster.config.address import Address
 from tests.processes.http2 import DATA, END_HEADERS, HEADERS, PREFACE, SETTINGS, frame, headers
 from tests.processes.ports import PLAIN, TOKENS, WEB, Ports
+from tests.processes.server_processes import eventually
 from tests.processes.test_crowds import GET_WF_RUN, MEGABYTE, memory, works
 
 SECONDS_MAX = 20.0
@@ -53,8 +54,8 @@ def test_nothing_is_waited_for_of_a_caller_without_a_token(without_token: grpc.C
 
 
 def test_a_load_balancer_needs_no_token(without_token: grpc.Channel) -> None:
-    answer = HealthStub(without_token).Check(HealthCheckRequest(), timeout=SECONDS_MAX)
-    assert answer.status == HealthCheckResponse.SERVING
+    check = HealthStub(without_token).Check
+    eventually(lambda: check(HealthCheckRequest(), SECONDS_MAX).status == HealthCheckResponse.SERVING, "it is ready")
     assert status_without_a_request(without_token, HEALTH + "Check") is grpc.StatusCode.OK
 
 

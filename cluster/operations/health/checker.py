@@ -6,7 +6,7 @@ one asks it costs nothing.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from math import inf
 from time import monotonic
@@ -45,8 +45,6 @@ class Checker:
         self._survey, self._config, self._now, self._sleep = survey, config, now, sleep
         self._running: asyncio.Task[HealthReport] | None = None
         self._report, self._reported_at = HealthReport(), -inf
-        self.unserved: Mapping[str, frozenset[int]] = {}
-        """By node, the partitions to which it could not route calls at the time of the latest report."""
 
     async def check(self) -> HealthReport:
         """Returns the current problems. It takes a few seconds if there is a new one."""
@@ -85,7 +83,6 @@ class Checker:
                 if has_lasted:
                     break
             known = suspects
-        self.unserved = {node: frozenset(each.unserved) for node, each in survey.facts.items() if each.is_complete}
         self._reported_at = self._now()
         self._report = HealthReport(
             node=survey.node,

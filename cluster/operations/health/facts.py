@@ -141,8 +141,10 @@ class Surveyor:
         await asyncio.gather(*map(add, held_replicas(self._partitions, node)))
 
     async def _facts_of(self, node: str) -> NodeFacts | None:
-        if node == self._config.node:
-            return await self._own_facts()
+        return await (self._own_facts() if node == self._config.node else self.ask_node(node))
+
+    async def ask_node(self, node: str) -> NodeFacts | None:
+        """Returns a node's facts as the process of one of its replicas reports them, or None if none answers."""
         if (facts := await self._ask(DEFINITIONS, node)) is not None:
             return facts
         partitions = self._partitions

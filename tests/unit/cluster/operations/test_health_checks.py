@@ -1,4 +1,4 @@
-"""Only problems that last are reported, a restart is excused for a while, and readiness follows the list."""
+"""Only problems that last are reported, and a restart is excused for a while."""
 
 import asyncio
 from types import SimpleNamespace
@@ -9,8 +9,6 @@ from konik.api.pb.health_pb2 import Announcement, Presence
 from konik.cluster.operations import requests
 from konik.cluster.operations.health.checker import LASTING_SECONDS_MIN, Checker
 from konik.cluster.operations.health.presence import RESTART_SECONDS_MAX, Announcements
-from konik.cluster.operations.monitoring import Monitoring
-from tests.unit.cluster.operations.replicas import FakeNode
 from tests.unit.cluster.operations.surveys import Sketch
 from tests.unit.sdk.conftest import FakeClock
 
@@ -82,29 +80,3 @@ async def test_a_restart_is_excused_until_the_node_is_ready_or_overdue():
     clock.now += RESTART_SECONDS_MAX
     told.on_disconnected(old)
     assert await after() == Presence(gateway_is_silent=True)
-
-
-@pytest.mark.parametrize(
-    ("unserved", "is_ready"),
-    [
-        ({"n1": [1]}, False),
-        ({"n1": [1], **dict.fromkeys("bcde", [2])}, True),  # No node could take all of its calls.
-        ({"n1": [1, 2], **dict.fromkeys("bcde", [2])}, False),
-        (None, True),  # Partition 1 is down for everybody.
-    ],
-)
-async def test_a_gateway_that_is_cut_off_is_unready_only_if_another_does_better(tmp_path, unserved, is_ready):
-    sketch = Sketch(("n1", *"bcde"), ("bcd", "cde"))
-    if unserved is None:
-        sketch.lose_leader(1)
-    for name, numbers in (unserved or {}).items():
-        sketch.facts[name].unserved.extend(numbers)
-    node = FakeNode(tmp_path)
-    node.place(list("bcd"), list("cde"))
-    checker, _, _ = checker_of(sketch)
-    monitoring = Monitoring(node, node.config, checker)
-    assert await monitoring.readiness() == (True, [])
-    node.unserved = set(sketch.facts["n1"].unserved)
-    await checker.check()
-    ready, reasons = await monitoring.readiness()
-    assert ready == is_ready and reasons[0] == "partition 1: no replica with a leader can be reached"
