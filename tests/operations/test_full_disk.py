@@ -3,7 +3,7 @@
 import shutil
 import signal
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from itertools import count
 from pathlib import Path
 
@@ -13,6 +13,8 @@ from littlehorse.model import DeleteWfRunRequest, LHStatus, RunWfRequest, WfRunI
 from littlehorse.workflow import WorkflowThread
 
 from tests.operations.machines import Machines, blocks
+from tests.operations.test_health_runbooks import PARTITIONED, addresses, configure
+from tests.processes.health import health, until_problems
 from tests.processes.published_client import PublishedClient, value
 from tests.processes.server_processes import eventually
 from tests.processes.small_disks import NotPermitted, SmallDisk
@@ -104,3 +106,29 @@ def test_full_disk(tmp_path: Path, disks: list[SmallDisk]) -> None:
         for node in machines.running:
             with PublishedClient(node.client) as client:
                 assert client.stub.GetWfRun(waiting.id).status == LHStatus.COMPLETED
+
+
+def test_full_disks_that_cost_a_majority_are_named_first(tmp_path: Path, disks: list[SmallDisk]) -> None:
+    with Machines(tmp_path) as machines:
+        configure(machines, lambda text: f"disk_reserve_bytes = 0\n{PARTITIONED}{text}")
+        machines.start()
+        until_problems(addresses(machines))
+        with PublishedClient(machines.nodes["konik-3"].client) as client:
+            client.deploy("orders", orders)
+            for disk in disks[:2]:
+                disk.fill()
+            request = RunWfRequest(wf_spec_name="orders", variables={"payload": value(PAYLOAD)})
+
+            def during_outage() -> list | None:
+                with suppress(grpc.RpcError):
+                    for _ in range(RUNS_MAX):
+                        client.stub.RunWf(request, timeout=3)
+                problems = list(health(addresses(machines)).problems)
+                return problems if any(each.kind == "partition-unavailable" for each in problems) else None
+
+            problems = eventually(during_outage, "a partition is unavailable", 120)
+        assert [(each.kind, *each.nodes) for each in problems[:2]] == [("disk-full", name) for name in NAMES[:2]]
+        assert {each.runbook for each in problems if each.kind == "partition-unavailable"} == {"full-disk"}
+        for disk in disks[:2]:
+            disk.make_room()
+        until_problems(addresses(machines))

@@ -12,7 +12,10 @@ from collections.abc import Iterator
 from datetime import timedelta
 from pathlib import Path
 
+import grpc
 import pytest
+from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
+from grpc_health.v1.health_pb2_grpc import HealthStub
 
 from konik.api.pki import ca
 from konik.cluster.replica.metrics import LAST_BACKUP
@@ -21,6 +24,7 @@ from tests.chaos.network import Network
 from tests.chaos.privileges import permitted_or_skipped
 from tests.operations.machines import Machines, blocks
 from tests.processes.health import until_problems
+from tests.processes.partitioned import children_of
 from tests.processes.server_processes import eventually
 from tests.releases.history import release
 
@@ -28,7 +32,8 @@ pytestmark = pytest.mark.thorough
 
 NAMES = ("konik-1", "konik-2", "konik-3", "konik-4")
 PEER_PORT, HTTP_PORT = 2011, 1822
-PARTITIONED = "partitions = 2\nmin_election_timeout_s = 0.75\nmax_election_timeout_s = 1.5\n"
+PATIENT = "min_election_timeout_s = 0.75\nmax_election_timeout_s = 1.5\n"
+PARTITIONED = f"partitions = 2\n{PATIENT}"
 START_SECONDS_MAX = 120.0
 DAY = timedelta(days=1)
 
@@ -66,6 +71,30 @@ def test_unreachable_node(tmp_path: Path) -> None:
         machines.follow(repair)
         until_problems(addresses(machines))
         assert machines.follow(check) == "No problems.\n"
+
+
+@pytest.mark.parametrize("is_child", [False, True], ids=["only-process", "child"])
+def test_crash_loop(tmp_path: Path, is_child: bool) -> None:
+    with Machines(tmp_path) as machines:
+        configure(machines, lambda text: (PARTITIONED if is_child else PATIENT) + text)
+        machines.start()
+        node, (read, restart) = machines.nodes["konik-2"], blocks("crash-loop")
+        for _ in range(3):
+            eventually(node.status, "it has started", START_SECONDS_MAX)
+            eventually(lambda: readiness(machines, node.name) == (200, "OK!\n"), "it runs", START_SECONDS_MAX)
+            until_problems(addresses(machines))
+            if is_child:
+                children_of(node)[1].kill()
+            else:
+                node.kill()
+                machines.type("systemctl start konik", node.name)
+        problem = "crash-loop 1 konik-2" if is_child else "crash-loop konik-2"
+        assert runbooks(machines, problem) == {"crash-loop": "crash-loop"}
+        assert ("signal SIGKILL" in machines.follow(read)) == is_child
+        for _ in range(3):
+            machines.follow(restart)
+            machines.whole(3)
+        until_problems(addresses(machines))
 
 
 def test_missing_vote(tmp_path: Path) -> None:
@@ -129,10 +158,19 @@ class Firewalled(Machines):
         return ""
 
 
+def is_serving(machines: Machines, name: str) -> bool:
+    with grpc.insecure_channel(machines.nodes[name].client, [("grpc.enable_http_proxy", 0)]) as channel:
+        return HealthStub(channel).Check(HealthCheckRequest(), timeout=10).status == HealthCheckResponse.SERVING
+
+
 def readiness(machines: Machines, name: str) -> tuple[int, str]:
+    return page(machines, name, "/readyz")
+
+
+def page(machines: Machines, name: str, path: str) -> tuple[int, str]:
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
-        answer = direct.open(f"http://{machines.host(name)}:{HTTP_PORT}/readyz", timeout=10)
+        answer = direct.open(f"http://{machines.host(name)}:{HTTP_PORT}{path}", timeout=10)
     except urllib.error.HTTPError as refusal:
         answer = refusal
     with answer:
@@ -161,6 +199,33 @@ def test_unreachable_link(tmp_path: Path, network: Network) -> None:
         machines.follow(f"# on {', '.join(holders)}\n{repair}")
         until_problems(addresses(machines))
         assert readiness(machines, gateway) == (200, "OK!\n")
+
+
+@pytest.mark.parametrize("is_isolated", [False, True], ids=["from-one-partition", "from-all-nodes"])
+def test_only_the_node_that_is_cut_off_becomes_unready(tmp_path: Path, network: Network, is_isolated: bool) -> None:
+    """No health check runs meanwhile. The isolated node is the leader, so the others hold an election."""
+    with Machines(tmp_path, NAMES, network) as machines:
+        configure(machines, lambda text: (PATIENT if is_isolated else PARTITIONED) + text)
+        machines.start()
+        until_problems(addresses(machines))
+        eventually(lambda: all(is_serving(machines, name) for name in NAMES), "all nodes are ready")
+        status = machines.nodes["konik-1"].figures
+        [cut] = [status.leader] if is_isolated else set(NAMES) - set(status.partitions[1].nodes)
+        others, port = set(NAMES) - {cut}, () if is_isolated else (PEER_PORT + 10,)
+
+        def has_become(is_ready: bool) -> bool:
+            assert all(is_serving(machines, name) and readiness(machines, name)[0] == 200 for name in others)
+            return is_serving(machines, cut) == is_ready
+
+        for name in others:
+            (network.block if is_isolated else network.block_port)(name, cut, *port)
+        started = time.monotonic()
+        eventually(lambda: has_become(False), "the node is not ready")
+        print(f"unready after {time.monotonic() - started:.1f} s")
+        assert readiness(machines, cut)[0] == 503
+        for name in others:
+            (network.unblock if is_isolated else network.unblock_port)(name, cut, *port)
+        eventually(lambda: has_become(True), "the node is ready again", START_SECONDS_MAX)
 
 
 def test_old_backup(tmp_path: Path) -> None:
