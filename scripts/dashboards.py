@@ -13,6 +13,7 @@ WIDTH, HEIGHT, ROW = 8, 7, 24
 """Of a panel, and of the whole page; in the units of Grafana's grid."""
 
 OURS = 'job=~"$job"'
+SUBSCRIPTION = "{{tenant}}/{{subscription}}"
 REPLICA = "{{node}} {{partition}}"
 """The legend of one replica's line. A cluster with one partition lacks the second label."""
 
@@ -27,16 +28,22 @@ class Panel(NamedTuple):
 
 
 def rate(metric: str, matching: str = "") -> str:
-    return f"rate(konik_{metric}{{{OURS}{matching and ', ' + matching}}}[$__rate_interval])"
+    return f"rate({now(metric, matching)}[$__rate_interval])"
 
 
-def now(metric: str) -> str:
-    return f"konik_{metric}{{{OURS}}}"
+def now(metric: str, matching: str = "") -> str:
+    return f"konik_{metric}{{{OURS}{matching and ', ' + matching}}}"
 
 
 def total(by: str, query: str) -> str:
     """Adds up the partitions. Every replica of a partition reports the same objects, so only one of them counts."""
     return f"sum by ({by}) (max by (partition, {by}) ({query}))"
+
+
+def backlog(combine: str, by: str, metric: str, matching: str = "") -> str:
+    """Combines the partitions, each as its most current replica reports it."""
+    latest = f"topk by (job, partition) (1, {now('applied_index')})"
+    return f"{combine} by ({by}) ({now(metric, matching)} and on (job, partition, node) {latest})"
 
 
 def quantile(share: float, metric: str, by: str = "", matching: str = "") -> str:
@@ -70,22 +77,56 @@ OVERVIEW = [
     Panel(
         "Tasks that wait for a worker",
         "none",
-        {"{{tenant}}/{{task_def}}": f"topk(10, {total('tenant, task_def', now('tasks_waiting'))})"},
+        {"{{tenant}}/{{task_def}}": f"topk(10, {backlog('sum', 'tenant, task_def', 'tasks_waiting')})"},
         "Rises when workers are too few, too slow, or gone.",
     ),
     Panel(
         "Calls and blocks that wait for a limit",
         "none",
-        {"{{tenant}}/{{limit}}": f"topk(10, {total('tenant, limit', now('limit_waiters'))})"},
+        {"{{tenant}}/{{limit}}": f"topk(10, {backlog('sum', 'tenant, limit', 'limit_waiters')})"},
         "More workers do not help here. `konik limit show` lists the holders.",
     ),
     Panel(
-        "Longest wait for a worker or a limit",
+        "Longest wait for a worker, a limit or a subscription's reader",
         "s",
         {
-            "{{tenant}}/{{" + of + "}}": f"time() - min by (tenant, {of}) ({now(f'oldest_{name}_timestamp_seconds')})"
-            for of, name in (("task_def", "waiting_task"), ("limit", "limit_waiter"))
+            "{{tenant}}/{{" + of + "}}": "time() - "
+            + backlog("min", f"tenant, {of}", f"oldest_{name}_timestamp_seconds")
+            for of, name in (
+                ("task_def", "waiting_task"),
+                ("limit", "limit_waiter"),
+                ("subscription", "waiting_change"),
+            )
         },
+    ),
+    Panel(
+        "Changes that wait for a reader",
+        "none",
+        {SUBSCRIPTION: backlog("sum", "tenant, subscription", "changes_waiting")},
+    ),
+    Panel(
+        "How full subscriptions are",
+        "percentunit",
+        {SUBSCRIPTION: backlog("max", "tenant, subscription", "subscription_fill_ratio")},
+        "In the fullest partition. A full subscription drops its oldest changes.",
+    ),
+    Panel(
+        "Subscriptions with a gap",
+        "none",
+        {SUBSCRIPTION: backlog("max", "tenant, subscription", "subscription_gap")},
+        "1 from a drop of changes until a reader acknowledges it.",
+    ),
+    Panel(
+        "Runs in incidents",
+        "none",
+        {"{{tenant}}/{{wf_spec}} {{state}}": f"topk(10, {backlog('sum', 'tenant, wf_spec, state', 'incident_runs')})"},
+        "`konik incidents list` has their steps and errors.",
+    ),
+    Panel(
+        "Runs that hold a failure",
+        "none",
+        {"{{tenant}}/{{wf_spec}}": backlog("sum", "tenant, wf_spec", "incident_runs", 'state="held"')},
+        "They fail unless they are rescued before their hold ends.",
     ),
     Panel("Calls per second", "ops", {"{{method}}": f"topk(10, sum by (method) ({rate('rpcs_total')}))"}),
     Panel(

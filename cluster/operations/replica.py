@@ -7,12 +7,14 @@ from typing import Final
 from konik.api.pb import cluster_pb2
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
+from konik.cluster.clock import SystemClock
 from konik.cluster.operations import requests
 from konik.cluster.operations.compaction import Compactions
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import operations as placements
 from konik.cluster.partitions.streams import Stream
 from konik.cluster.recovery.backup import Backup, Backups
+from konik.cluster.replica.backlog_metrics import BacklogMetrics
 from konik.cluster.replica.metrics import Measurements
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.partitions import backups, definitions
@@ -57,6 +59,7 @@ class _Operations:
         self._replica, self._frontend = local.replica, local.frontend
         self._local = local
         self._backups = Backups(self._replica)
+        self._backlogs = BacklogMetrics(lambda: self._replica.services.machine.view, SystemClock())
 
     async def status(self, _: bytes) -> Result:
         status, record = self._replica.status(), plans.latest(self._replica.store)
@@ -88,8 +91,8 @@ class _Operations:
         return ok((await placements.current_table(self._local)).SerializeToString())
 
     async def measurements(self, _: bytes) -> Result:
-        metrics = self._replica.metrics
-        return ok(Measurements(metrics(), metrics.labelled()).pack())
+        metrics, backlogs = self._replica.metrics, await self._backlogs.measure()
+        return ok(Measurements(metrics(), metrics.labelled() | backlogs).pack())
 
     async def trouble(self, _: bytes) -> Result:
         """Answers with a description of the replica's disk problem, or with nothing."""

@@ -20,16 +20,11 @@ from konik.cluster.store.checkpoint import Checkpointer
 from konik.cluster.store.log_compaction import LogCompactor
 from konik.cluster.store.store import Store
 from konik.statemachine.partitions import definitions, outbox
-from konik.statemachine.queries import backlogs
 from konik.statemachine.splits import plans
-from konik.statemachine.storage import counts
 from konik.statemachine.topology import routing
 
 LAST_BACKUP = "last-backup"
 """An empty file in the data directory. Its modification time is that of the last backup that this node served."""
-
-QUEUES_MAX = 50
-"""Only the longest queues are exported, so that users' TaskDef names cannot flood a monitoring system."""
 
 SPLIT_PHASES = {Split.PREPARING: 1, Split.STARTING: 2, Split.CLEANING: 3}
 """The value of `split_phase` in each phase of a running split. Otherwise it is 0."""
@@ -114,26 +109,9 @@ class ReplicaMetrics:
         }
 
     def labelled(self) -> dict[str, Labelled]:
-        """Returns the current values of the metrics that have labels besides the node."""
-        machine, view = self.services.machine, self.store
-        queues, changes = dict[tuple[str, ...], float](), dict[tuple[str, ...], float]()
-        for count, tenant, task_def in counts.longest_queues(view, QUEUES_MAX):
-            queues[tenant, task_def] = count
-        queued_ms = {of: backlogs.oldest_task_ms(machine.view, *of) for of in queues}
-        limits = backlogs.longest_of_limits(machine.view, QUEUES_MAX)
-        for change, count in machine.changes.items():
-            changes[(change,)] = count
-        return {
-            "tasks_waiting": Labelled(("tenant", "task_def"), queues),
-            "oldest_waiting_task_timestamp_seconds": Labelled(
-                ("tenant", "task_def"), {of: ms / 1000 for of, ms in queued_ms.items() if ms is not None}
-            ),
-            "limit_waiters": Labelled(("tenant", "limit"), {(x.tenant, x.limit): x.waiters for x in limits}),
-            "oldest_limit_waiter_timestamp_seconds": Labelled(
-                ("tenant", "limit"), {(x.tenant, x.limit): x.since_ms / 1000 for x in limits}
-            ),
-            "status_changes_total": Labelled(("change",), changes),
-        }
+        """Returns the current values of the metrics that have labels besides the node, except for the backlogs."""
+        changes = self.services.machine.changes.items()
+        return {"status_changes_total": Labelled(("change",), {(change,): count for change, count in changes})}
 
 
 def last_backup(config: Config) -> float:
@@ -154,7 +132,7 @@ def _own_memory() -> int:
 
 
 class Measurements(NamedTuple):
-    """The results of calling `ReplicaMetrics` and `ReplicaMetrics.labelled`."""
+    """The metrics of one replica or gateway, by name."""
 
     figures: Mapping[str, float | Histogram]
     labelled: Mapping[str, Labelled]

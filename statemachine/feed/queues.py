@@ -5,6 +5,7 @@ the Raft term. A partition that is restored or recovered continues many terms la
 of its new changes.
 """
 
+from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
@@ -45,6 +46,43 @@ class Queue:
         start = self.key + keys.long(max(after, self.state.removed) + 1)
         for key, raw in self._txn.scan(start, keys.after(self.key)):
             yield int.from_bytes(key[-_POSITION_BYTES:], "big"), raw
+
+    @property
+    def has_gap(self) -> bool:
+        """Whether changes were dropped, and no reader has acknowledged that."""
+        return self.state.dropped > self.state.acknowledged
+
+    def changes_after(self, position: int) -> tuple[int, FeedRow | None]:
+        """Returns the number of stored changes after the position, and the row of the first one."""
+        if (found := next(self.rows(position), None)) is None:
+            return 0, None
+        last, row = found[0], FeedRow.FromString(found[1])
+        in_later_rows = self.state.appended - row.appended - len(row.kinds)
+        return in_later_rows + min(len(row.kinds), last - position), row
+
+    def waiting_share(self, slot_count: int) -> float:
+        """Returns the number of unacknowledged changes, for a partition with so many slots.
+
+        Both halves of a split inherit its rows, and only reading all would show whose each change is. Such a change
+        counts in proportion to the slots instead, so that the halves add up to one.
+        """
+        share, position = 0.0, self.state.acknowledged
+        left, row = self.changes_after(position)
+        while row is not None and row.slots > slot_count:
+            position = self._next_split(position, row.slots)
+            later, next_row = self.changes_after(position)
+            share += (left - later) * slot_count / row.slots
+            left, row = later, next_row
+        return share + left
+
+    def _next_split(self, start: int, slot_count: int) -> int:
+        """Returns the last position that was written with so many slots. A partition never gains slots."""
+
+        def is_past(position: int) -> bool:
+            _, row = self.changes_after(position)
+            return row is None or row.slots < slot_count
+
+        return start + bisect_left(range(start, self.state.last), True, key=is_past)
 
     def append(self, row: FeedRow, max_bytes: int) -> None:
         """Stores the row, and drops the oldest ones if the queue would exceed `max_bytes`."""

@@ -1,42 +1,144 @@
-"""The sizes and ages of a partition's backlogs, for a node's metrics."""
+"""Reads the sizes and ages of a partition's backlogs, for a node's metrics.
 
-from heapq import nlargest
-from typing import NamedTuple
+The reading is a generator of short steps, between which the state may change. It holds no scan open across a step.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterator
+from itertools import groupby, islice
+from typing import Final, NamedTuple
 
 from konik.api.pb.enums_pb2 import TASK_SCHEDULED
 from konik.api.pb.ids_pb2 import TaskRunId
+from konik.api.pb.incidents_pb2 import Incident, IncidentRun
+from konik.statemachine.context import Reader
+from konik.statemachine.feed import queues, subscriptions
 from konik.statemachine.indexing import indexes
+from konik.statemachine.queries.incidents import is_business_error
+from konik.statemachine.runs.incidents import records
 from konik.statemachine.runs.permits import waiters
-from konik.statemachine.storage import keys
+from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import milliseconds
-from konik.statemachine.storage.tables import LIMIT_DEFS, TASK_RUNS, TENANTS, task_run_key
-from konik.statemachine.storage.transaction import View
+from konik.statemachine.storage.tables import INCIDENTS, LIMIT_DEFS, TASK_DEFS, TASK_RUNS, TENANTS, task_run_key
+
+_PAGE_ROWS: Final = 32
+
+
+class TaskBacklog(NamedTuple):
+    """The TaskRuns of one TaskDef that wait for a worker."""
+
+    waiting: int
+    since_s: float | None
 
 
 class LimitBacklog(NamedTuple):
-    """The waiters of one limit."""
+    """The waiters of one limit, over all its keys."""
 
-    waiters: int
-    tenant: str
-    limit: str
-    since_ms: int
+    waiting: int
+    since_s: float
 
 
-def longest_of_limits(view: View, most: int) -> list[LimitBacklog]:
-    found = []
-    for _, raw in view.scan(keys.TENANT, keys.after(keys.TENANT)):
-        tenant = TENANTS.parse(raw).id.id
-        declared = keys.LIMIT_DEF + keys.text(tenant)
-        for name in (LIMIT_DEFS.parse(each).name for _, each in view.scan(declared, keys.after(declared))):
-            count, since_ms = waiters.backlog(view, tenant, name)
-            if since_ms is not None:
-                found.append(LimitBacklog(count, tenant, name, since_ms))
-    return nlargest(most, found)
+class SubscriptionBacklog(NamedTuple):
+    """The changes of one subscription that are not acknowledged."""
+
+    has_gap: bool
+    fill_ratio: float
+    waiting: float
+    dropped_s: float
+    since_s: float | None
 
 
-def oldest_task_ms(view: View, tenant: str, task_def: str) -> int | None:
-    """Returns when the oldest TaskRun that waits for a worker entered its queue, or None."""
-    scheduled = indexes.task_runs(tenant, task_def, TASK_SCHEDULED)
-    found = view.first(scheduled, keys.after(scheduled))
-    raw = None if found is None else view.get(task_run_key(tenant, TaskRunId.FromString(found[1])))
-    return None if raw is None else milliseconds(TASK_RUNS.parse(raw).attempts[-1].schedule_time)
+class IncidentBacklog(NamedTuple):
+    """The WfRuns in the incidents of one WfSpec that have one state."""
+
+    wf_runs: int
+
+
+class Backlog(NamedTuple):
+    """One backlog. `of` is its tenant and its name, and for incidents also their state."""
+
+    of: tuple[str, ...]
+    values: TaskBacklog | LimitBacklog | SubscriptionBacklog | IncidentBacklog
+
+
+Steps = Iterator[Backlog | None]
+"""Yields after each bounded piece of work, with None if that has completed no backlog."""
+
+Read = Callable[[str], Reader]
+"""Returns a reader of a tenant's current state, which is valid for one step."""
+
+
+def read_all(read: Read) -> Steps:
+    for _, raw in _rows(read, keys.TENANT):
+        for of_kind in (_tasks, _limits, _subscriptions, _incidents):
+            yield from of_kind(read, TENANTS.parse(raw).id.id)
+        yield None
+
+
+def _rows(read: Read, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
+    start = prefix
+    while page := list(islice(read("").txn.scan(start, keys.after(prefix)), _PAGE_ROWS)):
+        yield from page
+        start = page[-1][0] + b"\0"
+
+
+def _tasks(read: Read, tenant: str) -> Steps:
+    prefix = counts.task_queues(tenant)
+    for key, count in _rows(read, prefix):
+        reader, encoded = read(tenant), key.removeprefix(prefix)
+        task_def = reader.load(TASK_DEFS, keys.TASK_DEF + keys.text(tenant) + encoded)  # The key truncates a long name.
+        name = keys.shown(encoded) if task_def is None else task_def.id.name
+        yield Backlog((tenant, name), TaskBacklog(counts.number(count), _oldest_task_s(reader, name)))
+
+
+def _oldest_task_s(reader: Reader, task_def: str) -> float | None:
+    scheduled = indexes.task_runs(reader.tenant, task_def, TASK_SCHEDULED)
+    if (found := reader.txn.first(scheduled, keys.after(scheduled))) is None:
+        return None
+    task_run = reader.load(TASK_RUNS, task_run_key(reader.tenant, TaskRunId.FromString(found[1])))
+    return None if task_run is None else milliseconds(task_run.attempts[-1].schedule_time) / 1000
+
+
+def _limits(read: Read, tenant: str) -> Steps:
+    for _, raw in _rows(read, keys.LIMIT_DEF + keys.text(tenant)):
+        name = LIMIT_DEFS.parse(raw).name
+        count, since_ms = waiters.backlog(read(tenant).txn, tenant, name)
+        yield None if since_ms is None else Backlog((tenant, name), LimitBacklog(count, since_ms / 1000))
+
+
+def _subscriptions(read: Read, tenant: str) -> Steps:
+    for subscription in subscriptions.of(read(tenant)):
+        reader = read(tenant)
+        queue = queues.Queue(reader, subscription.id)
+        state = queue.state
+        _, oldest = queue.changes_after(state.acknowledged)
+        values = SubscriptionBacklog(
+            has_gap=queue.has_gap,
+            fill_ratio=state.size_bytes / subscription.max_bytes,
+            waiting=queue.waiting_share(len(queues.own_slots(reader))),
+            dropped_s=state.dropped_ms / 1000,
+            since_s=None if oldest is None else oldest.time_ms / 1000,
+        )
+        yield Backlog((tenant, subscription.name), values)
+
+
+def _incidents(read: Read, tenant: str) -> Steps:
+    stored = (INCIDENTS.parse(raw) for _, raw in _rows(read, records.incidents_prefix(tenant)))
+    for wf_spec, incidents in groupby(stored, lambda each: each.wf_spec_name):
+        by_state = Counter[str]()
+        for incident in incidents:
+            if (state := _state_of(read(tenant), incident)) is not None:
+                by_state[state] += incident.wf_runs
+            yield None
+        for state, count in by_state.items():
+            yield Backlog((tenant, wf_spec, state), IncidentBacklog(count))
+
+
+def _state_of(reader: Reader, incident: Incident) -> str | None:
+    """Returns None if the incident has ended since its page was read."""
+    members = records.wf_runs_prefix(reader.tenant, incident.wf_spec_name, incident.id)
+    if (first := reader.txn.first(members, keys.after(members))) is None:
+        return None
+    if is_business_error(reader, incident, IncidentRun.FromString(first[1])):
+        return "business_error"
+    return Incident.State.Name(incident.state).lower()

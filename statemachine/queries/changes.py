@@ -42,12 +42,10 @@ def list_subscriptions(reader: Reader, request: Empty) -> pb.SubscriptionList:
         queue = Queue(reader, subscription.id)
         state = queue.state
         summary = listed.results.add(subscription=subscription, size_bytes=state.size_bytes)
-        summary.has_gap = state.dropped > state.acknowledged
-        if (oldest := next(queue.rows(state.acknowledged), None)) is not None:
-            last, row = oldest[0], FeedRow.FromString(oldest[1])
-            in_later_rows = state.appended - row.appended - len(row.kinds)
-            summary.waiting = in_later_rows + min(len(row.kinds), last - state.acknowledged)
-            set_timestamp(summary.waiting_since, row.time_ms)
+        summary.has_gap = queue.has_gap
+        summary.waiting, oldest = queue.changes_after(state.acknowledged)
+        if oldest is not None:
+            set_timestamp(summary.waiting_since, oldest.time_ms)
     return listed
 
 

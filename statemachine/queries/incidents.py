@@ -38,7 +38,7 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
         if oldest.HasField("held_until"):
             incident.held_until.CopyFrom(oldest.held_until)
         incident.latest.ParseFromString(last)
-        incident.is_business_error = _is_business_error(reader, incident)
+        incident.is_business_error = is_business_error(reader, incident, incident.latest)
         return incident.SerializeToString()
 
     wanted = everything(records.incidents_prefix(reader.tenant, request.wf_spec_name))
@@ -46,13 +46,13 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
     return fill(reader, request, page, wanted, pick=pick, at_least=PAGE_LOOKUPS_MIN)
 
 
-def _is_business_error(reader: Reader, incident: Incident) -> bool:
-    """The WfRuns of an incident have the same error, so the latest one stands for all."""
+def is_business_error(reader: Reader, incident: Incident, member: IncidentRun) -> bool:
+    """The WfRuns of an incident have the same error, so any member stands for all."""
     has_one_error = incident.pattern != records.OTHER_ERRORS
     if incident.state != Incident.FAILED or incident.step.is_failed_compensation or not has_one_error:
         return False
-    latest = reader.load(WF_RUNS, wf_run_key(reader.tenant, incident.latest.wf_run_id))
-    return latest is not None and latest.status == EXCEPTION
+    wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, member.wf_run_id))
+    return wf_run is not None and wf_run.status == EXCEPTION
 
 
 @query("ListIncidentRuns", ListIncidentRunsRequest, (ACL_WORKFLOW, READ), "wf_spec_name")

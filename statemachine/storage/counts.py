@@ -4,15 +4,14 @@ Like an index, a count changes in the same transaction as its object. A count of
 """
 
 from functools import lru_cache
-from heapq import nlargest
 from typing import Any, Final, Protocol
 
 from konik.api.pb.enums_pb2 import TASK_SCHEDULED
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import NODE_RUNS, TASK_RUNS, TENANTS, Table
-from konik.statemachine.storage.transaction import Transaction, View
+from konik.statemachine.storage.tables import NODE_RUNS, TASK_RUNS, Table
+from konik.statemachine.storage.transaction import Transaction
 
 _NODE_RUNS: Final = b"\x01"
 _WAITING_TASK_RUNS: Final = b"\x02"
@@ -37,18 +36,12 @@ def node_runs(tenant: str, wf_spec: str | None = None, *version: int) -> bytes:
 @keys.cached(4096)
 def waiting_task_runs(tenant: str, task_def: str) -> bytes:
     """Returns the key of the number of TaskRuns that wait for a worker."""
-    return keys.COUNT + keys.text(tenant) + _WAITING_TASK_RUNS + keys.text(task_def)
+    return task_queues(tenant) + keys.text(task_def)
 
 
-def longest_queues(view: View, most: int) -> list[tuple[int, str, str]]:
-    """Returns (length, tenant, TaskDef) of the longest task queues. Names over 80 bytes are truncated."""
-    found = []
-    for _, raw in view.scan(keys.TENANT, keys.after(keys.TENANT)):
-        tenant = TENANTS.parse(raw).id.id
-        prefix = keys.COUNT + keys.text(tenant) + _WAITING_TASK_RUNS
-        for key, count in view.scan(prefix, keys.after(prefix)):
-            found.append((number(count), tenant, keys.shown(key[len(prefix) :])))
-    return nlargest(most, found)
+def task_queues(tenant: str) -> bytes:
+    """Returns the prefix of all of a tenant's `waiting_task_runs`."""
+    return keys.COUNT + keys.text(tenant) + _WAITING_TASK_RUNS
 
 
 def update(context: Writer, table: Table[Any], stored: bytes | None, message: Any, was: Any) -> None:

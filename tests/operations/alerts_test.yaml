@@ -239,3 +239,99 @@ tests:
         eval_time: 5m
         exp_samples: [{labels: '{alertname="KonikCrashLoop", subject="n2"}', value: 1}]
       - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+
+  - name: incidents count once for each partition, and not on a replica that lags
+    interval: 1m
+    input_series:
+      - {series: 'konik_applied_index{job="konik", node="n1", partition="0"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n2", partition="0"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n2", partition="1"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n3", partition="1"}', values: '5x200'}
+      - {series: 'konik_incident_runs{job="konik", node="n1", partition="0", tenant="t", wf_spec="pay", state="held"}', values: '2x200'}
+      - {series: 'konik_incident_runs{job="konik", node="n2", partition="0", tenant="t", wf_spec="pay", state="held"}', values: '2x200'}
+      - {series: 'konik_incident_runs{job="konik", node="n2", partition="1", tenant="t", wf_spec="pay", state="held"}', values: '3x200'}
+      - {series: 'konik_incident_runs{job="konik", node="n3", partition="1", tenant="t", wf_spec="pay", state="held"}', values: '70x200'}
+      - {series: 'konik_incident_runs{job="konik", node="n2", partition="1", tenant="t", wf_spec="pay", state="stuck"}', values: '1x200'}
+      - {series: 'konik_incident_runs{job="konik", node="n2", partition="1", tenant="t", wf_spec="pay", state="business_error"}', values: '1+1x200'}
+      - {series: 'konik_incident_runs{job="konik", node="n2", partition="1", tenant="t", wf_spec="pay", state="retrying"}', values: '1+1x200'}
+      - {series: 'konik_incident_runs{job="konik", node="n2", partition="1", tenant="t", wf_spec="old", state="failed"}', values: '4x200'}
+      - {series: 'konik_incident_runs{job="konik", node="n2", partition="1", tenant="t", wf_spec="first", state="failed"}', values: '_x100 1x100'}
+      - {series: 'konik_incident_runs{job="konik", node="n2", partition="1", tenant="t", wf_spec="more", state="failed"}', values: '4x100 5x100'}
+    promql_expr_test:
+      - {expr: 'sum(konik:incident_runs{state="held"})', eval_time: 2h, exp_samples: [{labels: '{}', value: 5}]}
+      - expr: count by (alertname, wf_spec) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="KonikRunsHeld", wf_spec="pay"}', value: 1}
+          - {labels: '{alertname="KonikRunsStuck", wf_spec="pay"}', value: 1}
+          - {labels: '{alertname="KonikRunsFail", wf_spec="first"}', value: 1}
+          - {labels: '{alertname="KonikRunsFail", wf_spec="more"}', value: 1}
+      - expr: count by (alertname, wf_spec) (ALERTS{alertstate="firing"})
+        eval_time: 3h
+        exp_samples:
+          - {labels: '{alertname="KonikRunsHeld", wf_spec="pay"}', value: 1}
+          - {labels: '{alertname="KonikRunsStuck", wf_spec="pay"}', value: 1}
+
+  - name: subscriptions fall behind, fill up and drop changes
+    interval: 1m
+    input_series:
+      - {series: 'konik_applied_index{job="konik", node="n1", partition="0"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n2", partition="0"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n2", partition="1"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n3", partition="1"}', values: '5x200'}
+      - {series: 'konik_oldest_waiting_change_timestamp_seconds{job="konik", node="n2", partition="1", tenant="t", subscription="read"}', values: '0+60x200'}
+      - {series: 'konik_oldest_waiting_change_timestamp_seconds{job="konik", node="n3", partition="1", tenant="t", subscription="read"}', values: '1x200'}
+      - {series: 'konik_subscription_fill_ratio{job="konik", node="n2", partition="1", tenant="t", subscription="read"}', values: '0.1x200'}
+      - {series: 'konik_subscription_gap{job="konik", node="n2", partition="1", tenant="t", subscription="read"}', values: '0x200'}
+      - {series: 'konik_last_dropped_change_timestamp_seconds{job="konik", node="n2", partition="1", tenant="t", subscription="read"}', values: '0x200'}
+      - {series: 'konik_oldest_waiting_change_timestamp_seconds{job="konik", node="n2", partition="1", tenant="t", subscription="unread"}', values: '1x200'}
+      - {series: 'konik_subscription_fill_ratio{job="konik", node="n2", partition="1", tenant="t", subscription="unread"}', values: '0.99x200'}
+      - {series: 'konik_subscription_gap{job="konik", node="n2", partition="1", tenant="t", subscription="unread"}', values: '1x200'}
+      - {series: 'konik_last_dropped_change_timestamp_seconds{job="konik", node="n2", partition="1", tenant="t", subscription="acknowledged"}', values: '0x100 60x100'}
+      - {series: 'konik_last_dropped_change_timestamp_seconds{job="konik", node="n2", partition="1", tenant="t", subscription="new"}', values: '_x100 6000x100'}
+    promql_expr_test:
+      - expr: count by (alertname, subscription) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="KonikSubscriptionBehind", subscription="unread"}', value: 1}
+          - {labels: '{alertname="KonikSubscriptionNearlyFull", subscription="unread"}', value: 1}
+          - {labels: '{alertname="KonikSubscriptionGap", subscription="unread"}', value: 1}
+          - {labels: '{alertname="KonikSubscriptionGap", subscription="acknowledged"}', value: 1}
+          - {labels: '{alertname="KonikSubscriptionGap", subscription="new"}', value: 1}
+      - expr: count by (alertname, subscription) (ALERTS{alertstate="firing"})
+        eval_time: 3h
+        exp_samples:
+          - {labels: '{alertname="KonikSubscriptionBehind", subscription="unread"}', value: 1}
+          - {labels: '{alertname="KonikSubscriptionNearlyFull", subscription="unread"}', value: 1}
+          - {labels: '{alertname="KonikSubscriptionGap", subscription="unread"}', value: 1}
+
+  - name: one limit's queue moves, and another's does not
+    interval: 1m
+    input_series:
+      - {series: 'konik_applied_index{job="konik", node="n1", partition="0"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n2", partition="0"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n2", partition="1"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n3", partition="1"}', values: '5x200'}
+      - {series: 'konik_oldest_limit_waiter_timestamp_seconds{job="konik", node="n2", partition="1", tenant="t", limit="moves"}', values: '0+60x200'}
+      - {series: 'konik_oldest_limit_waiter_timestamp_seconds{job="konik", node="n2", partition="1", tenant="t", limit="blocked"}', values: '1x200'}
+    promql_expr_test:
+      - expr: count by (alertname, limit) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="KonikLimitBacklog", limit="blocked"}', value: 1}
+
+  - name: one partition does not finish counting its backlogs
+    interval: 1m
+    input_series:
+      - {series: 'konik_applied_index{job="konik", node="n1", partition="0"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n2", partition="0"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n2", partition="1"}', values: '9x200'}
+      - {series: 'konik_applied_index{job="konik", node="n3", partition="1"}', values: '5x200'}
+      - {series: 'konik_backlogs_counted_timestamp_seconds{job="konik", node="n1", partition="0"}', values: '0+60x200'}
+      - {series: 'konik_backlogs_counted_timestamp_seconds{job="konik", node="n2", partition="0"}', values: '0+60x200'}
+      - {series: 'konik_backlogs_counted_timestamp_seconds{job="konik", node="n2", partition="1"}', values: '0x200'}
+    promql_expr_test:
+      - expr: count by (alertname, partition) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="KonikBacklogMetricsOld", partition="1"}', value: 1}

@@ -111,11 +111,18 @@ def queues_up() -> None:
         sleep(timedelta(hours=1))
 
 
+@workflow(hold_failures=timedelta(hours=1))
+def divides(by: int) -> int:
+    return 1 // by
+
+
 @pytest.mark.thorough
 def test_every_panel_shows_something_of_a_cluster_that_works(prometheus: tuple[Cluster, str]) -> None:
     cluster, address = prometheus
     with SyncClient(cluster.addresses) as own:
-        own.deploy(queues_up)
+        own.subscribe("unread")
+        own.deploy(queues_up, divides)
+        own.start(divides, 0)
         for _ in range(2):
             own.start(queues_up)
     with PublishedClient(cluster.nodes[0].client) as client:

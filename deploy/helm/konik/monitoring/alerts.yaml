@@ -199,6 +199,87 @@ groups:
           summary: "{{ $value | humanizePercentage }} of all attempts of tasks fail."
           description: Search TaskRuns of status TASK_FAILED and TASK_TIMEOUT, and read what their attempts say.
           runbook: stuck-worker
+      - alert: KonikLimitBacklog
+        expr: >-
+          time() - min by (namespace, job, tenant, limit)
+          (konik_oldest_limit_waiter_timestamp_seconds and on (namespace, job, partition, node) konik:latest_replica) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A call or block has waited {{ $value | humanizeDuration }} for the limit {{ $labels.limit }} of tenant {{ $labels.tenant }}."
+          description: "More workers do not help. `konik limit show` lists the holders."
+          runbook: limit-backlog
+      - alert: KonikSubscriptionBehind
+        expr: >-
+          time() - min by (namespace, job, tenant, subscription)
+          (konik_oldest_waiting_change_timestamp_seconds and on (namespace, job, partition, node) konik:latest_replica) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The subscription {{ $labels.subscription }} of tenant {{ $labels.tenant }} is {{ $value | humanizeDuration }} behind."
+          description: "Its reader is down or too slow, or does not acknowledge."
+          runbook: subscription-backlog
+      - alert: KonikSubscriptionNearlyFull
+        expr: >-
+          max by (namespace, job, tenant, subscription)
+          (konik_subscription_fill_ratio and on (namespace, job, partition, node) konik:latest_replica) > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The subscription {{ $labels.subscription }} of tenant {{ $labels.tenant }} is {{ $value | humanizePercentage }} full."
+          description: "A full subscription drops its oldest changes."
+          runbook: subscription-backlog
+      # A slow reader can acknowledge each gap before the next scrape, so the drops of the last hour count too.
+      - alert: KonikSubscriptionGap
+        expr: >-
+          group by (namespace, job, tenant, subscription) ((konik_subscription_gap == 1
+          or delta(konik_last_dropped_change_timestamp_seconds[1h]) > 0
+          or time() - (konik_last_dropped_change_timestamp_seconds > 0) < 3600)
+          and on (namespace, job, partition, node) konik:latest_replica)
+        labels: {severity: critical}
+        annotations:
+          summary: "The subscription {{ $labels.subscription }} of tenant {{ $labels.tenant }} has dropped changes."
+          description: "Its reader will never get them. Bring the destination up to date from searches."
+          runbook: subscription-gap
+      # A failed run stays in its incident until it is rescued or deleted, so only a rise fires.
+      - alert: KonikRunsFail
+        expr: >-
+          konik:incident_runs{state="failed"}
+          unless (konik:incident_runs <= min_over_time(konik:incident_runs[1h]) and konik:incident_runs offset 1h)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} runs of {{ $labels.wf_spec }} of tenant {{ $labels.tenant }} have failed, some within the last hour."
+          description: "`konik incidents list` groups them by step and error."
+          runbook: incidents
+      - alert: KonikRunsStuck
+        expr: >-
+          konik:incident_runs{state="stuck"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} runs of {{ $labels.wf_spec }} of tenant {{ $labels.tenant }} are stuck."
+          description: "They cannot continue by themselves. `konik incidents list` says what they wait for."
+          runbook: incidents
+      - alert: KonikRunsHeld
+        expr: >-
+          konik:incident_runs{state="held"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} runs of {{ $labels.wf_spec }} of tenant {{ $labels.tenant }} hold a failure."
+          description: "They fail and compensate unless they are rescued before their hold ends."
+          runbook: held-runs
+      - alert: KonikBacklogMetricsOld
+        expr: >-
+          max by (namespace, job, partition)
+          (time() - konik_backlogs_counted_timestamp_seconds and on (namespace, job, partition, node) konik:latest_replica) > 600
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: "The metrics of backlogs and incidents are out of date{{ with $labels.partition }} (partition {{ . }}){{ end }}."
+          description: "Counting them takes many scrapes, so their alerts are late. Scrape more often."
+          runbook: slow-cluster
       - alert: KonikCertificateExpires
         expr: max by (namespace, job, subject) (konik:problem{kind="certificate-expires"})
         labels: {severity: warning}
@@ -247,3 +328,12 @@ groups:
         expr: >-
           max by (namespace, job, kind, severity, runbook, subject, partition) (konik_problem and on (namespace, job, node)
           (konik_health_nodes_answered == on (namespace, job) group_left max by (namespace, job) (konik_health_nodes_answered)))
+  - name: konik-backlogs
+    rules:
+      # Every replica reports its partition's backlogs, and one that is cut off reports old ones.
+      - record: konik:latest_replica
+        expr: topk by (namespace, job, partition) (1, konik_applied_index)
+      - record: konik:incident_runs
+        expr: >-
+          sum by (namespace, job, tenant, wf_spec, state)
+          (konik_incident_runs and on (namespace, job, partition, node) konik:latest_replica)

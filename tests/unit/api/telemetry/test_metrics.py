@@ -8,10 +8,12 @@ from konik.api.pb.forks_pb2 import BeginSplit
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.splits_pb2 import Split
 from konik.api.telemetry.metrics import FIGURES, Calls, NodeCollector, registry
+from konik.cluster.clock import SystemClock
 from konik.cluster.config import load
 from konik.cluster.data_directory import make_data_directory
 from konik.cluster.histogram import Histogram
 from konik.cluster.operations.certificates import Expiry
+from konik.cluster.replica.backlog_metrics import BacklogMetrics
 from konik.cluster.replica.metrics import Measurements
 from konik.cluster.replica.replica import Replica
 from tests.unit.cluster.partitions import forking
@@ -45,7 +47,8 @@ async def test_every_figure_of_a_node_is_described_and_none_that_it_does_not_hav
     node = Replica(config, fatal=pytest.fail)
     await node.start()
     try:
-        labelled = {**node.metrics.labelled(), **Expiry(config).figures()}
+        backlogs = await BacklogMetrics(lambda: node.store, SystemClock()).measure()
+        labelled = {**node.metrics.labelled(), **backlogs, **Expiry(config).figures()}
         of_the_gateway = {"partitions", "replica_up", "problem", "health_nodes_answered"}
         assert node.metrics().keys() | labelled.keys() | of_the_gateway == FIGURES.keys()
     finally:

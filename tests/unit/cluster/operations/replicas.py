@@ -23,7 +23,7 @@ class FakeReplica:
     current = True
     trouble: str | None = None
     is_down = False
-    services = SimpleNamespace(disk_alarms=SimpleNamespace(reason=None))
+    services = SimpleNamespace(disk_alarms=SimpleNamespace(reason=None), machine=SimpleNamespace(view=MemoryView()))
 
     def __init__(self, config: Any, number: int) -> None:
         self.config, self.number = config, number
