@@ -14,6 +14,7 @@ from pathlib import Path
 
 from konik.api.pb.cluster_pb2 import NodeStatus
 from tests.chaos.network import Network
+from tests.processes.partitioned import children_of, wait_for_exit
 from tests.processes.server_processes import SERVER, START_SECONDS_MAX, Node, eventually
 
 ROOT = Path(__file__).parents[2]
@@ -53,8 +54,10 @@ class Machines:
         return self
 
     def __exit__(self, *_: object) -> None:
+        children = [child for node in self.running for child in children_of(node).values()]
         for node in self.running:
             node.kill()
+        wait_for_exit(children)
 
     def host(self, name: str) -> str:
         if self.network is not None:

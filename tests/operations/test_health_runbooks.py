@@ -206,7 +206,8 @@ def test_only_the_node_that_is_cut_off_becomes_unready(tmp_path: Path, network: 
     """No health check runs meanwhile. The isolated node is the leader, so the others hold an election."""
     with Machines(tmp_path, NAMES, network) as machines:
         configure(machines, lambda text: (PATIENT if is_isolated else PARTITIONED) + text)
-        machines.start()
+        machines.follow(f"# on {', '.join(NAMES)}\nsystemctl start konik")
+        eventually(lambda: all(node.status() for node in machines.running), "all nodes serve", START_SECONDS_MAX)
         until_problems(addresses(machines))
         eventually(lambda: all(is_serving(machines, name) for name in NAMES), "all nodes are ready")
         status = machines.nodes["konik-1"].figures
