@@ -42,7 +42,7 @@ programs: ## Install the programs that tests need, from Debian or conda-forge: N
 
 # If one cannot be installed, the other tests still run.
 test-programs: ## Install those that `test` needs
-	-@$(PYTHON) -m tests.programs chromium helm ip promtool python3.12 python3.13
+	-@$(PYTHON) -m tests.programs chromium helm ip promtool python3.13
 
 thorough-programs: ## Install those that `thorough` and `soak` need
 	-@$(PYTHON) -m tests.programs
@@ -60,22 +60,39 @@ types: setup ## mypy, strict
 layers: setup ## import-linter: the order of packages
 	$(V)/lint-imports
 
-# Tests that wait for real processes, sockets and timers leave CPU time unused. The checks that only compute run
-# concurrently with them, at a low priority, so that they cannot cause a timeout.
-COMPUTING := tests/engine tests/limits tests/sim tests/workflows tests/house tests/contract tests/scenarios tests/hazards \
-	tests/mutants tests/linearisability tests/unit/statemachine tests/explorer tests/migrations
+# `test` runs its lanes concurrently. Each is one process that collects only its own files, whereas every xdist worker
+# would collect all of them. Two lanes wait for real processes, sockets and timers. The others use the remaining CPU
+# time, at a low priority, so that they cannot cause a timeout.
+ENGINE := tests/engine tests/limits tests/unit/statemachine tests/scenarios tests/hazards tests/linearisability
+WORKFLOWS := tests/workflows tests/explorer tests/migrations
+SOURCE := tests/house tests/contract tests/mutants
+COMPUTING := $(ENGINE) $(WORKFLOWS) $(SOURCE) tests/sim
+NICE := nice -n 15
+DURATIONS := .durations.tsv
+LANE := env KONIK_DURATIONS=$(DURATIONS) $(V)/pytest -q -rfEs
 
-test: lint layers test-programs ## Everything that CI checks
-	@$(MAKE) --no-print-directory -j2 test-waiting test-computing
+test: lint layers test-programs ## Everything that CI checks; records each file's time in .durations.tsv
+	@rm -f $(DURATIONS)
+	@$(MAKE) --no-print-directory -j test-processes test-sockets test-engine test-workflows test-source
+	@$(V)/python -m tests.durations $(DURATIONS)
 
-test-computing: setup ## The part of `test` that only computes: mypy, the engine, the simulations
-	nice -n 15 $(V)/mypy
-	nice -n 15 $(V)/pytest -q -n 2 --dist worksteal $(COMPUTING)
+test-processes: setup ## A lane of `test`: real nodes
+	$(LANE) tests/processes
 
-test-waiting: setup ## The rest of `test`: real processes, sockets and the browser
-	$(V)/pytest -q -rs -n 2 --dist loadfile tests $(addprefix --ignore=,$(COMPUTING) tests/chaos tests/console)
-	$(V)/pytest -q -rs tests/chaos
-	$(V)/pytest -q -rs tests/console # Separately: Playwright's event loop conflicts with asyncio tests.
+test-engine: setup ## A lane of `test`: the state machine and Raft
+	$(NICE) $(LANE) $(ENGINE)
+
+test-workflows: setup ## A lane of `test`: the compiler, the explorer and migrations
+	$(NICE) $(LANE) $(WORKFLOWS)
+
+test-source: setup ## A lane of `test`: mypy, the rules for the source, and the simulations
+	$(NICE) $(V)/mypy
+	$(NICE) $(LANE) $(SOURCE) tests/sim
+
+test-sockets: export KONIK_TEST_WORKER := 1
+test-sockets: setup ## A lane of `test`: all other tests, with their own range of ports
+	$(LANE) tests $(addprefix --ignore=,$(COMPUTING) tests/processes tests/console)
+	$(LANE) tests/console # Separately: Playwright's event loop conflicts with asyncio tests.
 
 thorough: setup thorough-programs ## A sample of the slow tests whose files have changed: ALL=1; SINCE=COMMIT; MINUTES=12; SEED=1; PARTS="chaos mutants"; OPTIONS=--help
 	@$(V)/python -m tests.thorough $(if $(filter-out 0,$(ALL)),--all) $(if $(SINCE),--since "$(SINCE)") \
@@ -84,7 +101,7 @@ thorough: setup thorough-programs ## A sample of the slow tests whose files have
 soak: setup thorough-programs ## More seeds and longer fault injection than `thorough` has: SECONDS=600 for each; PARTS and OPTIONS as above
 	@$(V)/python -m tests.thorough --soak $(or $(SECONDS),600) $(if $(SEED),--seed $(SEED)) $(OPTIONS) $(PARTS)
 
-CLIENT_TESTS = $(shell grep -l client_cluster tests/compat/test_*.py tests/processes/test_*.py) \
+CLIENT_TESTS = $(shell grep -l -e client_cluster -e shared_cluster tests/compat/test_*.py tests/processes/test_*.py) \
 	tests/processes/test_sdk.py tests/processes/test_published_client.py
 
 partitioned: setup ## The tests of the SDK and of LittleHorse's clients, against three partitions
@@ -199,4 +216,4 @@ benchmark-dbos: comparison-setup ## Compare speed with DBOS; POSTGRES is the fol
 	.venv-comparison/bin/python -m scripts.benchmark_dbos "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)
 
 clean: ## Remove build output
-	rm -rf .venv .venv-comparison .mypy .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .thorough build dist *.egg-info
+	rm -rf .venv .venv-comparison .mypy .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .thorough $(DURATIONS) build dist *.egg-info

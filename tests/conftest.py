@@ -4,8 +4,11 @@ import gc
 import os
 import signal
 import socket
+from functools import cache
+from pathlib import Path
 
 import pytest
+import typer.testing
 from hypothesis import HealthCheck, settings
 
 from tests.processes.server_processes import free_ports
@@ -22,9 +25,28 @@ for variable in ("grpc_proxy", "https_proxy", "http_proxy"):
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-def pytest_collection_finish():
-    """Keeps the collected tests and their modules, which live until the end, out of every later garbage collection."""
-    gc.freeze()
+# CliRunner would build all of the command line again for each call, which takes longer than most commands.
+typer.testing._get_command = cache(typer.testing._get_command)
+
+
+def pytest_configure(config):
+    if path := os.environ.pop("KONIK_DURATIONS", None):  # Removed, because some tests start pytest themselves.
+        from tests.durations import Recorder  # It needs psutil, which a client's environment does not have.
+
+        config.pluginmanager.register(Recorder(Path(path).absolute()))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Keeps the collected tests and their modules, which live until the end, out of every garbage collection."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.collect()
+        gc.freeze()
+        gc.set_threshold(20_000)
+        gc.enable()
 
 
 @pytest.fixture(scope="session")

@@ -26,7 +26,6 @@ def portions() -> Iterator[list[int]]:
     yield freed
     gc.callbacks.remove(note)
     gc.set_threshold(*before)
-    gc.unfreeze()
 
 
 def test_what_calls_leave_behind_is_collected_in_small_portions(portions: list[int]) -> None:
