@@ -261,6 +261,7 @@ def test_what_does_not_fit_is_said_where_it_was_typed(page: Page) -> None:
     expect(page.get_by_role("alert")).to_contain_text("seven is not a whole number.")
 
 
+@pytest.mark.thorough
 def test_the_page_goes_on_while_the_leader_dies(page: Page, cluster: Cluster, images: Path) -> None:
     page.goto("/#/cluster")
     leader = cluster.leader()

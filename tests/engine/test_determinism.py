@@ -45,6 +45,7 @@ def test_after_every_entry_the_state_is_sound(chance: Random, steps: int) -> Non
         check_all(story.view)
 
 
+@pytest.mark.thorough
 @stories
 @given(CHANCE, STEPS, st.data())
 def test_a_machine_that_is_restarted_anywhere_goes_on_as_if_nothing_had_been(

@@ -15,6 +15,7 @@ import pytest
 from konik.statemachine.storage import keys
 from tests.engine.replica import JOB_SECONDS, Replica, logged
 from tests.engine.stories import Story
+from tests.samples import sample
 
 ACTIONS = 150
 CHECKPOINTS = 0.2
@@ -90,14 +91,12 @@ class Life:
             self.counts[name] += image.has_in(table, keys.after(table))
 
 
-@pytest.mark.parametrize("seed", [*range(4), *(pytest.param(n, marks=pytest.mark.thorough) for n in range(4, 12))])
+@pytest.mark.parametrize("seed", sample(range(12), every=12))
 def test_a_node_that_stops_after_any_entry_comes_back_as_it_was(seed: int, tmp_path: Path) -> None:
     Life(seed, 1.0, tmp_path).live()
 
 
-@pytest.mark.parametrize(
-    "seed", [*range(100, 110), *(pytest.param(n, marks=pytest.mark.thorough) for n in range(110, 140))]
-)
+@pytest.mark.parametrize("seed", sample(range(100, 140), every=10))
 def test_a_node_that_stops_now_and_then_comes_back_as_it_was(seed: int, tmp_path: Path) -> None:
     Life(seed, 0.05, tmp_path).live()
 

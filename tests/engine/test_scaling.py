@@ -9,6 +9,7 @@ from konik.bench.programs import SCALING, burn
 from konik.sdk import RunFailed
 from konik.testing import Cluster
 from konik.testing.engine import MemoryView
+from tests.samples import sample
 
 RATIO_MAX = 13
 
@@ -45,7 +46,7 @@ def cost_of(workflow, size, count_calls):
 
 
 @pytest.mark.parametrize(("size", "count_calls"), [(20, False), pytest.param(300, True, marks=pytest.mark.soak)])
-@pytest.mark.parametrize("name", SCALING)
+@pytest.mark.parametrize("name", sample(SCALING, every=5))
 def test_the_cost_of_a_run_is_linear_in_its_items(name, size, count_calls, monkeypatch):
     """Run it with `-s` to see the figures."""
     monkeypatch.setattr("konik.testing.engine.MemoryView", MeasuringView)

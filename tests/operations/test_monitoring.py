@@ -23,6 +23,7 @@ from tests.processes.server_processes import Cluster, eventually, free_ports
 
 ROOT = Path(__file__).parents[2]
 MONITORING = ROOT / "deploy" / "helm" / "konik" / "monitoring"
+ALERT_TESTS = yaml.safe_load((Path(__file__).parent / "alerts_test.yaml").read_text())
 ALERTS = MONITORING / "alerts.yaml"
 DASHBOARDS = ("overview", "internals")
 CALLS = {"rpcs_total", "rpc_seconds"}
@@ -59,8 +60,19 @@ def test_every_alert_is_shown_to_fire() -> None:
     assert [rule["alert"] for rule in rules() if "alert" in rule and rule["alert"] not in shown] == []
 
 
-def test_alerts_fire_when_they_should_and_not_while_all_is_well() -> None:
-    command = [programs.require("promtool"), "test", "rules", str(Path(__file__).parent / "alerts_test.yaml")]
+def alert_cases() -> Iterator[object]:
+    """promtool evaluates every rule for every minute, so the cases that last hours are slow."""
+    for case in ALERT_TESTS["tests"]:
+        checks = (*case.get("alert_rule_test", ()), *case.get("promql_expr_test", ()))
+        is_slow = any("h" in check["eval_time"] for check in checks)
+        yield pytest.param(case, id=case["name"], marks=pytest.mark.thorough if is_slow else ())
+
+
+@pytest.mark.parametrize("case", list(alert_cases()))
+def test_alerts_fire_when_they_should_and_not_while_all_is_well(case: object, tmp_path: Path) -> None:
+    file = tmp_path / "case.yaml"
+    file.write_text(yaml.safe_dump(ALERT_TESTS | {"rule_files": [str(ALERTS)], "tests": [case]}))
+    command = [programs.require("promtool"), "test", "rules", str(file)]
     tested = subprocess.run(command, capture_output=True, text=True)
     assert tested.returncode == 0, tested.stdout + tested.stderr
 

@@ -41,6 +41,7 @@ def dev_on_macos():
             dev.terminate()
 
 
+@pytest.mark.thorough
 def test_the_help_lists_the_servers_commands_on_macos():
     assert "Run a cluster on this machine" in run("Darwin", *KONIK, "--help")
 

@@ -30,6 +30,7 @@ from konik.statemachine.rejection import Code
 from tests.processes.callers import GO, Callers, assert_states_agree, runs, waits_for_go
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster, eventually
+from tests.samples import sample
 
 KONIK = (sys.executable, "-m", "konik.sdk.cli")
 DOCUMENT = Path(__file__).parents[2] / "deploy" / "README.md"
@@ -102,7 +103,7 @@ def knows(backup: Path, directory: Path, id: str) -> bool:
         store.close()
 
 
-@pytest.mark.parametrize("place", range(3))
+@pytest.mark.parametrize("place", sample(range(3), every=3))
 def test_a_backup_of_any_node_holds_what_any_other_has_acknowledged_before(
     cluster: Cluster, tmp_path: Path, place: int
 ) -> None:

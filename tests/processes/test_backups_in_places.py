@@ -80,6 +80,7 @@ def test_the_latest_backups_are_kept_and_one_of_them_becomes_a_new_cluster(
             assert [found.name for found in client.stub.SearchTaskDef(SearchTaskDefRequest()).results] == ["kept"]
 
 
+@pytest.mark.thorough
 def test_what_is_not_there_is_said(tmp_path: Path, bucket: dict[str, str]) -> None:
     assert "there is no backup in" in konik("backups", "fetch", tmp_path, tmp_path / "file").stderr
     refused = konik("backups", "list", "s3://nowhere/at/all", **bucket)

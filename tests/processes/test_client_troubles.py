@@ -111,6 +111,7 @@ def test_a_token_is_replaced_when_it_has_ended_and_only_then(
     assert ports.tokens.connections == asked + 1
 
 
+@pytest.mark.thorough
 def test_while_the_issuer_is_away_clients_go_on_until_their_token_ends_and_again_when_it_is_back(
     ports: Ports, by_token: PublishedClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:

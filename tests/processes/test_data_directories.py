@@ -64,6 +64,7 @@ def test_an_empty_directory_is_refused(tmp_path: Path) -> None:
         assert "start the node with `konik server --bootstrap`" in refusal(node)
 
 
+@pytest.mark.thorough
 def test_a_node_does_not_run_without_its_assertions(alone: Cluster, node: Node) -> None:
     node.terminate()
     python, *rest = SERVER

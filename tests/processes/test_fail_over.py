@@ -116,6 +116,7 @@ def assert_each_report_is_kept(client: PublishedClient, callers: Callers, journa
         assert journal.executed[run, found.id.task_guid, done[0]] == 1, f"{run} succeeded without its worker"
 
 
+@pytest.mark.thorough
 def test_a_report_to_the_killed_node_is_tried_again_until_it_is_back(
     whole: Cluster, leader: Node, client: PublishedClient
 ) -> None:

@@ -48,6 +48,7 @@ def test_large_calls_that_change_nothing_do_not_fill_the_log_for_good(cluster: C
         client.deploy("small", lambda wf: None)
 
 
+@pytest.mark.thorough
 def test_a_node_that_can_answer_nobody_takes_no_more_calls_than_fit(cluster: Cluster) -> None:
     node, other = cluster.nodes
     with PublishedClient(node.client) as client:

@@ -5,12 +5,15 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.processes.client_clusters import client_cluster
 from tests.processes.server_processes import eventually
 
 PROGRAMS = Path(sys.executable).parent
 
 
+@pytest.mark.thorough
 def test_a_new_project_is_tested_registered_and_run(tmp_path: Path) -> None:
     with client_cluster(tmp_path / "cluster", size=1) as cluster:
         cluster.bootstrap()

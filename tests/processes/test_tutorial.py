@@ -78,6 +78,7 @@ def reader(tmp_path: Path) -> Iterator[Reader]:
         yield Reader(tmp_path, stack)
 
 
+@pytest.mark.thorough
 def test_an_order_survives_a_dead_server(reader: Reader) -> None:
     blocks = re.findall(r"(?:^`(\S+)`\n\n)?^```(python|sh)\n(.*?)^```$", PAGE.read_text(), re.MULTILINE | re.DOTALL)
     for name, language, text in blocks:

@@ -96,6 +96,7 @@ async def counts() -> int:
     return await count() + await count() + await count()
 
 
+@pytest.mark.thorough
 def test_a_worker_that_is_cut_off_reconnects_and_loses_no_task(tmp_path: Path) -> None:
     """Its tasks have a minute. Whatever is lost on the way must not wait for that."""
     [port] = free_ports(1)

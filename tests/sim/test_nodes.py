@@ -65,6 +65,7 @@ def test_the_seeds_cover_the_rare_events(tmp_path: Path) -> None:
         assert counts[event] > 0, f"no {event} in {counts}"
 
 
+@pytest.mark.thorough
 def test_the_same_seed_gives_the_same_run_under_another_hash_seed(tmp_path: Path) -> None:
     script = "import sys; from tests.sim.nodes import *; print(run(7, 3.0, Path(sys.argv[1])).world.fingerprint)"
     fingerprints = {

@@ -9,6 +9,7 @@ import pytest
 from konik.sdk import WorkflowSyntaxError
 from konik.sdk.compiler.constructs import built_ins
 from konik.testing import Cluster
+from tests.samples import sample
 from tests.workflows import corpus
 from tests.workflows.generated.comparison import load
 
@@ -127,7 +128,7 @@ def test_a_bug_of_the_compiler_is_a_refusal_for_users_and_a_crash_for_the_survey
     assert corpus.survey([flow.function])[0]["crashed"]
 
 
-@pytest.mark.parametrize("package", ["email", "pydantic"])
+@pytest.mark.parametrize("package", sample(["email", "pydantic"], every=2))
 def test_a_sample_of_a_package_compiles_or_is_refused(package):
     counts, crashes = corpus.survey(islice(corpus.functions_of(package), 0, 600, 15))
     assert not crashes and counts["compiled"] and counts["refused"]

@@ -3,10 +3,11 @@
 import pytest
 
 from tests.campaigns import batches
+from tests.samples import sample
 from tests.workflows.generated.comparison import difference
 
 
-@pytest.mark.parametrize("first", range(1, 121, 20))
+@pytest.mark.parametrize("first", sample(range(1, 121, 20), every=3))
 def test_random_workflows_do_what_python_does(first):
     assert [found for seed in range(first, first + 20) if (found := difference(seed))] == []
 

@@ -13,6 +13,7 @@ from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.campaigns import batches
 from tests.engine.feed import Feed
+from tests.samples import sample
 from tests.workflows.generated.comparison import load
 from tests.workflows.secrets import library
 from tests.workflows.secrets.library import CANARY, VALUE, Card, Login, Settings
@@ -68,7 +69,7 @@ def test_a_secret_is_masked_from_its_source(source):
     assert not leaks(Story(source, (), "log"))
 
 
-@pytest.mark.parametrize("link", LINKS)
+@pytest.mark.parametrize("link", sample(LINKS, every=4))
 def test_a_secret_stays_masked_through_a_computation(link):
     assert not leaks(Story("input", (link,), "log"))
 

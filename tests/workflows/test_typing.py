@@ -90,6 +90,7 @@ def test_mypy_finds_each_mistake_and_no_other(program: Path) -> None:
     assert places(ran.stdout) == {("mistakes", line) for line in EXPECTED}, ran.stdout + ran.stderr
 
 
+@pytest.mark.thorough
 def test_pyright_finds_each_mistake_and_no_other(program: Path) -> None:
     configuration = {"include": ["."], "typeCheckingMode": "strict", "extraPaths": [str(ROOT / ".mypy")]}
     (program / "pyrightconfig.json").write_text(json.dumps(configuration))

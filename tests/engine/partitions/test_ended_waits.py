@@ -24,6 +24,7 @@ from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.splitting import Splitting, visible
 from tests.engine.reading import status_of, thread
 from tests.engine.workshop import Cluster
+from tests.samples import sample
 
 RUNS, KEYS = 1, 2
 """The partitions of the first run, and of the key. Later runs are in partition 0."""
@@ -297,7 +298,7 @@ def test_an_event_that_returns_expires_at_its_original_time(away_seconds: int) -
 
 
 @pytest.mark.parametrize("parent", [RUNS, KEYS])
-@pytest.mark.parametrize("is_ended", [True, False])
+@pytest.mark.parametrize("is_ended", sample([True, False], every=2))
 def test_a_split_neither_loses_nor_repeats_an_offered_event(parent: int, is_ended: bool) -> None:
     desk = Desk()
     cluster, ids = desk.cluster, {}

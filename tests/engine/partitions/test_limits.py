@@ -19,6 +19,7 @@ from tests.engine import permits
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.splitting import Splitting, visible
+from tests.samples import sample
 
 SECOND = timedelta(seconds=1)
 KEYS, STEPS = 4, 150
@@ -105,7 +106,7 @@ class Story:
         assert len(self.running) <= crm.concurrent
 
 
-@pytest.mark.parametrize("seed", [*range(4), *(pytest.param(n, marks=pytest.mark.thorough) for n in range(4, 100))])
+@pytest.mark.parametrize("seed", sample(range(100), every=100))
 def test_no_permit_is_granted_beyond_its_limit_or_left_behind(seed):
     story = Story(seed)
     cluster, random = story.cluster, story.random

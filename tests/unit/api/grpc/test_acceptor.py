@@ -55,6 +55,7 @@ async def test_all_who_have_called_a_busy_node_are_heard_within_a_few_turns() ->
     assert await turns_for_all(eager_server([])) < CALLERS / 2
 
 
+@pytest.mark.thorough
 async def test_grpcs_own_server_hears_one_in_a_turn() -> None:
     """Fails once gRPC does better: then `api/grpc/acceptor.py` can go."""
     assert await turns_for_all(grpc.aio.server()) > CALLERS

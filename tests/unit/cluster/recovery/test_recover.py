@@ -24,6 +24,7 @@ from konik.cluster.store.image import MAP_BYTES, Image
 from konik.cluster.store.startup import open_store
 from konik.statemachine import entry
 from konik.statemachine.version import KNOWN, UnknownVersion
+from tests.samples import sample
 from tests.unit.cluster.recovery.survivor_making import (
     CHECKPOINT,
     ENTRIES,
@@ -312,7 +313,7 @@ def test_killed_before_anything_is_written_it_leaves_a_node_of_the_old_cluster(c
     assert_recovered(config)
 
 
-@pytest.mark.parametrize("point", HALF_DONE.values(), ids=HALF_DONE)
+@pytest.mark.parametrize("point", sample(HALF_DONE.values(), every=4), ids=HALF_DONE)
 def test_killed_at_any_later_step_it_leaves_what_no_node_starts_on_and_what_can_be_recovered(
     config: Config, point: str
 ) -> None:

@@ -24,6 +24,7 @@ from konik.cluster.store.image import MEMBERS, SEAL_BYTES, seal
 from konik.cluster.store.startup import open_store
 from konik.statemachine import meta
 from konik.statemachine.version import KNOWN, UnknownVersion
+from tests.samples import sample
 from tests.unit.cluster.recovery.backup_making import INDEX, OLD, TERM, backup_of, configuration, state
 
 ROOT = Path(__file__).parents[4]
@@ -299,7 +300,7 @@ def kill(backup: Path, config: Config, point: str) -> None:
     assert killed.returncode == -9, killed.stderr
 
 
-@pytest.mark.parametrize("point", POINTS.values(), ids=POINTS)
+@pytest.mark.parametrize("point", sample(POINTS.values(), every=7), ids=POINTS)
 def test_killed_at_any_step_it_leaves_what_no_node_starts_on_and_what_can_be_restored_into(
     backup: Path, config: Config, point: str
 ) -> None:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.platforms import interpreters
+from tests.samples import sample
 from tests.unit.statemachine.programs import cases, fingerprint
 from tests.unit.statemachine.programs.harness import MODULE_TEXT
 from tests.unit.statemachine.programs.hostile import HOSTILE
@@ -42,7 +43,7 @@ def expectation(size):
     return listed + ["Unicode"] * (len(digests) - len(listed)), json.dumps([MODULE_TEXT, programs]), digests
 
 
-@pytest.mark.parametrize("version", ["3.12", "3.13"])
+@pytest.mark.parametrize("version", sample(["3.13", "3.12"], every=2))
 def test_other_interpreters_agree_on_a_sample(version):
     assert_agrees(version, Size(random_cases=600, hostile=(), unicode_step=31))
 
