@@ -75,6 +75,8 @@ class Applier:
         self._on_doubt, self._on_fatal = on_doubt, on_fatal
         self._queue: deque[Entry] = deque()
         """Committed entries that are not applied yet. The first one has index `applied` + 1."""
+        self._fed_at: deque[float] = deque()
+        """When each entry of the queue arrived."""
         self._steps: Iterator[TransactionOutput] | None = None
         """The remaining steps of the first entry, or None between entries."""
         self._commands = 0
@@ -112,9 +114,15 @@ class Applier:
         """How many committed entries are not applied yet."""
         return len(self._queue)
 
+    @property
+    def backlog_seconds(self) -> float:
+        """How long the oldest of those entries has waited, or 0 if there is none."""
+        return self._clock.monotonic() - self._fed_at[0] if self._fed_at else 0.0
+
     def feed(self, committed: Sequence[Entry]) -> None:
         """Applies committed entries. They must directly follow the entries that were fed before."""
         self._queue.extend(committed)
+        self._fed_at.extend([self._clock.monotonic()] * len(committed))
         self._run()
 
     def when_applied(self, index: int, then: Callable[[], None]) -> None:
@@ -154,6 +162,7 @@ class Applier:
         if index < self.applied:
             raise AssertionError(f"a state at {index} was installed over one at {self.applied}")
         self._queue.clear()
+        self._fed_at.clear()
         self._withheld.clear()
         self.halted, self.doubted, self._settled_errors = False, None, self.machine.internal_errors
         self._steps = None
@@ -238,6 +247,7 @@ class Applier:
 
     def _finish(self, entry: Entry) -> None:
         self._queue.popleft()
+        self._fed_at.popleft()
         self._steps = None
         self.applied, self.applied_term = entry.index, entry.term
         self.statistics.entries += 1

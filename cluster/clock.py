@@ -81,7 +81,7 @@ class TimeReading(NamedTuple):
 
 
 class LeaderClock:
-    """The leader's timestamps for entries: close to its wall clock, but never before the last entry.
+    """The leader's timestamps for entries: close to a wall clock, but never before the last entry.
 
     Each new leader creates one. If the wall clock jumps, this clock slews by at most 10 % until the two agree, so
     workflow timers neither all fire at once nor stall.
@@ -90,8 +90,16 @@ class LeaderClock:
     SLEW_MAX = 0.1
     """The largest fraction by which this clock may run faster or slower than real time."""
 
-    def __init__(self, last_entry_ms: int, monotonic: Callable[[], float], wall: Callable[[], float]) -> None:
-        self._monotonic, self._wall = monotonic, wall
+    def __init__(
+        self,
+        last_entry_ms: int,
+        monotonic: Callable[[], float],
+        wall: Callable[[], float],
+        is_confirmed: Callable[[], bool] = lambda: True,
+    ) -> None:
+        """Until `is_confirmed()`, `wall` may be too early. This clock then catches up in one step, as at its start."""
+        self._monotonic, self._wall, self._is_confirmed = monotonic, wall, is_confirmed
+        self._is_provisional = not is_confirmed()
         self._read_at = monotonic()
         self._seconds = max(last_entry_ms / 1000, wall())
         self._floor_ms = last_entry_ms
@@ -103,6 +111,8 @@ class LeaderClock:
         assert elapsed >= 0, f"the monotonic clock went back by {-elapsed} s"
         self._read_at = read_at
         self._seconds += elapsed
+        if self._is_provisional and self._is_confirmed():
+            self._seconds, self._is_provisional = max(self._seconds, self._wall()), False
         slew = self.SLEW_MAX * elapsed
         self._seconds += min(slew, max(-slew, self._wall() - self._seconds))
         self._floor_ms = max(self._floor_ms, int(self._seconds * 1000))

@@ -18,7 +18,7 @@ from konik.cluster.consensus.snapshot_transfer import SnapshotTransfers
 from konik.cluster.raft.core import Core
 from konik.cluster.raft.log import Log, recover
 from konik.cluster.raft.membership import Membership
-from konik.cluster.raft.messages import Entry, Message
+from konik.cluster.raft.messages import Entry, Message, TimeoutNow
 from konik.cluster.raft.ready import Ready, Settings
 from konik.cluster.raft.roles import Role
 
@@ -80,6 +80,8 @@ class Driver:
         self.core = core
         self.trouble: str | None = None
         """Why the log cannot be written at the moment, or None. Proposals are refused meanwhile."""
+        self.is_fit: Callable[[str], bool] = lambda name: True
+        """Returns whether a member, which may be this replica, is fit to lead."""
         self._journal, self._network = journal, network
         self._monotonic, self._scheduler, self._chance = clock.monotonic, scheduler, chance
         self._on_committed, self._on_read, self._on_change = on_committed, on_read, on_change
@@ -146,9 +148,9 @@ class Driver:
         return self.core.read(token)
 
     def transfer(self, target: str | None = None) -> bool:
-        """As `Core.transfer`."""
+        """As `Core.transfer`. It prefers the voters that are fit to lead."""
         self.wake()
-        return self.core.transfer(target)
+        return self.core.transfer(target, [name for name in self.core.membership.voters if not self.is_fit(name)])
 
     def send_snapshot(self, peer: str) -> None:
         """Send `peer` a snapshot, even if the log holds all entries that it lacks. Only the leader does this."""
@@ -190,6 +192,8 @@ class Driver:
             self._turned = now
             for _ in range(len(self._inbox)):
                 self._inbox.popleft()()
+            if self.core.handicap or now >= self.core.wake_at:
+                self._update_handicap()
             self.core.tick(now, self._chance())
             self._report_installed_snapshot()
             self._step_down_if_troubled()
@@ -203,6 +207,11 @@ class Driver:
             self.stop()
             self._fatal(error)
             raise
+
+    def _update_handicap(self) -> None:
+        """Tell the core whether this voter is unfit to lead. That matters only when it could start a campaign."""
+        core = self.core
+        core.handicap = core.is_voter and core.role is not Role.LEADER and not self.is_fit(core.me)
 
     def _handle_ready(self, ready: Ready) -> None:
         """Perform the sends, the write and the callbacks of one Ready."""
@@ -281,7 +290,7 @@ class Driver:
         """Start a leadership transfer if the log cannot be written."""
         self.trouble = reason
         if reason is not None:
-            self.core.transfer()
+            self.transfer()
         self._on_change()
 
     def _step_down_if_troubled(self) -> None:
@@ -291,6 +300,8 @@ class Driver:
 
     def _on_frame(self, peer: str, frame: Frame) -> None:
         if isinstance(frame, Message):
+            if isinstance(frame, TimeoutNow):
+                self._update_handicap()
             self.core.step(peer, frame)
         elif isinstance(frame, SnapshotFrame):
             self._transfers.on_frame(peer, frame)

@@ -19,6 +19,9 @@ from konik.cluster.peers import frames
 LAG_SECONDS_MAX: Final = 0.6
 """A follower must have applied what was committed this long ago. That covers the leader's last two probes."""
 
+LAG_ENTRIES_MAX: Final = 200
+"""A replica with more committed entries to apply is catching up, and callers are better served by another one."""
+
 WAIT_SECONDS_MAX: Final = 30.0
 """How long a backlog can delay a vote. A slow voter still protects the log, and the health check reports it."""
 
@@ -29,6 +32,9 @@ class _Probed:
     first_probed: float
     applied_until: float = -inf
     """When the latest probe that it has answered was sent."""
+    index: int = -1
+    index_since: float = inf
+    """The index in the latest probe, and when the first probe with that index was sent."""
 
 
 class ApplyLag:
@@ -47,16 +53,28 @@ class ApplyLag:
         self._followers: dict[str, _Probed] = {}
 
     def keeps_up(self, name: str) -> bool:
-        """Whether the follower applies entries promptly. Each call sends a probe, so it must be called repeatedly."""
+        """Whether the follower applies entries promptly. Each call probes it, so it must be called repeatedly."""
         if (peer := self._peer(name)) is None:
             return False
         if peer.protocol < frames.LAG_PROBE_SINCE:
             return True
-        now, follower = self._clock.monotonic(), self._followers.get(name)
+        self.probe(name)
+        return self._clock.monotonic() - self._followers[name].applied_until <= LAG_SECONDS_MAX
+
+    def probe(self, name: str) -> None:
+        """Sends a probe, unless the follower is known to have applied everything."""
+        if (peer := self._peer(name)) is None or peer.protocol < frames.LAG_PROBE_SINCE:
+            return
+        now_ms, follower = int(self._clock.monotonic() * 1000), self._followers.get(name)
+        now = now_ms / 1000
         if follower is None or follower.process != peer.process:
             follower = self._followers[name] = _Probed(peer.process, now)
-        self._send(name, frames.lag_probe(self._commit(), int(now * 1000)))
-        return now - follower.applied_until <= LAG_SECONDS_MAX
+        if follower.index != self._commit():
+            follower.index, follower.index_since = self._commit(), now
+        if follower.applied_until > follower.index_since:
+            follower.applied_until = now
+        else:
+            self._send(name, frames.lag_probe(follower.index, now_ms))
 
     def may_vote(self, name: str) -> bool:
         """Like `keeps_up`, for a learner that has the log. It is also True after `WAIT_SECONDS_MAX` of probes."""

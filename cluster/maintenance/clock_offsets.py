@@ -1,76 +1,128 @@
-"""Detects a wrong wall clock by comparing it with the clocks of the peers.
+"""Compares this node's wall clock with those of the other voters.
 
-Entries are timestamped with the leader's clock. A node whose clock is far from the median of the others therefore
-campaigns later than they do, although it can still become the leader. Nothing else may depend on synchronised clocks.
+A partition's time never goes back, so one entry from a clock that is hours ahead would displace it for much longer. The
+leader therefore dates entries with a time that a majority's clocks have reached. Replication does not depend on clocks.
 """
 
-from collections.abc import Callable, Iterable
-from statistics import median
+from collections.abc import Callable
+from dataclasses import dataclass
+from math import inf
+from typing import Final
 
 from konik.cluster.clock import Clock, Scheduler, Timer
+from konik.cluster.maintenance.member_view import MemberView
 from konik.cluster.peers import frames
+from konik.cluster.raft import quorum
 
-BROADCAST_SECONDS = 2.0
-"""How often nodes send each other their time and compare."""
-OFF_SECONDS = 0.5
-"""A clock is off if it differs by more than this from the others' median. Frames take far less time than that."""
+BROADCAST_SECONDS: Final = 2.0
+"""How often nodes send each other their time."""
 
-CHECKS_IN_A_ROW = 2
-"""How many consecutive comparisons must find the clock off, because single frames can be delayed."""
+OFF_SECONDS: Final = 1.0
+"""Two clocks agree if they differ by at most this. Frames take far less time than that."""
+
+
+@dataclass(slots=True)
+class _PeerClock:
+    """A peer's wall clock minus this node's monotonic clock, which a step of this node's wall clock does not change.
+
+    A delayed frame gives too low a value, so the higher of two readings counts. Frames that arrive together, as after a
+    pause, are one reading.
+    """
+
+    read_at: float
+    latest: float
+    previous: float = -inf
+    is_current: bool = True
+    """False from a new connection until its first frame, because the peer may have restarted with another time."""
 
 
 class ClockOffsets:
-    """The offsets of the peers' clocks from this node's clock."""
+    """The clocks of the peers. That of a dead peer still counts: it decides between two survivors that disagree."""
 
     def __init__(
-        self,
-        clock: Clock,
-        scheduler: Scheduler,
-        send: Callable[[str, tuple[object, ...]], bool],
-        peers: Callable[[], Iterable[str]],
-        on_verdict: Callable[[bool], None],
+        self, view: MemberView, clock: Clock, scheduler: Scheduler, send: Callable[[str, tuple[object, ...]], bool]
     ) -> None:
-        """`on_verdict` is called with whether this node's clock is off, whenever that changes."""
-        self._clock, self._scheduler, self._send = clock, scheduler, send
-        self._peers, self._on_verdict = peers, on_verdict
-        self._offsets: dict[str, float] = {}
-        """By peer, how many seconds its clock was ahead of this node's at the last comparison."""
-        self._heard: dict[str, float] = {}
-        """The offsets from the frames that have arrived since the last comparison."""
-        self._failed_checks = 0
-        """How many comparisons in a row have found the clock off."""
-        self.is_off = False
+        self._view, self._clock, self._scheduler, self._send = view, clock, scheduler, send
+        self._peers: dict[str, _PeerClock] = {}
         self._timer: Timer | None = None
+        self._waiting: Callable[[], None] | None = None
 
     def start(self) -> None:
-        """Sends the time to the peers and compares the clocks, now and then every BROADCAST_SECONDS."""
-        wall_ms = int(self._clock.wall() * 1000)
-        for peer in self._peers():
-            self._send(peer, frames.clock(wall_ms))
-        self._compare()
+        """Sends the time to the peers, now and then every BROADCAST_SECONDS."""
+        for peer in self._view.peers():
+            self._send_time(peer)
         self._timer = self._scheduler.call_at(self._clock.monotonic() + BROADCAST_SECONDS, self.start)
 
     def stop(self) -> None:
-        """Stops sending and comparing."""
         if self._timer is not None:
             self._timer.cancel()
 
+    def on_connected(self, peer: str) -> None:
+        """Sends the time at once, so that it precedes any vote."""
+        if peer in self._peers:
+            self._peers[peer].is_current = False
+        self._send_time(peer)
+
     def on_peer_time(self, peer: str, wall_ms: int) -> None:
-        """Records a peer's time. Of several frames the least delayed one counts, which has the largest offset."""
-        offset = wall_ms / 1000 - self._clock.wall()
-        self._heard[peer] = max(offset, self._heard.get(peer, offset))
+        now, known = self._clock.monotonic(), self._peers.get(peer)
+        reading = wall_ms / 1000 - now
+        if known is None or not known.is_current:
+            self._peers[peer] = _PeerClock(now, reading)
+        elif now - known.read_at < BROADCAST_SECONDS / 2:
+            known.latest = max(known.latest, reading)
+        else:
+            self._peers[peer] = _PeerClock(now, reading, known.latest)
+        if self._waiting is not None:
+            self.when_compared(self._waiting)
 
-    def differs(self, peer: str) -> bool:
-        """Whether the peer's clock differed from this node's at the last comparison."""
-        return abs(self._offsets.get(peer, 0.0)) > OFF_SECONDS
+    def when_compared(self, then: Callable[[], None]) -> None:
+        """Calls `then` once a majority's clocks are known, unless a later call has replaced it.
 
-    def _compare(self) -> None:
-        self._offsets.update(self._heard)
-        self._heard.clear()
-        offsets = [self._offsets[peer] for peer in self._peers() if peer in self._offsets]
-        seems_off = bool(offsets) and abs(median(offsets)) > OFF_SECONDS
-        self._failed_checks = self._failed_checks + 1 if seems_off else 0
-        is_off = self._failed_checks >= CHECKS_IN_A_ROW
-        if is_off != self.is_off:
-            self.is_off = is_off
-            self._on_verdict(is_off)
+        A leader has to wait only for voters of releases up to 0.3.0, which send no time when they connect.
+        """
+        self._waiting = then
+        if self.error_of(self._view.node) is not None:
+            self._waiting = None
+            then()
+
+    def error_of(self, name: str) -> float | None:
+        """Returns by how many seconds a member's clock is ahead of a majority's, or behind if negative.
+
+        It is 0 if there is no majority on either side, and None if that clock or a majority's are not known yet.
+        """
+        offsets, needed = self._voters()
+        if len(offsets) < needed or (offset := self._offset(name)) is None:
+            return None
+        if name in self._peers and not self._peers[name].is_current:
+            return None
+        return max(0.0, offset - offsets[needed - 1]) + min(0.0, offset - offsets[-needed])
+
+    def is_confirmed(self) -> bool:
+        """Whether the clocks of a majority agree with this node's."""
+        offsets, needed = self._voters()
+        return sum(abs(offset) <= OFF_SECONDS for offset in offsets) >= needed
+
+    def majority_wall(self) -> float:
+        """Returns the latest time that a majority's clocks have reached, or the earliest of the fewer that are known.
+
+        This node's own clock stands for that time if it agrees, because it is read without a delay.
+        """
+        offsets, needed = self._voters()
+        offset = min(offsets[-needed:], default=0.0)
+        return self._clock.wall() + (offset if abs(offset) > OFF_SECONDS else 0.0)
+
+    def _voters(self) -> tuple[list[float], int]:
+        """Returns the known offsets of the voters in ascending order, and how many voters are a majority."""
+        offsets = [self._offset(name) for name in self._view.voters()]
+        return sorted(offset for offset in offsets if offset is not None), quorum.needed(len(offsets))
+
+    def _offset(self, name: str) -> float | None:
+        """Returns by how many seconds a member's clock is ahead of this node's."""
+        if name == self._view.node:
+            return 0.0
+        if (known := self._peers.get(name)) is None:
+            return None
+        return max(known.latest, known.previous) + self._clock.monotonic() - self._clock.wall()
+
+    def _send_time(self, peer: str) -> None:
+        self._send(peer, frames.clock(int(self._clock.wall() * 1000)))

@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from konik.cluster.clock import MARGIN_MS, Clock, LeaderClock, Scheduler, Timer, TimeReading
 from konik.cluster.consensus.driver import Driver
-from konik.cluster.maintenance.clock_offsets import BROADCAST_SECONDS
+from konik.cluster.maintenance.clock_offsets import BROADCAST_SECONDS, ClockOffsets
 from konik.cluster.maintenance.member_view import MemberView
 from konik.cluster.peers import frames
 from konik.statemachine.limits import CLIENT_ID_AGE_MS_MAX
@@ -25,13 +25,14 @@ class ReplicaTime:
         self,
         view: MemberView,
         driver: Driver,
+        clocks: ClockOffsets,
         clock: Clock,
         scheduler: Scheduler,
         last_entry_ms: Callable[[], int],
         leader_clock: Callable[[], LeaderClock | None],
     ) -> None:
         self._view, self._driver, self._clock, self._scheduler = view, driver, clock, scheduler
-        self._last_entry_ms, self._leader_clock = last_entry_ms, leader_clock
+        self._clocks, self._last_entry_ms, self._leader_clock = clocks, last_entry_ms, leader_clock
         self._reading: TimeReading | None = None
         """The last time that a leader has sent since this process started. The leader may have been this replica."""
         self._timer: Timer | None = None
@@ -47,10 +48,17 @@ class ReplicaTime:
             return logged_ms
         if self._reading is not None:
             return max(logged_ms, self._reading.now_ms(self._clock))
-        # A new leader starts at its wall clock's time. This node's clock is only a guess at that, so a recent entry is
-        # preferred.
-        wall_ms = int(self._clock.wall() * 1000) - MARGIN_MS
+        # A new leader starts at the majority's time. This node may know too few clocks, so a recent entry is preferred.
+        wall_ms = int(self._clocks.majority_wall() * 1000) - MARGIN_MS
         return wall_ms if 0 < logged_ms < wall_ms - LAG_MS_MAX else logged_ms
+
+    @property
+    def offset_ms(self) -> int:
+        """How far the cluster time is ahead of the majority's clocks. Only the leader can tell that it is behind."""
+        wall_ms = int(self._clocks.majority_wall() * 1000)
+        if (leader_clock := self._leader_clock()) is not None:
+            return leader_clock.now_ms() - wall_ms
+        return max(0, self.now_ms - wall_ms)
 
     def lead(self) -> None:
         """Sends the time to all peers, now and then every BROADCAST_SECONDS."""

@@ -14,6 +14,7 @@ from konik.cluster.consensus.network import Hello
 from konik.cluster.maintenance.apply_lag import ApplyLag
 from konik.cluster.maintenance.checksums import Checksums, Fold
 from konik.cluster.maintenance.clock_offsets import ClockOffsets
+from konik.cluster.maintenance.fitness import Fitness
 from konik.cluster.maintenance.internal_errors import InternalErrors
 from konik.cluster.maintenance.leader_duties import LeaderDuties
 from konik.cluster.maintenance.member_view import MemberView
@@ -51,15 +52,13 @@ class MaintenanceServices:
         ahead: Callable[[str], Hello | None],
         met: Callable[[str], bytes | None],
         when_checkpointed: Callable[[Callable[[], None]], object],
-        on_clock_verdict: Callable[[bool], None],
         admits: bool,
         fail_at_thread_limit: bool,
         random_bytes: Callable[[int], bytes],
     ) -> None:
         """`ahead` and `met` are described in `Members`, and `random_bytes` in `LeaderDuties`.
 
-        * `when_checkpointed(then)` calls `then` once a checkpoint holds everything that is applied now.
-        * `on_clock_verdict(is_off)` is called when this node's clock starts or stops differing from the others'.
+        `when_checkpointed(then)` calls `then` once a checkpoint holds everything that is applied now.
 
         As the leader, the replica adds nodes that ask to join if `admits` is set, and stores the cluster setting
         `fail_at_thread_limit`.
@@ -92,9 +91,11 @@ class MaintenanceServices:
         self.checksums = Checksums(
             node, state.begin_checksum, clock, scheduler, send, view.peers, view.voters, repair, _log_other_versions
         )
-        self.clock_offsets = ClockOffsets(clock, scheduler, send, view.peers, on_clock_verdict)
+        self.clock_offsets = clocks = ClockOffsets(view, clock, scheduler, send)
+        self.fitness = Fitness(view, driver, applier, self.apply_lag, clocks, clock, scheduler)
+        driver.is_fit = self.fitness.is_fit
         self.time = ReplicaTime(
-            view, driver, clock, scheduler, lambda: machine.time_ms, lambda: callers.proposer.leader_clock
+            view, driver, clocks, clock, scheduler, lambda: machine.time_ms, lambda: callers.proposer.leader_clock
         )
 
     def frame_handlers(self) -> dict[str, Callable[..., None]]:

@@ -69,7 +69,7 @@ class _Operations:
 
     async def transfer_leadership(self, raw: bytes) -> Result:
         request = cluster_pb2.TransferLeadershipRequest.FromString(raw)
-        self._replica.transfer_leadership(request.node if request.HasField("node") else None)
+        await self._replica.transfer_leadership(request.node if request.HasField("node") else None)
         return ok()
 
     async def add_member(self, raw: bytes) -> Result:

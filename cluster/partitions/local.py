@@ -7,6 +7,7 @@ from functools import partial
 from typing import Final
 
 from konik.cluster.callers.proposer import Done
+from konik.cluster.maintenance.apply_lag import LAG_ENTRIES_MAX
 from konik.cluster.partitions import quota_charges, streams
 from konik.cluster.partitions.interface import Operation, ReplicaStatus
 from konik.cluster.partitions.streams import Handler, Stream
@@ -22,10 +23,6 @@ from konik.statemachine.topology.routing import Routing, refused_slot
 START_SECONDS_MAX: Final = 15.0
 START_POLL_SECONDS: Final = 0.05
 """Nothing is authorised until a new partition has applied its first entries. Callers wait for that."""
-
-
-LAG_ENTRIES_MAX: Final = 200
-"""A replica with more committed entries to apply is catching up, and callers are better served by another one."""
 
 
 class LocalPartition:

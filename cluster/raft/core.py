@@ -12,7 +12,7 @@ A driver reports its events in any order, and then calls `ready` once:
     core.tick(now, chance)          time has passed
 """
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Container, Hashable
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -160,12 +160,14 @@ class Core:
         """Request a linearisable read, whose token a later `Ready.reads` returns. False if this is not the leader."""
         return read_index.ask(self._state, token)
 
-    def transfer(self, target: str | None = None) -> bool:
+    def transfer(self, target: str | None = None, unfit: Container[str] = ()) -> bool:
         """Start a leadership transfer to `target`, or to the first voter that has the whole log.
+
+        A voter in `unfit` is chosen only if there is no other.
 
         False if this replica is not the leader, is already transferring, or has not heard from such a voter recently.
         """
-        return leadership_transfer.start(self._state, target)
+        return leadership_transfer.start(self._state, target, unfit)
 
     def resign(self) -> None:
         """Step down if this replica is the leader. For a leader that cannot work, for example with a full disk."""
@@ -261,7 +263,7 @@ class Core:
         """The time by which `tick` must be called, if nothing else happens before."""
         role = self._state.role
         if not isinstance(role, Leader):
-            return role.deadline
+            return self._state.campaign_due(role)
         return min(role.heartbeat_due, role.transfer.deadline) if role.transfer else role.heartbeat_due
 
     def limit_log(self, log_bytes: int, pin_bytes: int) -> None:
@@ -356,8 +358,8 @@ class Core:
     def handicap(self) -> bool:
         """Whether this replica delays its campaigns by a full election timeout, so that another one is elected.
 
-        It is set on a node that is stopping, or whose clock is wrong. The node still votes, and still becomes the
-        leader through a transfer or if no other node does.
+        It is set on a replica that is not fit to lead. The replica still votes, and still becomes the leader if no
+        other one does, or if its leader asks it twice.
         """
         return self._state.handicap
 

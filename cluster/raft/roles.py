@@ -33,6 +33,8 @@ class Follower:
     """Whether the connection to the leader is up, as far as known. If it is not, pre-votes are granted at once."""
     deadline: float
     """When to campaign. Each message from the leader postpones it."""
+    has_declined: bool = False
+    """Whether it has ignored a TimeoutNow of this leader, because of a handicap."""
 
     @property
     def name(self) -> Role:
@@ -68,8 +70,8 @@ class Read(NamedTuple):
 class Transfer(NamedTuple):
     """A leadership transfer in progress (thesis §3.10). Proposals are refused meanwhile."""
 
-    target: str | None
-    """The successor. None selects the first voter that has the whole log."""
+    targets: tuple[str, ...]
+    """The possible successors. The first one that has the whole log is chosen."""
     deadline: float
     """When the transfer is aborted and proposals are accepted again."""
     told: bool = False

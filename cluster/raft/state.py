@@ -61,7 +61,7 @@ class State:
         self.chance = 0.5
         """The random number, from 0 to 1, that the driver gave with the latest tick. It spreads election timeouts."""
         self.handicap = False
-        """Whether this replica campaigns a full election timeout later than it would; see `Core.handicap`."""
+        """Whether this replica leaves the leadership to others if it can; see `Core.handicap`."""
         self.term = hard_state.term
         """The highest term that this replica has entered. Never decreases; only `enter` changes it."""
         self.vote = hard_state.vote
@@ -153,9 +153,12 @@ class State:
     # changes that several roles share
 
     def campaign_at(self, low: float, high: float) -> float:
-        """A random time `low` to `high` seconds from now, plus `max_timeout` if this replica has a handicap."""
-        late = self.settings.max_timeout if self.handicap else 0.0
-        return self.now + low + (high - low) * self.chance + late
+        """A random time `low` to `high` seconds from now."""
+        return self.now + low + (high - low) * self.chance
+
+    def campaign_due(self, role: Follower | Candidate) -> float:
+        """The role's deadline, plus `max_timeout` for as long as this replica has a handicap."""
+        return role.deadline + (self.settings.max_timeout if self.handicap else 0.0)
 
     def enter(self, term: int, vote: str | None) -> None:
         """Set the term and vote. Raises BrokenInvariant for a lower term, or a second vote in the same term."""

@@ -54,6 +54,8 @@ from konik.statemachine.rejection import failed_precondition, invalid
 
 TRANSFER_SECONDS_MAX = 0.5
 """How long a stopping leader waits for its successor."""
+FITNESS_SECONDS_MAX = 2.5
+"""How long a requested transfer waits for a fit successor. One that has just started must first send its time."""
 DRAIN_SECONDS_MIN, DRAIN_SECONDS_MAX = 0.1, 0.3
 """How long a stopping node refuses new calls before it closes its port. gRPC cancels calls that race the close."""
 POLL_SECONDS = 0.005
@@ -334,8 +336,8 @@ class Replica:
         self.driver.core.limit_log(memory.log, memory.log_for_copies)
         self.compactor.limit(memory.log, self.store.checkpoint.index)
 
-    def transfer_leadership(self, to: str | None) -> None:
-        """Starts a leadership transfer to the member `to`, or to the first one that has the whole log.
+    async def transfer_leadership(self, to: str | None) -> None:
+        """Starts a leadership transfer to the member `to`, or to the first fit one that has the whole log.
 
         Raises:
             Rejection: INVALID_ARGUMENT if there is no such member, FAILED_PRECONDITION if a transfer is not possible
@@ -347,6 +349,12 @@ class Replica:
         self._require_leadership()
         if to == me:
             raise failed_precondition(f"{me} is already the leader")
+        fitness, until = self.services.maintenance.fitness, self._clock.monotonic() + FITNESS_SECONDS_MAX
+        while (objection := fitness.transfer_objection(to)) is not None:
+            if self._clock.monotonic() >= until:
+                raise failed_precondition(f"{me} stays the leader, because {objection}. See `konik health`")
+            await asyncio.sleep(self.config.heartbeat_s)
+            self._require_leadership()
         if not self.driver.transfer(to):
             raise failed_precondition(
                 f"{me} has not heard from {to or 'another member'} recently, or a leadership transfer is already in "

@@ -99,7 +99,6 @@ class Services:
         self.leader: str | None = None
         self.leader_changes = 0
         self._trouble: str | None = None
-        self.stopping = False
         self.draining = False
         """Whether new calls are refused because the node is stopping. Calls in progress are answered."""
         self.on_forked: Callable[[Forked], None] = lambda forked: None
@@ -144,7 +143,6 @@ class Services:
             ahead=ahead,
             met=met,
             when_checkpointed=when_checkpointed,
-            on_clock_verdict=self._on_clock_verdict,
             admits=admits,
             fail_at_thread_limit=fail_at_thread_limit,
             random_bytes=random_bytes,
@@ -170,6 +168,7 @@ class Services:
     def stop(self) -> None:
         """Stops all services. Nothing is applied or sent afterwards."""
         self.driver.stop()
+        self.maintenance.fitness.follow()
         self.maintenance.duties.follow()
         self.maintenance.time.follow()
         self.courier.follow()
@@ -178,7 +177,7 @@ class Services:
 
     def prepare_to_stop(self) -> bool:
         """Starts a leadership transfer if this replica is the leader. Returns whether one was started."""
-        self.stopping = self.driver.core.handicap = True
+        self.maintenance.fitness.stopping = True
         return self.is_leader and self.driver.transfer()
 
     # -- status -----------------------------------------------------------------------------------------------------
@@ -186,6 +185,10 @@ class Services:
     @property
     def is_leader(self) -> bool:
         return self.driver.core.role is Role.LEADER
+
+    @property
+    def stopping(self) -> bool:
+        return self.maintenance.fitness.stopping
 
     @property
     def now_ms(self) -> int:
@@ -209,7 +212,10 @@ class Services:
             self.leader_changes += 1
             log.info("new leader", leader=core.leader, term=core.term)
         self.leader = core.leader
-        if core.role is not Role.LEADER:
+        if core.role is Role.LEADER:
+            self.maintenance.fitness.lead()
+        else:
+            self.maintenance.fitness.follow()
             self.maintenance.duties.follow()
             self.maintenance.time.follow()
             self.courier.follow()
@@ -223,6 +229,7 @@ class Services:
         """Handles a new or lost connection to `peer`. Frames in flight on a lost connection are lost too."""
         if up:
             self.maintenance.note_addresses()  # its Hello may have another address
+            self.maintenance.clock_offsets.on_connected(peer)
             self.maintenance.time.on_connected(peer)
         if up and peer == self.leader:
             self.callers.proposer.resend()
@@ -268,11 +275,17 @@ class Services:
             self.callers.polls.on_node_lost()
 
     def _on_term(self, term: int) -> None:
-        """Handles the first entry of a term. If this replica is that term's leader, it can now propose entries."""
+        """Handles the first entry of a term."""
         self.callers.polls.on_new_term()
-        core = self.driver.core
+        self.maintenance.clock_offsets.when_compared(lambda: self._lead(term))
+
+    def _lead(self, term: int) -> None:
+        """Starts proposing entries, if this replica is that term's leader."""
+        core, clocks = self.driver.core, self.maintenance.clock_offsets
         if core.role is Role.LEADER and core.term == term:
-            self.callers.proposer.lead(LeaderClock(self.machine.time_ms, self._clock.monotonic, self._clock.wall))
+            self.callers.proposer.lead(
+                LeaderClock(self.machine.time_ms, self._clock.monotonic, clocks.majority_wall, clocks.is_confirmed)
+            )
             self.maintenance.time.lead()
             self.maintenance.duties.lead()
             self.courier.lead()
@@ -302,10 +315,6 @@ class Services:
         node = self.process.node
         self._fatal(SessionEnded(f"the cluster has ended the session of this process of {node}: start the node again"))
         return True
-
-    def _on_clock_verdict(self, is_off: bool) -> None:
-        log.warning("this node's clock differs from the others'" if is_off else "this node's clock agrees again")
-        self.driver.core.handicap = is_off or self.stopping
 
 
 def _log_internal_error(index: int, failed: Command | None, error: Exception) -> None:

@@ -12,7 +12,7 @@ from konik.sdk.admin.leadership import route_to_leader, transfer_leadership
 from konik.sdk.admin.partitions import REPLICAS_BEFORE_SETTING, plan_rebalance
 from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import KonikError
+from konik.sdk.errors import FailedPrecondition, KonikError
 from konik.sdk.transport.statuses import from_status
 
 ADD = "/konik.v1.Cluster/AddMember"
@@ -73,7 +73,10 @@ async def remove_member(
         # The node stops when it is removed, and may be the only one whose address the client was given.
         client.servers.add(member.route for member in found.members if member.route)
         if found.leader == node and len(found.members) > 1:
-            found = await transfer_leadership(client)
+            try:
+                found = await transfer_leadership(client)
+            except FailedPrecondition as refusal:  # No other member is fit to lead yet.
+                return False, str(refusal)
         return await _ask(client, found, REMOVE, request, waiting_for)
 
     return await _until(client, ask, lambda _: True, what, timeout_s, progress)

@@ -688,6 +688,13 @@ MUTANTS = (
         "0.0",
     ),
     _core(
+        "a handicap does not stop a leader that insists",
+        "handicap",
+        "rules.election",
+        " and not role.has_declined",
+        "",
+    ),
+    _core(
         "a handicap is no veto",
         "handicap",
         "state",
@@ -911,7 +918,7 @@ MUTANTS = (
         "the chosen successor is told and no other",
         "transfer_given_up",
         "rules.leadership_transfer",
-        " and target in (None, peer)",
+        " and peer in targets",
         "",
     ),
     _core(
@@ -925,7 +932,7 @@ MUTANTS = (
         "only the leader makes a follower campaign",
         "timeout_now",
         "rules.election",
-        " and state.role.leader == sender and",
+        " and role.leader == sender and",
         " and",
     ),
 )

@@ -211,7 +211,7 @@ class Stage:
         self._act(name, lambda core: core.connected(peer, state == "up"))
 
     def handicap(self, name: str) -> None:
-        """handicap A: its clock is off."""
+        """handicap A: it is not fit to lead."""
         self.world.replicas[name].core.handicap = True
 
     def checkpoint(self, name: str, index: str) -> None:

@@ -236,7 +236,8 @@ class PlacementDuties:
         members.admit(only=wanted)
         for name in sorted(set(membership.names) - wanted):
             if name == self._config.node:
-                driver.transfer()
+                if self._services.maintenance.fitness.transfer_objection(None) is None:
+                    driver.transfer()
                 continue
             try:
                 members.remove(name)
@@ -257,14 +258,9 @@ class PlacementDuties:
         hello = self._member(preferred)
         if hello is not None and self._services.leader == preferred:
             self._transfer_timer.on_preferred_leading(hello.process)
-        successor = hello.process if hello is not None and self._leads and self._can_lead(preferred) else None
-        keeps_up = successor is not None and self._services.maintenance.apply_lag.keeps_up(preferred)
-        if self._transfer_timer.is_due(successor, self._clock.monotonic()) and keeps_up:
+        maintenance = self._services.maintenance
+        is_up_to_date = self._leads and maintenance.members.is_up_to_date(preferred)
+        successor = hello.process if hello is not None and is_up_to_date else None
+        if self._transfer_timer.is_due(successor, self._clock.monotonic()) and maintenance.fitness.is_fit(preferred):
             log.info("transferring leadership to the preferred node", to=preferred)
             self._services.driver.transfer(preferred)
-
-    def _can_lead(self, name: str) -> bool:
-        """The leader's clock gives the entries their time, so a node whose clock differs is not chosen."""
-        return self._services.maintenance.members.is_up_to_date(
-            name
-        ) and not self._services.maintenance.clock_offsets.differs(name)

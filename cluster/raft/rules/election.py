@@ -12,7 +12,7 @@ from konik.cluster.raft.state import State
 
 def tick(state: State, role: Follower | Candidate) -> None:
     """Campaign if the deadline has passed and this replica has a vote."""
-    if state.now < role.deadline:
+    if state.now < state.campaign_due(role):
         return
     if state.is_voter:
         campaign(state, pre=True)
@@ -87,9 +87,16 @@ def on_vote_answer(state: State, sender: str, answer: VoteAnswer) -> None:
 
 
 def on_timeout_now(state: State, sender: str, order: TimeoutNow) -> None:
-    """Campaign at once, at the leader's request. Skips pre-votes, which peers refuse while the leader is alive."""
-    if isinstance(state.role, Follower) and state.role.leader == sender and state.is_voter:
-        campaign(state, pre=False)
+    """Campaign at once, at the leader's request. Skips pre-votes, which peers refuse while the leader is alive.
+
+    With a handicap, ignore the leader's first request: it may not know. If it asks again, it has no better successor.
+    """
+    role = state.role
+    if isinstance(role, Follower) and role.leader == sender and state.is_voter:
+        if state.handicap and not role.has_declined:
+            role.has_declined = True
+        else:
+            campaign(state, pre=False)
 
 
 def on_connection(state: State, follower: Follower, up: bool) -> None:

@@ -4,18 +4,22 @@ The leader refuses proposals, waits until its whole log is committed, and then a
 campaign at once.
 """
 
+from collections.abc import Container
+
 from konik.cluster.raft.messages import TimeoutNow
 from konik.cluster.raft.progress import Progress
 from konik.cluster.raft.roles import Leader, Transfer
 from konik.cluster.raft.state import State
 
 
-def start(state: State, target: str | None) -> bool:
+def start(state: State, target: str | None, unfit: Container[str]) -> bool:
     """Start a transfer; see `Core.transfer`."""
     leader = state.role
-    if not isinstance(leader, Leader) or leader.transfer or not _successors(state, leader, target):
+    targets = state.voting_peers if target is None else (target,)
+    if not isinstance(leader, Leader) or leader.transfer or not _successors(state, leader, targets):
         return False
-    leader.transfer = Transfer(target, state.now + state.settings.transfer)
+    fit = tuple(peer for peer in _successors(state, leader, targets) if peer not in unfit)
+    leader.transfer = Transfer(fit or targets, state.now + state.settings.transfer)
     return True
 
 
@@ -30,18 +34,14 @@ def send_timeout_now(state: State, leader: Leader) -> None:
     transfer = leader.transfer
     if not transfer or transfer.told or state.commit != state.log.last:
         return
-    for peer, progress in _successors(state, leader, transfer.target).items():
+    for peer, progress in _successors(state, leader, transfer.targets).items():
         if progress.match == state.log.last:
             leader.transfer = transfer._replace(told=True)
             state.outbox.send(peer, TimeoutNow(state.term))
             return
 
 
-def _successors(state: State, leader: Leader, target: str | None) -> dict[str, Progress]:
-    """The voters that have answered recently, restricted to `target` if it is given."""
+def _successors(state: State, leader: Leader, targets: tuple[str, ...]) -> dict[str, Progress]:
+    """The voters among `targets` that have answered recently."""
     recently, progress = state.now - state.settings.min_timeout, leader.progress
-    return {
-        peer: progress[peer]
-        for peer in state.voting_peers
-        if progress[peer].heard > recently and target in (None, peer)
-    }
+    return {peer: progress[peer] for peer in state.voting_peers if progress[peer].heard > recently and peer in targets}

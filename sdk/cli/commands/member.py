@@ -136,7 +136,8 @@ def transfer(
 ) -> None:
     """Transfer the leadership to another node, for example before maintenance on the leader's machine.
 
-    Callers notice a pause of a few milliseconds. The exit code is 1 if the leader does not change.
+    Callers notice a pause of a few milliseconds. A node with a wrong clock, or with a backlog of entries to apply, is
+    refused. The exit code is 1 if the leader does not change.
     """
     now = ask(server, certificates, lambda client: transfer_leadership(client, node, partition=partition))
     typer.echo(f"{now.leader} leads, in term {now.term}")

@@ -179,6 +179,23 @@ def test_a_restarted_replica_leads_again_only_when_it_has_applied_the_log(cluste
 
 
 @pytest.mark.thorough
+def test_the_preferred_replica_leads_again_only_when_its_clock_is_right(cluster: Scripted) -> None:
+    group = cluster.groups[1]
+    preferred = group.node(preferred_leaders(cluster._latest().table)[1])
+    preferred.crash()
+    cluster.start_runs("missed")
+    preferred.start()
+    preferred.time.step(7_200)
+    for _ in range(3 * int(STEADY_SECONDS)):
+        cluster.wait(1.0)
+        assert preferred not in group.leaders()
+
+    preferred.time.step(-7_200)
+    cluster.wait(2 * STEADY_SECONDS)
+    assert list(group.leaders()) == [preferred]
+
+
+@pytest.mark.thorough
 def test_a_rolling_restart_moves_no_replica(cluster: Scripted) -> None:
     version = cluster._latest().version
     for name in cluster.names * 2:

@@ -188,7 +188,7 @@ class FakeServing:
         result: Result = await given if asyncio.iscoroutine(given) else given
         return result
 
-    def transfer_leadership(self, to: str | None) -> None:
+    async def transfer_leadership(self, to: str | None) -> None:
         self.transfers.append(to)
         if to == "nobody":
             raise invalid("there is no member nobody; members are n1, n2")

@@ -62,6 +62,15 @@ def test_a_learner_that_falls_behind_again_is_not_ready(pair):
     assert not [pair.step(committed=10) for _ in range(4)][-1]
 
 
+def test_an_idle_follower_is_probed_only_until_it_has_applied_everything(pair):
+    for _ in range(3):
+        pair.step(applied=100)
+    pair.sent.clear()
+    assert all(pair.step() for _ in range(10))
+    assert pair.sent == []
+    assert not [pair.step(committed=1) for _ in range(4)][-1]
+
+
 def test_a_lost_probe_is_repeated(pair):
     pair.is_cut = True
     assert not any(pair.step(applied=100) for _ in range(4))

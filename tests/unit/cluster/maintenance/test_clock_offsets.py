@@ -1,4 +1,6 @@
-"""A node whose clock is off stands back; one whose peers' clocks are off does not."""
+"""Which clocks differ from a majority's, and which time a majority has reached."""
+
+from types import SimpleNamespace
 
 import pytest
 
@@ -7,92 +9,87 @@ from tests.unit.cluster.hand_clock import HandClock
 
 
 class World:
-    def __init__(self, clock: HandClock) -> None:
-        self.clock = clock
-        self.told = 0
-        self.verdicts: list[bool] = []
-        self.peers: tuple[str, ...] = ("b", "c")
-        self.offsets = ClockOffsets(clock, clock, self.send, lambda: self.peers, self.verdicts.append)
+    """The node "a"."""
 
-    def send(self, peer: str, frame: tuple[object, ...]) -> bool:
-        self.told += 1
-        return True
+    def __init__(self, voters="abc"):
+        self.clock, self.voters, self.sent = HandClock(), voters, []
+        view = SimpleNamespace(node="a", voters=lambda: self.voters, peers=lambda: self.voters[1:])
+        self.clocks = ClockOffsets(view, self.clock, self.clock, lambda peer, _: self.sent.append(peer))
 
-    def hear(self, peer: str, ahead_s: float) -> None:
-        self.offsets.on_peer_time(peer, int((self.clock.wall() + ahead_s) * 1000))
+    def hear(self, **ahead_s):
+        for peer, seconds in ahead_s.items():
+            self.clocks.on_peer_time(peer, int((self.clock.wall() + seconds) * 1000))
+
+    def errors(self):
+        return [self.clocks.error_of(name) for name in self.voters]
 
 
 @pytest.fixture
-def world(clock: HandClock) -> World:
-    return World(clock)
+def world():
+    world = World()
+    world.hear(b=0, c=0)
+    return world
 
 
-def test_the_time_is_told_again_and_again(world: World, clock: HandClock) -> None:
-    world.offsets.start()
-    clock.advance(BROADCAST_SECONDS * 2.5)
-    assert world.told == 6
+def test_the_time_is_sent_repeatedly_until_the_stop(world):
+    world.clocks.start()
+    world.clock.advance(BROADCAST_SECONDS * 2.5)
+    world.clocks.stop()
+    world.clock.advance(BROADCAST_SECONDS * 2.5)
+    assert world.sent == ["b", "c"] * 3
 
 
-def test_nobody_is_told_after_the_stop(world: World, clock: HandClock) -> None:
-    world.offsets.start()
-    world.offsets.stop()
-    clock.advance(BROADCAST_SECONDS * 2.5)
-    assert world.told == 2
+@pytest.mark.parametrize(
+    ("heard", "errors", "majority"),
+    [
+        ({}, [0], 0),
+        ({}, [None, None, None], 0),
+        ({"b": 0.25, "c": 0.5}, [-0.25, 0, 0.25], 0),
+        ({"b": 0, "c": 60}, [0, 0, 60], 0),
+        ({"b": -60, "c": -60}, [60, 0, 0], -60),
+        ({"b": 60, "c": 60}, [-60, 0, 0], 60),
+        ({"b": 10, "c": 60}, [-10, 0, 50], 10),
+        ({"b": 60}, [0, 0, None], 0),
+        ({"b": -60}, [0, 0, None], -60),
+        ({"b": 0, "c": -60, "d": -60}, [0, 0, 0, 0], -60),
+        ({"b": 0, "c": -60}, [0, 0, 0, None, None], -60),
+    ],
+)
+def test_only_a_majority_proves_a_clock_wrong_or_moves_the_time_ahead(heard, errors, majority):
+    world = World("abcde"[: len(errors)])
+    world.hear(**heard)
+    assert world.errors() == errors
+    assert world.clocks.majority_wall() == world.clock.wall() + majority
 
 
-def test_small_differences_are_nothing(world: World, clock: HandClock) -> None:
-    world.offsets.start()
-    for _ in range(3):
-        world.hear("b", 0.3)
-        world.hear("c", -0.4)
-        clock.advance(BROADCAST_SECONDS)
-    assert world.verdicts == []
+def test_a_step_of_the_own_clock_is_noticed_at_once(world):
+    world.clock.wall_ahead += 60
+    assert world.errors() == [60, 0, 0] and not world.clocks.is_confirmed()
+    world.clock.wall_ahead -= 60
+    assert world.errors() == [0, 0, 0] and world.clocks.is_confirmed()
 
 
-def test_a_clock_that_is_off_from_both_others_is_off_until_it_is_set_right(world: World, clock: HandClock) -> None:
-    world.offsets.start()
-    for _ in range(3):
-        world.hear("b", 10.0)
-        world.hear("c", 10.1)
-        clock.advance(BROADCAST_SECONDS)
-    assert world.verdicts == [True]
-    clock.wall_ahead += 10
-    world.hear("b", 0.0)
-    world.hear("c", 0.1)
-    clock.advance(BROADCAST_SECONDS)
-    assert world.verdicts == [True, False]
+def test_frames_that_were_delayed_together_do_not_make_a_clock_wrong(world):
+    world.clock.advance(10)
+    for late in (8, 6, 4, 2):
+        world.hear(b=-late, c=-late)
+        assert world.errors() == [0, 0, 0]
 
 
-def test_frames_that_were_held_up_on_the_way_say_nothing_of_the_clock(world: World, clock: HandClock) -> None:
-    """A network that is whole again, or a process that goes on, brings what was sent meanwhile all at once."""
-    world.offsets.start()
-    for late in (8.0, 6.0, 4.0, 2.0):
-        world.hear("b", -late)
-        world.hear("c", -late)
-    clock.advance(BROADCAST_SECONDS)
-    world.hear("b", 0.0)
-    world.hear("c", 0.0)
-    clock.advance(BROADCAST_SECONDS)
-    assert world.verdicts == []
+def test_a_clock_that_was_set_back_is_noticed_with_its_second_frame(world):
+    for _ in range(2):
+        world.clock.advance(BROADCAST_SECONDS)
+        world.hear(b=-60)
+    assert world.errors() == [0, -60, 0]
 
 
-def test_of_frames_that_come_together_the_latest_counts(world: World, clock: HandClock) -> None:
-    world.offsets.start()
-    for _ in range(3):
-        for late in (4.0, 2.0, 0.1):
-            world.hear("b", -late)
-            world.hear("c", -late)
-        clock.advance(BROADCAST_SECONDS)
-    assert world.verdicts == []
+def test_a_peer_that_reconnects_is_judged_by_its_next_frame(world):
+    world.clocks.on_connected("b")
+    assert world.sent == ["b"] and world.errors() == [0, None, 0]
+    world.hear(b=-60)
+    assert world.errors() == [0, -60, 0]
 
 
-def test_who_is_no_member_any_more_has_no_say(world: World, clock: HandClock) -> None:
-    world.offsets.start()
-    for _ in range(3):
-        world.hear("b", 0.0)
-        world.hear("c", 10.0)
-        clock.advance(BROADCAST_SECONDS)
-    assert world.verdicts == [True]
-    world.peers = ("b",)
-    clock.advance(BROADCAST_SECONDS)
-    assert world.verdicts == [True, False]
+def test_only_voters_count(world):
+    world.hear(c=60, d=60, e=60)
+    assert world.errors() == [0, 0, 60]

@@ -3,7 +3,7 @@
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock, patch
+from unittest.mock import AsyncMock, Mock, patch
 
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRecord, Member, NodeStatus
 from konik.cluster.histogram import SECONDS, Histogram
@@ -31,7 +31,7 @@ class FakeReplica:
         """The audit trail. A Rejection ends its stream."""
         self.audit, self.store = self, MemoryView()
         self.store.put(routing.NUMBER_KEY, keys.number(number))
-        self.transfer_leadership = Mock()
+        self.transfer_leadership = AsyncMock()
         syncs = Histogram(SECONDS)
         syncs.add(0.001)
         self.metrics = Mock(return_value={"term": 7.0, "sync_seconds": syncs}, labelled=dict)

@@ -71,7 +71,6 @@ class FakeDriver:
             leader=None,
             commit=0,
             progress={},
-            handicap=False,
             membership=Membership.of("a", "b"),
             membership_since=0,
             peers=("b",),
@@ -129,6 +128,8 @@ class World:
         )
 
     def become(self, role: Role, leader: str | None, term: int = TERM) -> None:
+        if role is Role.LEADER:  # A voter sends its time before its vote.
+            self.services.on_peer_message("b", frames.clock(int(self.clock.wall() * 1000)))
         self.driver.core.role, self.driver.core.leader, self.driver.core.term = role, leader, term
         self.services.on_change()
 
@@ -215,7 +216,7 @@ def test_commands_go_out_again_when_the_connection_to_the_leader_is_new(world: W
     world.services.on_connection("b", False)
     world.services.on_connection("b", True)
     world.clock.advance()
-    assert [frame[0] for peer, frame in world.frames] == [frames.COMMANDS] * 2
+    assert [frame[0] for peer, frame in world.frames] == [frames.COMMANDS, frames.CLOCK, frames.COMMANDS]
 
 
 def test_a_peer_that_has_not_answered_this_leader_is_out_of_reach_whatever_its_connection_says(world: World) -> None:
@@ -347,7 +348,7 @@ def test_a_defect_is_logged_with_its_entry_and_answered_when_another_node_has_me
 def test_a_node_that_is_to_stop_stands_back(world: World) -> None:
     world.lead()
     assert world.services.prepare_to_stop()
-    assert world.driver.core.handicap and world.services.stopping
+    assert not world.driver.is_fit("a") and world.services.stopping
 
 
 def test_a_stranger_cannot_make_a_node_hold_its_only_tenant_back(world: World) -> None:

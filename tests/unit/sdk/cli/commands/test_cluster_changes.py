@@ -43,6 +43,22 @@ async def test_a_removal_succeeds_and_says_whether_the_node_was_a_member(
     assert (result.exit_code, result.stdout) == (0, f"{said}\n")
 
 
+async def test_the_removal_of_a_leader_continues_after_a_refused_transfer(nodes: list[Node]) -> None:
+    def lead(name: str) -> None:
+        for number in (0, 1):
+            answer_as(nodes[number], f"n{number}", leader=name, addresses=[nodes[0].address, nodes[1].address])
+
+    async def refuse(request: bytes, context: Any) -> None:
+        lead("n1")
+        await context.abort(grpc.StatusCode.FAILED_PRECONDITION, "n1 has a backlog of entries to apply")
+
+    lead("n0")
+    nodes[0].answers["TransferLeadership"] = refuse
+    nodes[1].answers["RemoveMember"] = always(ChangeOfMembers(done=True))
+    result = await konik(nodes[0], "member", "remove", "n0")
+    assert (result.exit_code, result.stdout) == (0, "n0 is no longer a member\n")
+
+
 @pytest.mark.parametrize(("is_running", "said"), [(True, "no further move starts"), (False, "no rebalance is running")])
 async def test_stop_says_whether_a_rebalance_was_running(leader: Node, is_running: bool, said: str) -> None:
     leader.answers["Rebalance"] = always(RebalancePlan(rebalancing=is_running))
