@@ -412,6 +412,7 @@ class Replica:
             uptime_s=now - self._started_at,
             last_backup_ms=int(last_backup(self.config) * 1000),
             recent_sync_ms=journal.recent_seconds() * 1000,
+            time_offset_ms=services.maintenance.time.offset_ms,
         )
         followers = core.progress
         for member in core.membership.members:

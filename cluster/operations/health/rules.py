@@ -7,6 +7,8 @@ from statistics import median
 from typing import Final
 
 from konik.api.pb.cluster_pb2 import NodeStatus, Problem
+from konik.cluster.clock import MARGIN_MS, LeaderClock
+from konik.cluster.maintenance.clock_offsets import OFF_SECONDS
 from konik.cluster.operations.health import crashes, kinds, replication
 from konik.cluster.operations.health.facts import Survey
 from konik.statemachine.topology.routing import DEFINITIONS
@@ -18,7 +20,6 @@ DISK_FREE_SHARE_MIN: Final = 0.1
 SYNC_MS_MAX: Final = 100.0
 ROUND_TRIP_SHARE_MAX: Final = 1 / 3
 """Of the shortest election timeout. On a slower link, a single lost packet can start an election."""
-CLOCK_OFFSET_MS_MAX: Final = 1_000
 CERTIFICATE_SECONDS_MIN: Final = 14 * DAY_SECONDS
 BACKUP_SECONDS_MAX: Final = 2 * DAY_SECONDS
 UPGRADE_PAUSE_SECONDS_MAX: Final = 3_600
@@ -33,6 +34,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
         *_disks(survey),
         *_slow_links(survey, 1000 * min_election_timeout_s * ROUND_TRIP_SHARE_MAX),
         *_clocks(survey),
+        *_time_offsets(survey),
         *_certificates(survey),
         *_backups(survey),
         *_versions(survey),
@@ -96,9 +98,26 @@ def _slow_links(survey: Survey, round_trip_ms_max: float) -> Iterator[Problem]:
 def _clocks(survey: Survey) -> Iterator[Problem]:
     offsets = survey.clock_offsets_ms
     for node in sorted(offsets):
-        if abs(offset := offsets[node] - median(offsets.values())) > CLOCK_OFFSET_MS_MAX:
+        if abs(offset := offsets[node] - median(offsets.values())) > 1000 * OFF_SECONDS:
             direction = "ahead of" if offset > 0 else "behind"
             yield kinds.CLOCK_WRONG(f"the clock of {node} is {abs(offset) / 1000:,.1f} s {direction} the others", node)
+
+
+def _time_offsets(survey: Survey) -> Iterator[Problem]:
+    """The followers' estimates count only if the leader runs an earlier release, which reports no offset."""
+    for number in range(max(1, len(survey.table.placements))):
+        statuses = [each.status for each in survey.replicas(number).values() if each.is_current]
+        reporting = [each for each in statuses if each.HasField("time_offset_ms")]
+        leaders = [each for each in reporting if each.leader == each.node]
+        offset_ms = max((each.time_offset_ms for each in leaders or reporting), default=0)
+        if abs(offset_ms) > MARGIN_MS:
+            seconds, slew = abs(offset_ms) / 1000, LeaderClock.SLEW_MAX
+            direction, pace = ("ahead of", "slower") if offset_ms > 0 else ("behind", "faster")
+            yield kinds.TIME_OFFSET(
+                f"the time of partition {number} is {_duration(seconds)} {direction} the nodes' clocks; it runs "
+                f"{slew:.0%} {pace} until they agree, in about {_duration(seconds / slew)}",
+                partition=number,
+            )
 
 
 def _certificates(survey: Survey) -> Iterator[Problem]:
@@ -132,6 +151,12 @@ def _versions(survey: Survey) -> Iterator[Problem]:
             for (known, version), nodes in sorted(releases.items())
         )
         yield kinds.MIXED_VERSIONS(f"the nodes run different releases: {'; '.join(listed)}")
+
+
+def _duration(seconds: float) -> str:
+    if seconds >= 3_600:
+        return f"{seconds / 3_600:,.1f} h"
+    return f"{seconds / 60:.0f} min" if seconds >= 120 else f"{seconds:.0f} s"
 
 
 def _time(ms: int) -> str:

@@ -221,6 +221,18 @@ def test_the_new_partition_of_a_split_may_take_some_time_to_start(cluster):
     assert cluster.problems() == {}
 
 
+def test_an_offset_of_a_partitions_time_is_reported_with_its_end(cluster):
+    cluster.status("a").time_offset_ms, cluster.status("b").time_offset_ms = 4_000, 60_000
+    cluster.status("b", 1).time_offset_ms = 7_200_000  # Its leader runs an earlier release.
+    cluster.status("c", 2).time_offset_ms, cluster.status("d", 2).time_offset_ms = -30_000, 0
+    assert {name: each.message for name, each in cluster.problems().items()} == {
+        "time-offset 1": "the time of partition 1 is 2.0 h ahead of the nodes' clocks; "
+        "it runs 10% slower until they agree, in about 20.0 h",
+        "time-offset 2": "the time of partition 2 is 30 s behind the nodes' clocks; "
+        "it runs 10% faster until they agree, in about 5 min",
+    }
+
+
 def test_disks_clocks_links_and_certificates(cluster):
     cluster.facts["b"].replicas[1].disk_trouble = "the disk is full"
     cluster.status("c").disk_free_bytes = 9
