@@ -20,12 +20,14 @@ class ReviewScope(_message.Message):
     def __init__(self, terms: _Optional[_Iterable[int]] = ..., slots: _Optional[bytes] = ...) -> None: ...
 
 class Review(_message.Message):
-    __slots__ = ("scope", "finished")
+    __slots__ = ("scope", "finished", "expired_ms")
     SCOPE_FIELD_NUMBER: _ClassVar[int]
     FINISHED_FIELD_NUMBER: _ClassVar[int]
+    EXPIRED_MS_FIELD_NUMBER: _ClassVar[int]
     scope: ReviewScope
     finished: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, scope: _Optional[_Union[ReviewScope, _Mapping]] = ..., finished: _Optional[_Iterable[int]] = ...) -> None: ...
+    expired_ms: int
+    def __init__(self, scope: _Optional[_Union[ReviewScope, _Mapping]] = ..., finished: _Optional[_Iterable[int]] = ..., expired_ms: _Optional[int] = ...) -> None: ...
 
 class ReviewCursor(_message.Message):
     __slots__ = ("scope", "begin")
@@ -81,12 +83,14 @@ class Loss(_message.Message):
         SEND_FORGOTTEN: _ClassVar[Loss.Kind]
         SEND_REFUSED: _ClassVar[Loss.Kind]
         STARTED_TWICE: _ClassVar[Loss.Kind]
+        WAIT_UNCERTAIN: _ClassVar[Loss.Kind]
     NONE: Loss.Kind
     EVENT_LOST: Loss.Kind
     EVENT_TAKEN_TWICE: Loss.Kind
     SEND_FORGOTTEN: Loss.Kind
     SEND_REFUSED: Loss.Kind
     STARTED_TWICE: Loss.Kind
+    WAIT_UNCERTAIN: Loss.Kind
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]

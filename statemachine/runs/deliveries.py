@@ -39,11 +39,20 @@ SCHEDULED: Final = b"\x08"
 """At a WfRun: the scheduled time that it was started for."""
 UNREPORTED: Final = b"\x09"
 """At the id of a WfRun whose start was lost: a loss that concerns it, in case it is started again."""
+REPORTED: Final = b"\x0a"
+"""At a WfRun: a loss that has put it into an incident, and must not do so again."""
+FOUND: Final = b"\x0b"
+"""At a correlation key: a loss that it has told a WfRun about. A further recovery can lose that message."""
+FORWARDED: Final = b"\x0c"
+"""At a correlation key: a copy of an event that waits do not consume."""
 
 LOSS: Final = messages.MessageKind("ReportLoss", Loss)
 
 SUSPENDED_KEY: Final = keys.META + b"suspended"
-"""Exists in a recovered partition until all partitions have said which of its events they have."""
+"""Exists in a recovered partition until all partitions have said which of its events they have. It holds the time
+of the survivor's last entry."""
+UNCERTAIN_KEY: Final = keys.META + b"uncertain"
+"""That time, if records from after it had expired before the review."""
 REVIEWING_KEY: Final = keys.META + b"reviewing"
 """Exists in each partition until all have finished their review. No record expires meanwhile."""
 _EXPIRED_KEY: Final = keys.META + b"deliveries"
@@ -96,7 +105,16 @@ def save(context: Context, key: bytes, record: DeliveryRecord) -> None:
 
 def may_have_expired(context: Context, time_ms: int) -> bool:
     """Returns whether a missing record of that time proves nothing."""
-    return 0 < time_ms <= int.from_bytes(context.txn.get(_EXPIRED_KEY) or b"", "big")
+    return 0 < time_ms <= expired_ms(context)
+
+
+def expired_ms(context: Context) -> int:
+    return int.from_bytes(context.txn.get(_EXPIRED_KEY) or b"", "big")
+
+
+def is_uncertain(context: Context, time_ms: int) -> bool:
+    """Returns whether an event or a wait of that time may have had a lost exchange of which no record is left."""
+    return 0 < time_ms <= int.from_bytes(context.txn.get(UNCERTAIN_KEY) or b"", "big")
 
 
 def report_earlier_losses(context: Context, id: WfRunId) -> None:

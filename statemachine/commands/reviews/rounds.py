@@ -29,12 +29,15 @@ def on_recovered(context: Context) -> None:
         return
     own, table = routing.own_number(context.txn), context.routing
     owned = sum(1 << slot for slot in range(slots.COUNT) if table.owner(slot) == own)
-    context.txn.put(deliveries.SUSPENDED_KEY, b"\1")
+    if not deliveries.is_suspended(context):
+        context.txn.put(deliveries.SUSPENDED_KEY, keys.long(context.now_ms))
     _update(context, Review(scope=ReviewScope(terms=[0] * own + [meta.term(context.txn)], slots=_packed(owned))))
 
 
 def _update(context: Context, news: Review) -> None:
-    review = _stored(context)
+    review, survivor = _stored(context), context.txn.get(deliveries.SUSPENDED_KEY)
+    if survivor is not None and keys.long(news.expired_ms) > survivor:
+        context.txn.put(deliveries.UNCERTAIN_KEY, survivor)
     if (scope := _merged(context, review.scope, news.scope)) != review.scope:
         review = Review(scope=scope)
         context.txn.put(deliveries.REVIEWING_KEY, b"\1")
@@ -65,7 +68,8 @@ def _on_comparing(context: Context, cursor: ReviewCursor) -> None:
         batches.send(context, _on_comparing, following, limits.SEEKING_PAUSE_MS)
     else:
         outbox.post(context)  # The batch's messages must not follow the news.
-        outbox.send_to_all(context, _NEWS, Review(scope=cursor.scope, finished=[routing.own_number(context.txn)]))
+        own, expired_ms = routing.own_number(context.txn), deliveries.expired_ms(context)
+        outbox.send_to_all(context, _NEWS, Review(scope=cursor.scope, finished=[own], expired_ms=expired_ms))
 
 
 @batches.on("ResumeAfterRecovery", ReviewCursor)

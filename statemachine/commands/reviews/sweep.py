@@ -65,6 +65,8 @@ COMPARING: Final = (
     Stage(_open_waits, lambda context, raw: waits.repeat_wait(context, NodeRunId.FromString(raw))),
     _records(deliveries.ANSWERED, waits.repeat_answer),
     _records(deliveries.OFFERED, waits.inquire),
+    _records(deliveries.FORWARDED, waits.check_forwarded),
+    _records(deliveries.FOUND, waits.repeat_loss),
     _records(deliveries.CLOSING, waits.repeat_closing),
     _records(deliveries.SENT, sent_events.ask_recipient),
     _records(deliveries.RECEIVED, sent_events.ask_sender),
@@ -83,6 +85,7 @@ RESUMING: Final = (
     ),
     _records(deliveries.POSTPONED, waits.resume_closing),
     _records(deliveries.DISPUTED, waits.find_passed_over),
+    Stage(_open_waits, lambda context, raw: waits.check_certain(context, NodeRunId.FromString(raw))),
 )
 """What a recovered partition visits afterwards."""
 

@@ -33,6 +33,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
     NODE_RUNS,
+    correlated_event_key,
     correlation_waiters_prefix,
     external_event_key,
     node_run_key,
@@ -97,11 +98,9 @@ def _on_inquiry(context: Context, inquiry: OfferInquiry) -> None:
         context.send(_on_offer_lost, known)
     elif own is not None and (not is_final or own.taken > known.taken):
         _repeat(context, own)
-    elif known.taken and not (
-        deliveries.may_have_expired(context, known.details.final_ms) if own is None else own.taken
-    ):
-        offer_records.report(context, known, Loss.EVENT_LOST)
-        offer_records.save(context, deliveries.ANSWERED, known)  # A later review must not report it again.
+    elif known.taken and (own is None or not own.taken):
+        if not deliveries.may_have_expired(context, known.details.final_ms):
+            offer_records.report(context, known, Loss.EVENT_LOST)
 
 
 def _own_answer(context: Context, known: EventOfferAnswer) -> EventOfferAnswer | None:
@@ -151,6 +150,23 @@ def _on_offered_again(context: Context, offer: EventOffer) -> None:
         offers.receive(context, offer)
 
 
+def repeat_loss(context: Context, record: DeliveryRecord) -> None:
+    context.send(deliveries.LOSS, record.loss)
+
+
+def check_forwarded(context: Context, record: DeliveryRecord) -> None:
+    """While the key keeps the event, a repeated wait gets another copy."""
+    if context.txn.get(correlated_event_key(context.tenant, record.answer.id)) is None:
+        context.send(_on_passed_over, OfferInquiry(known=record.answer))
+
+
+def check_certain(context: Context, id: NodeRunId) -> None:
+    node_run = context.load(NODE_RUNS, node_run_key(context.tenant, id))
+    if node_run is not None and deliveries.is_uncertain(context, milliseconds(node_run.arrival_time)):
+        name, step = node_run.external_event.external_event_def_id.name, f"{id.thread_run_number}/{id.position}"
+        context.send(deliveries.LOSS, Loss(wf_run_id=id.wf_run_id, kind=Loss.WAIT_UNCERTAIN, id=step, event=name))
+
+
 def resume_key(context: Context, id: CorrelatedEventId) -> None:
     context.send(offer_records.SETTLE, id)
 
@@ -182,8 +198,9 @@ def _on_waiters_due(context: Context, cursor: WaiterCursor) -> None:
 
 @messages.on("CheckPassedOverWaiter", OfferInquiry)
 def _on_passed_over(context: Context, inquiry: OfferInquiry) -> None:
-    lost = inquiry.known
+    """An event without an arrival was sent to this very wait. Any other was for the waits that began before it."""
+    lost, arrival = inquiry.known, inquiry.known.details.arrival
     at, offer = at_node(context, lost.details.node_run_id), EventOffer(id=lost.id, event=_copy_of(lost))
     if at is not None and offers.accepts(at.run, at.node_run, offer):
-        if milliseconds(at.node_run.arrival_time) < external_events.time_of(lost.details.arrival):
+        if not arrival or milliseconds(at.node_run.arrival_time) < external_events.time_of(arrival):
             offer_records.report(context, lost, Loss.EVENT_LOST)

@@ -113,7 +113,8 @@ def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = Fa
         if context.routing is routing.SINGLE:
             context.send(_on_forwarded, forwarded)
         else:
-            context.send(_on_forwarded_with_key, EventOffer(id=event.id, event=forwarded))
+            context.send(_on_forwarded_with_key, sent := EventOffer(id=event.id, event=forwarded))
+            offer_records.on_forwarded(context, sent)
     if len(waiting) == limits.FORWARDED_PER_TRANSACTION_MAX:
         context.save(CORRELATED_EVENTS, event_key, event)
         context.send(_on_continue_forwarding, event.id)

@@ -13,6 +13,7 @@ from konik.api.pb.reviews_pb2 import DeliveryRecord, Loss
 from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.runs import deliveries
+from konik.statemachine.runs.events import external_events
 from konik.statemachine.topology import slots
 
 INQUIRE: Final = messages.MessageKind("InquireAboutOffer", OfferInquiry)
@@ -55,22 +56,37 @@ def save(context: Context, kind: bytes, answer: EventOfferAnswer) -> None:
 def report(context: Context, answer: EventOfferAnswer, kind: Loss.Kind) -> None:
     """Puts the WfRun that has got the offer into an incident."""
     run, name = answer.details.node_run_id.wf_run_id, answer.id.external_event_def_id.name
-    context.send(deliveries.LOSS, Loss(wf_run_id=run, kind=kind, id=answer.details.copy, event=name))
+    context.send(deliveries.LOSS, loss := Loss(wf_run_id=run, kind=kind, id=answer.details.copy, event=name))
+    if deliveries.crosses(context, run_slot(context, answer)):
+        record = DeliveryRecord(slot=slots.of_correlation(context.tenant, answer.id), time_ms=context.now_ms, loss=loss)
+        deliveries.save(context, _key(context, deliveries.FOUND, answer), record)
+
+
+def on_forwarded(context: Context, sent: EventOffer) -> None:
+    if _crosses(context, sent):
+        known = EventOfferAnswer(id=sent.id, details=details_of(sent))
+        known.details.final_ms = context.now_ms
+        save(context, deliveries.FORWARDED, known)
 
 
 def on_offered(context: Context, offer: EventOffer) -> None:
-    if context.is_partitioned and deliveries.crosses(
-        context, slots.of_wf_run(context.tenant, offer.event.id.wf_run_id)
-    ):
+    if _crosses(context, offer):
         guid = offer.broadcast_id or offer.event.id.guid
         save(context, deliveries.OFFERED, EventOfferAnswer(id=offer.id, guid=guid, details=details_of(offer)))
+
+
+def _crosses(context: Context, offer: EventOffer) -> bool:
+    run = offer.event.id.wf_run_id
+    return context.is_partitioned and deliveries.crosses(context, slots.of_wf_run(context.tenant, run))
 
 
 def admit(context: Context, answer: EventOfferAnswer) -> bool:
     """Records an answer at its key. Returns whether the key must act on it, which it does only once for each."""
     if not answer.HasField("details"):
         return True
-    is_suspended = deliveries.is_suspended(context)
+    is_suspended, arrival_ms = deliveries.is_suspended(context), external_events.time_of(answer.details.arrival)
+    if answer.taken and not answer.details.is_repeated and deliveries.is_uncertain(context, arrival_ms):
+        report(context, answer, Loss.EVENT_TAKEN_TWICE)
     rivals = list(_disputing(context, answer.id, answer.details.arrival, "")) if answer.taken else []
     if not (is_suspended or rivals or deliveries.crosses(context, run_slot(context, answer))):
         return True

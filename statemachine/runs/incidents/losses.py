@@ -25,6 +25,10 @@ _REASONS: Final = {
         Step.EVENT,
         "after a recovery, this run took an event that another wait may have taken too. Check for a duplicate",
     ),
+    Loss.WAIT_UNCERTAIN: (
+        Step.EVENT,
+        "a recovery went back too far to tell whether this wait has lost its event. Send the event again if it has",
+    ),
     Loss.SEND_FORGOTTEN: (
         Step.SEND,
         "a recovery lost the step in which this run sent an event, but the event has arrived, and the run may send it "
@@ -45,13 +49,16 @@ _REASONS: Final = {
 def _on_loss(context: Context, loss: Loss) -> None:
     run, id = wf_runs.find(context, loss.wf_run_id), keys.rare_text(loss.id)
     unreported = deliveries.of_run(context, deliveries.UNREPORTED, loss.wf_run_id) + id
+    reported = deliveries.of_run(context, deliveries.REPORTED, loss.wf_run_id) + id
+    record = DeliveryRecord(slot=slots.of_wf_run(context.tenant, loss.wf_run_id), time_ms=context.now_ms, loss=loss)
     if loss.kind == Loss.NONE:
         context.txn.delete(unreported)
+        context.txn.delete(reported)
         records.leave(context, keys.wf_run(context.tenant, loss.wf_run_id), CAUSE + id)
     elif run is None:
-        slot = slots.of_wf_run(context.tenant, loss.wf_run_id)
-        deliveries.save(context, unreported, DeliveryRecord(slot=slot, time_ms=context.now_ms, loss=loss))
-    else:
+        deliveries.save(context, unreported, record)
+    elif deliveries.find(context, reported) is None:
+        deliveries.save(context, reported, record)
         kind, reason = _REASONS[loss.kind]
         step = steps.labelled(Step(kind=kind, name=loss.event))
         error = f"{reason}, then rescue the incident to close it, or abort it"

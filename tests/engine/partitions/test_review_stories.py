@@ -1,4 +1,4 @@
-"""Random histories in which messages are late, and any partition is recovered from any earlier state."""
+"""Random histories with late messages, splits, and recoveries of any partition from any earlier state."""
 
 from contextlib import suppress
 from datetime import timedelta
@@ -17,6 +17,7 @@ from tests.campaigns import FIRST_SEED, sized
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.recovering import Survivor, errors_of, finish_review
+from tests.engine.partitions.splitting import Splitting
 from tests.engine.reading import status_of, thread
 
 PAIRS, STEPS = 4, 120
@@ -57,8 +58,14 @@ def tell(seed, loses):
             request = RunWfRequest(wf_spec_name=name, id=f"{name}-{key}", variables={"key": {"str": key}})
             routed.call(cluster, "RunWf", request)
     survivors = list(map(Survivor, cluster.partitions))
-    for _ in range(STEPS):
-        number, draw = random.randrange(3), random.random()
+    split_at = random.randrange(3 * STEPS)
+    for step in range(STEPS):
+        number, draw = random.randrange(len(survivors)), random.random()
+        if step == split_at:
+            split = Splitting(cluster.partitions, number)
+            split.fork()
+            split.finish()
+            survivors = list(map(Survivor, cluster.partitions))  # One that has missed a split is refused.
         partition = cluster.partitions[number]
         if draw < 0.5:
             cluster.carry(number, down=[random.randrange(3)])

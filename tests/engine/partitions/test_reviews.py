@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 from littlehorse.workflow import WorkflowThread
 
-from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
+from konik.api.pb.event_requests_pb2 import DeleteCorrelatedEventRequest, PutCorrelatedEventRequest
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest, ResolveIncidentRequest
 from konik.api.pb.schedules_pb2 import OVERLAP_SKIP, ScheduleOptions, ScheduleState
 from konik.sdk import sleep, workflow
@@ -254,6 +254,26 @@ def test_an_offer_that_was_declined_in_lost_entries_is_withdrawn_or_reported(con
     assert (site.result(id), "duplicate" in site.errors(id)) == ((7, True) if is_early else (8, False))
 
 
+def test_a_lost_copy_of_an_event_that_was_deleted_since_is_an_incident():
+    site = Site(BROADCAST)
+    id, survivor = site.start(), site.lag(RUNS)
+    site.send(7)
+    event = {"key": site.key, "external_event_def_id": {"name": "news"}}
+    site.keys.call("DeleteCorrelatedEvent", DeleteCorrelatedEventRequest(id=event))
+    site.recover(survivor)
+    assert "Send the event again" in site.errors(id)
+
+
+def test_an_incident_that_a_second_recovery_has_lost_is_reported_again():
+    site = Site(ONCE)
+    id, _, survivor = site.start(), site.start(partition=KEYS), site.lag(RUNS)
+    site.put(7)
+    site.cluster.carry(KEYS)
+    for _ in range(2):
+        site.recover(survivor)
+        assert "Send the event again" in site.errors(id)
+
+
 # -- timeouts and races ----------------------------------------------------------------------------------------------
 
 
@@ -411,6 +431,18 @@ def test_all_partitions_can_be_recovered_at_once_after_a_long_outage():
     site.recover(site.lag(0), site.lag(RUNS), survivor)
     site.send(8)
     assert (site.result(id), site.incidents) == (8, [])
+
+
+@pytest.mark.parametrize(("side", "error"), [(RUNS, "went back too far"), (KEYS, "Check for a duplicate")])
+def test_what_a_survivor_has_from_before_the_oldest_record_is_an_incident(side, error):
+    site = Site()
+    site.send(7)
+    site.runs.start(id := site.cluster.run_id(RUNS), "reader", key=site.key)
+    survivor = site.lag(side)
+    site.cluster.wait(1)
+    site.cluster.wait(limits.DELIVERY_RETENTION_MS / 1000 + 1)
+    site.recover(survivor)
+    assert error in site.errors(id if side == RUNS else site.start())
 
 
 @either_side

@@ -1,0 +1,41 @@
+"""What becomes of each kind of message when a recovery loses it, or loses the entry that has sent it."""
+
+from konik.statemachine import machine, messages  # noqa: F401  The machine declares all kinds.
+
+TREATMENTS = {
+    "The run repeats its open waits, and a needless waiter declines its offer (commands/reviews/waits.py).": """
+        WaitForCorrelatedEvent WaitNoMoreForCorrelatedEvent ConfirmWait WaitIsConfirmed""",
+    "The run repeats the closing until it is answered.": "CloseWait WaitIsClosed",
+    "Both sides compare their records of the offer.": "OfferEvent AnswerEventOffer OfferHandover AnswerHandover",
+    "The repeated wait gets another copy. It is an incident if the event is gone.": "ForwardCorrelatedEventWithKey",
+    "Both sides compare their records of the step (commands/reviews/sent_events.py).": "SendEvent AnswerSentEvent",
+    "The schedule and its runs ask each other (commands/reviews/scheduled_runs.py).": """
+        StartScheduledRun RecordRefusedRun ReportScheduledRun""",
+    "The schedule's next time sends it again.": "AbortScheduledRun",
+    "Keys and claims repeat their permits (runs/permits/sweeps.py).": "AcquirePermit GrantPermit UpdatePermit",
+    "Running jobs begin again (runs/jobs/queue.py).": """
+        RunBatchOfBulkJob RecordBatchOfBulkJob RecordOutcomeOfIncidentAction""",
+    "The attempt ends by its timeout.": "TryLostAttemptAgain",
+    "Nothing waits for it. The key keeps taking that id for a repetition.": "ReleaseEventGuid",
+    "Nothing waits for it. It is lost like the command that has sent it.": "StartMigration ReopenLimitKey",
+    "It is part of a review, which each further recovery starts again.": """
+        ReviewPermits ReportReview ReportLoss InquireAboutOffer OfferEventAgain RepeatEventOffer CheckPassedOverWaiter
+        InquireAboutSentEvent SendEventAgain InquireAboutReceipt InquireAboutScheduledRun CompareScheduledRun""",
+    "It stays in one home, such as a run with its children and its incidents.": """
+        ActOnFailedCompensations ActOnHeldThreads AdvanceEventQueue AdvanceLimitKey ContinueWfRun
+        DeleteWfRunWithChildren DismissFailedChild DismissFailedCompensation DropHandlers DropInterrupt DropSteps
+        DropTaskRun ExternalEventArrived GoOnDeletingWfRun GoOnForwardingCorrelatedEvent MoveThreadRun MoveWfRun
+        ReleaseHeldAttempts RetryFailedCompensation ReviewBlocks ReviewIncidentOfTaskRun ReviewIncidentOfWfRun
+        ReviewStalledWfRun SkipBackoffOfTaskRun StartSuccessorOfWfRun TakeTurn TerminateChildWfRun UnclaimInterrupt
+        VariableChanged WakeClaimDependents WakeThreads WithdrawQueuedAttempts""",
+    "It stays in one log, which keeps or loses both ends together.": """
+        ActOnWfRunOfIncident CompareAfterRecovery DeleteWfRunOfBulkJob DrainBacklog FindPassedOverWaiters
+        ForwardCorrelatedEvent MigrateWfRun MigrateWfRunOfBulkJob RepairWfRunOfIncident RestartBulkJobs
+        ResumeAfterRecovery ReviewLimitKey RunScheduledWf SettleCorrelationKey SweepClaims SweepLimitKeys TrimFeed""",
+}
+
+
+def test_each_kind_of_message_has_one_treatment_after_a_recovery():
+    stated = sorted(name for names in TREATMENTS.values() for name in names.split())
+    declared = sorted(name for name, kind in messages.KINDS.items() if kind.receive.__module__.startswith("konik."))
+    assert stated == declared, "state what a recovery does to the new kind, and review it if anything waits for it"
