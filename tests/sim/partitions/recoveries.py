@@ -33,7 +33,7 @@ from tests.sim.nodes import NAMES, REST_SECONDS
 from tests.sim.partitions import cluster, gateway, tracers
 from tests.sim.partitions.cluster import Partitioned
 from tests.sim.partitions.group import Group, Replica
-from tests.sim.partitions.recovery_clients import Definer, LossyWriter, Starter, definitions
+from tests.sim.partitions.recovery_clients import Correspondent, Definer, LossyWriter, Starter, definitions
 from tests.sim.world import Violation
 
 OPERATOR_SECONDS = 0.3
@@ -167,6 +167,7 @@ class Recovering(Partitioned):
         self._starter = Starter(self)
         self._callers, self._ledger_clients = [], []
         self._clients = [self._starter, Definer(self), *(LossyWriter(self, name, 0.2) for name in tracers.WRITERS)]
+        self._clients.append(Correspondent(self))
         self.cuts.begin = lambda: None  # type: ignore[method-assign]  # A backup fails while a partition has no leader.
         self.guarantees.answered = lambda request, result: None  # type: ignore[method-assign]  # A first may be lost.
 

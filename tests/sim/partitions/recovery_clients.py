@@ -1,22 +1,29 @@
 """The clients of `recoveries.py`.
 
 A recovery may lose only what began before it in the same round, and of that only what no survivor has applied. Whatever
-is lost, every run that exists must complete, no permit may leak, and all partitions must agree on the definitions.
+is lost, every run that exists must complete or be in an incident, no event may arrive twice without an incident, no
+permit may leak, and all partitions must agree on the definitions.
 """
 
 from datetime import timedelta
+from functools import partial
 from typing import TYPE_CHECKING
 
 from google.protobuf.message import Message
 
 from konik.api.pb.enums_pb2 import COMPLETED
-from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
+from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
-from konik.sdk import Limit, sleep, workflow
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk import Event, Limit, sleep, workflow
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code
+from konik.statemachine.runs import deliveries
+from konik.statemachine.storage.tables import correlated_event_key
 from tests.engine import permits
+from tests.engine.partitions.recovering import errors_of
 from tests.sim.data_loss import wf_run
 from tests.sim.guarantees import query
 from tests.sim.partitions import tracers
@@ -38,10 +45,26 @@ def takes_a_turn(n: int) -> None:
         sleep(timedelta(milliseconds=200))
 
 
+parcel = Event("parcel", int, queue=10)
+
+
+@workflow
+def collects(key: str) -> int:
+    return parcel.wait(key) + parcel.wait(key)
+
+
+@workflow
+def dispatches(key: str) -> None:
+    sleep(timedelta(milliseconds=300))
+    parcel.send(key, 1)
+
+
 def definitions() -> list[tuple[str, Message]]:
     return [
         *(("PutLimit", each) for each in takes_a_turn.compiled.limits),
         ("PutWfSpec", without_backoff(takes_a_turn)),
+        *(("PutExternalEventDef", each) for each in collects.compiled.events),
+        *(("PutWfSpec", each.compiled.request) for each in (collects, dispatches)),
     ]
 
 
@@ -115,6 +138,70 @@ class Starter(_Repeater):
         self._ids, self._may_be_lost = [id for id in self._ids if id not in lost], set()
         if held := [state.id for group in self._cluster.groups for state, _, *rows in _keys(group) if any(rows)]:
             raise Violation(f"all runs have completed, but {held} have holders or waiters")
+
+
+class Correspondent(_Repeater):
+    """Starts runs that wait for two events: one from a workflow, and one from a client.
+
+    After the recovery it repeats its commands with their ids, as an application does that knows of the loss.
+    """
+
+    pause = 0.15
+
+    def __init__(self, cluster: "Recovering") -> None:
+        super().__init__(cluster)
+        self._keys: list[str] = []
+        self._unrepeated: list[tuple[str, Message]] = []
+
+    def _send(self) -> None:
+        cluster, key = self._cluster, f"parcel-{self._count}"
+        event = PutCorrelatedEventRequest(
+            key=key, external_event_def_id={"name": "parcel"}, content={"int": 2}, guid=key
+        )
+        commands: list[tuple[str, Message]] = [("PutCorrelatedEvent", event)]
+        for name in (collects.name, dispatches.name):
+            commands.append(
+                ("RunWf", RunWfRequest(wf_spec_name=name, id=f"{name}-{key}", variables={"key": {"str": key}}))
+            )
+        self._keys.append(key)
+        self._unrepeated += commands
+        self._open += len(commands) - 1
+        for command in commands:
+            cluster.world.after(cluster.world.between(0, 0.6), partial(cluster.call, *command, self._on_answer))
+
+    def is_done(self) -> bool:
+        while self._unrepeated:
+            self._open += 1
+            self._cluster.call(*self._unrepeated.pop(), self._on_answer)
+        if not super().is_done() or any(group.state.get(deliveries.REVIEWING_KEY) for group in self._cluster.groups):
+            return False
+        return all(self._run(id).status == COMPLETED or self._errors(id) for key in self._keys for id in _pair(key))
+
+    def check(self) -> None:
+        for key in self._keys:
+            if any(map(self._errors, _pair(key))):
+                self._cluster.counts["exchanges with an incident"] += 1
+                continue
+            self._cluster.counts["exchanges completed"] += 1
+            stored = correlated_event_key(
+                "default", CorrelatedEventId(key=key, external_event_def_id={"name": "parcel"})
+            )
+            is_left = any(group.state.get(stored) for group in self._cluster.groups)
+            if is_left or self._run(_pair(key)[0]).thread_runs[0].output.int != 3:
+                raise Violation(
+                    f"an event of {key} has arrived twice, or is still at its key, and there is no incident"
+                )
+        self._keys = []
+
+    def _run(self, id: str):
+        return wf_run(self._cluster.home(id).machine, id) or WfRun()
+
+    def _errors(self, id: str) -> list[str]:
+        return errors_of(self._cluster.home(id).machine.view, id)
+
+
+def _pair(key: str) -> tuple[str, str]:
+    return f"{collects.name}-{key}", f"{dispatches.name}-{key}"
 
 
 def _keys(group: Group):
