@@ -62,8 +62,8 @@ A new cluster created from it continues after that last entry:
   them have taken effect, and the new cluster has no record of them."""
 
 _BETWEEN = """\
-* The logs end at different times. A message between two partitions from that interval, such as a correlated event or
-  the start of a scheduled run, may be lost, or take effect a second time. A backup has no such gaps."""
+* The logs end at different times. The partitions review the events and scheduled runs that passed between them in that
+  interval, and `konik incidents` then lists the runs that could not be repaired. A backup has no such gaps."""
 
 _DEFINITIONS = """\
 * Partition 0 lacks changes of definitions that these partitions have: {}. The changes are undone. Register those

@@ -7,8 +7,30 @@ SIMULATION = (
 )
 DECISIONS = "unit/cluster/recovery/test_decisions.py::"
 RECORDS = "engine/partitions/test_recovery_records.py::"
+REVIEWS = "engine/partitions/test_reviews.py::"
 
 MUTANTS = (
+    Mutant(
+        "a recovery starts the review of waits",
+        "konik.statemachine.commands.reviews.rounds",
+        "if not deliveries.are_recorded(context):",
+        "if True:",
+        SIMULATION,
+    ),
+    Mutant(
+        "a recovered key offers nothing during the review of waits",
+        "konik.statemachine.runs.events.queues",
+        "may_offer = not deliveries.is_suspended(context)",
+        "may_offer = True",
+        REVIEWS + "test_an_event_that_a_deleted_run_has_taken_is_not_delivered_again",
+    ),
+    Mutant(
+        "the review of waits reports a lost event",
+        "konik.statemachine.commands.reviews.waits",
+        "elif known.taken and (own is None or not own.taken):",
+        "elif False:",
+        REVIEWS + "test_a_run_that_has_lost_its_event_is_an_incident_until_it_is_rescued",
+    ),
     Mutant(
         "a recovery continues from the most complete replica",
         "konik.cluster.recovery.decisions",

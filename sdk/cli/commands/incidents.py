@@ -112,7 +112,8 @@ def rescue(
     Runs that are retrying make their next attempt now. The cluster does the work, and continues after Ctrl-C.
     """
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
-    if yes or confirmed(f"{'skip' if skip else 'retry'} {incident.step} in {_runs_of(incident)}?"):
+    verb = "skip" if skip else "close the incident at" if incident.state == "stuck" else "retry"
+    if yes or confirmed(f"{verb} {incident.step} in {_runs_of(incident)}?"):
         _follow("rescued", lambda client, show: incidents.rescue(client, incident, skip, show), server, certificates)
         if not skip and incident.step.startswith("undo "):
             typer.echo(f"The retries have started. `konik incidents {incident.workflow}` lists those that fail again.")

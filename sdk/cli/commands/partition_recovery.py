@@ -19,8 +19,8 @@ This cannot be undone, and it can lose acknowledged commands:
 
 * What the partition committed after that entry is lost. A replica usually lags by milliseconds, but far more if it was
   stopped or cut off. Compare the time above with the time when the partition last answered.
-* Tasks, scheduled runs and messages to other partitions from the lost entries may take effect a second time. Messages
-  that arrived in them are not sent again, so a run may wait for an event that was consumed."""
+* Tasks and scheduled runs from the lost entries may take effect a second time. The partitions review their waits and
+  events afterwards, and `konik incidents` lists the runs that could not be repaired."""
 
 _UNCOMMITTED = """\
 * The entries after {} are not known to be committed, and take effect although their callers may have had no answer."""

@@ -20,7 +20,10 @@ CAUSE: Final = b"\x05"
 """The cause continues with the id of the loss. No guid starts with this byte."""
 
 _REASONS: Final = {
-    Loss.EVENT_LOST: (Step.EVENT, "a recovery lost an event that was delivered to this run. Send the event again"),
+    Loss.EVENT_LOST: (
+        Step.EVENT,
+        "a recovery lost an event that was delivered to this run. Send the event again with a new id",
+    ),
     Loss.EVENT_TAKEN_TWICE: (
         Step.EVENT,
         "after a recovery, this run took an event that another wait may have taken too. Check for a duplicate",
