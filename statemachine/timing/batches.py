@@ -92,10 +92,17 @@ def on(name: str, request: type[M]) -> Callable[[Callable[[Context, M], None]], 
     return messages.MessageKind(name, request, otherwise_since=version.BATCH_RUNNER).on_receipt(otherwise)
 
 
-def send(context: Context, kind: Sendable[M], cursor: M, pause_ms: int = limits.BACKGROUND_PAUSE_MS) -> None:
+def send(
+    context: Context,
+    kind: Sendable[M],
+    cursor: M,
+    pause_ms: int = limits.BACKGROUND_PAUSE_MS,
+    *,
+    must_pause: bool = False,
+) -> None:
     """Schedules a batch that `on` has declared. If the message has a home, this partition must own it."""
     if version.BATCH_RUNNER.is_active(context.txn):
-        schedule(context, *_timer_of(context, kind.name, cursor), pause_ms)
+        schedule(context, *_timer_of(context, kind.name, cursor), pause_ms, must_pause=must_pause)
     else:
         context.send(kind, cursor)
 

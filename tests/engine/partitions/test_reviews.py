@@ -10,6 +10,7 @@ from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest, Resol
 from konik.api.pb.schedules_pb2 import OVERLAP_SKIP, ScheduleOptions, ScheduleState
 from konik.sdk import sleep, workflow
 from konik.statemachine import limits
+from konik.statemachine.partitions import outbox
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import schedule_state_key
 from tests.engine.partitions import routed
@@ -421,6 +422,21 @@ def test_a_review_finishes_in_spite_of_further_trouble(trouble, second):
     site.send(8)
     site.recover()
     assert (site.result(id), site.incidents) == (8, [])
+
+
+def test_a_review_does_not_fill_the_outbox(monkeypatch):
+    site = Site(ONCE)
+    survivor, ids = site.lag(KEYS), [site.start() for _ in range(8)]
+    monkeypatch.setattr(limits, "SWEPT_PER_TRANSACTION_MAX", 2)
+    monkeypatch.setattr(limits, "SPOOL_RECORDS_MAX", 8)
+    survivor.recover()
+    site.cluster.deliver()
+    for _ in range(20):
+        site.runs.wait(0.25)
+    assert not outbox.SPOOL.is_full(site.runs.view)
+    site.send(7)
+    site.recover()
+    assert [site.result(id) for id in ids] == [7] * 8
 
 
 def test_all_partitions_can_be_recovered_at_once_after_a_long_outage():
