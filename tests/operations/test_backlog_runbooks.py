@@ -47,9 +47,9 @@ def until_sums(machines, metric, label, expected):
         )
 
 
-def follow_for_incident(machines, section):
-    [incident] = json.loads(machines.type(f"konik incidents list -o json {SERVER}"))
-    return machines.follow("".join(blocks(section)).replace("3f9a1c", incident["id"]))
+def follow_for_incident(machines, *commands):
+    incident = json.loads(machines.type(f"konik incidents list -o json {SERVER}"))
+    return machines.follow("".join(commands).replace("3f9a1c", incident["id"]))
 
 
 def test_backlogs_are_measured_through_a_split_and_ended_by_their_runbooks(tmp_path):
@@ -78,6 +78,8 @@ def test_backlogs_are_measured_through_a_split_and_ended_by_their_runbooks(tmp_p
         until_sums(machines, "limit_waiters", "limit", {})
         machines.follow("".join(blocks("subscription-backlog")))
         until_sums(machines, "subscription_gap", "subscription", {})
-        assert "divides" in follow_for_incident(machines, "incidents")
-        follow_for_incident(machines, "held-runs")
+        follow_for_incident(machines, *blocks("held-runs"))
         until_sums(machines, "incident_runs", "state", {"failed": RUNS})
+        look, rescue = blocks("incidents")
+        follow_for_incident(machines, look, f"konik incidents set 3f9a1c by=1 --yes {SERVER}\n", rescue)
+        until_sums(machines, "incident_runs", "state", {})
