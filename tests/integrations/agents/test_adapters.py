@@ -14,8 +14,6 @@ from konik.testing import worker
 from tests.integrations.agents.model_server import THINKING
 from tests.integrations.agents.support import FRAMEWORKS, Shop, cluster_with, limited, support, tokens
 
-pytestmark = pytest.mark.thorough
-
 MINUTE = timedelta(minutes=1)
 
 
@@ -43,6 +41,7 @@ def test_a_turn_continues_the_conversation(framework, shop, server, stream):
     assert run.stream(tokens) == (pieces if stream else [])
 
 
+@pytest.mark.thorough
 def test_tools_run_concurrently(framework, shop):
     shop.barrier = asyncio.Barrier(3)
     run = cluster_with(framework(shop)).start(support, ["lookup 1, lookup 2, lookup 3"])
@@ -64,6 +63,7 @@ def test_each_tool_that_needs_approval_is_a_form_and_no_task_runs_meanwhile(fram
     assert "".join(run.stream(tokens)) == THINKING + "".join(run.result)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("stream", [tokens, None])
 def test_a_crash_after_any_checkpoint_repeats_nothing_and_changes_nothing(framework, server, monkeypatch, stream):
     put = worker._Checkpoints.put
@@ -106,6 +106,7 @@ def test_only_the_model_call_that_failed_is_repeated(framework, shop, server):
     assert (shop.calls, len(server.requests), len(cluster.calls)) == (["lookup 1"], 2, 2)
 
 
+@pytest.mark.thorough
 def test_a_rate_counts_each_model_call_of_all_runs(framework, shop, server):
     cluster = cluster_with(framework(shop))
     runs = [cluster.start(limited, f"lookup {n}1, lookup {n}2; lookup {n}3") for n in (1, 2)]
@@ -117,6 +118,7 @@ def test_a_rate_counts_each_model_call_of_all_runs(framework, shop, server):
     assert ["".join(run.stream(tokens)) for run in runs] == [2 * THINKING + run.result for run in runs]
 
 
+@pytest.mark.thorough
 def test_the_model_call_after_an_approved_tool_gets_a_fresh_permit(framework, shop, server):
     cluster = cluster_with(framework(shop))
     run = cluster.start(limited, "refund 1")
@@ -126,6 +128,7 @@ def test_the_model_call_after_an_approved_tool_gets_a_fresh_permit(framework, sh
     assert (shop.calls, run.result) == (["refund 1"], "refunded 1")
 
 
+@pytest.mark.thorough
 def test_concurrent_agents_in_one_task_share_its_permit(framework, shop, server):
     adapter = framework(shop)
 
@@ -144,6 +147,7 @@ def test_concurrent_agents_in_one_task_share_its_permit(framework, shop, server)
     assert "found" in run.result and (shop.calls, len(server.requests)) == (["lookup 1"] * 2, 4)
 
 
+@pytest.mark.thorough
 def test_a_request_that_differs_in_every_attempt_does_not_call_the_model_for_ever(framework, shop, server):
     adapter, numbers = framework(shop), itertools.count()
     cluster = cluster_with(lambda message, previous, **options: adapter(f"lookup {next(numbers)}", previous))
@@ -154,6 +158,7 @@ def test_a_request_that_differs_in_every_attempt_does_not_call_the_model_for_eve
     assert len(server.requests) == 14
 
 
+@pytest.mark.thorough
 def test_an_abort_cancels_a_running_tool(framework, server):
     class Hanging(Shop):
         async def lookup(self, order: str) -> str:
@@ -170,6 +175,7 @@ def test_an_abort_cancels_a_running_tool(framework, server):
     assert (run.status, shop.calls, len(server.requests)) == ("EXCEPTION", ["cancelled"], 1)
 
 
+@pytest.mark.thorough
 def test_approvals_must_fit_the_pending_calls(framework, shop):
     adapter = framework(shop)
     with pytest.raises(WorkerError, match="got no message"):
@@ -189,6 +195,7 @@ def test_approvals_must_fit_the_pending_calls(framework, shop):
     assert asyncio.run(adapter(None, turn)).output == "refunded 1"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("message", ["hello", "refund 1"])
 def test_the_turn_of_another_framework_is_refused(framework, shop, message):
     turn = asyncio.run(framework(shop)(message))
