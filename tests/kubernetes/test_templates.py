@@ -31,7 +31,8 @@ def render(*flags, chart=CHART, **values):
     """The objects by kind and name."""
     done = template(values, *flags, chart=chart)
     assert done.returncode == 0, done.stderr
-    return {(each["kind"], each["metadata"]["name"]): each for each in yaml.safe_load_all(done.stdout) if each}
+    documents = yaml.load_all(done.stdout, yaml.CSafeLoader)
+    return {(each["kind"], each["metadata"]["name"]): each for each in documents if each}
 
 
 def pod(owner):

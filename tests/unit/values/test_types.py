@@ -347,7 +347,8 @@ def test_a_constructor_converts_the_input_of_other_clients():
 def test_type_statements_and_type_parameters():
     """The syntax is new in Python 3.12."""
     code = f"import {__name__} as module; module.check_type_statements_and_type_parameters()"
-    subprocess.run(interpreters.command("3.12", code, ("grpcio", "msgspec")), cwd=Path(__file__).parents[3], check=True)
+    command = interpreters.command("3.12", code, ("grpcio", "msgspec", "pydantic-core", "xxhash"))
+    subprocess.run(command, cwd=Path(__file__).parents[3], check=True)
 
 
 def check_type_statements_and_type_parameters():
