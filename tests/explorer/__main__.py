@@ -23,7 +23,7 @@ def _arguments():
     chosen.add_argument("--seeds", type=int, nargs=2, metavar=("FIRST", "END"))
     chosen.add_argument("--replay", metavar="SCRIPT")
     parser.add_argument("--depth", type=int, default=3, help="with --size: the number of stimuli")
-    parser.add_argument("--stride", type=int, default=1, help="with --size: explore only every nth workflow")
+    parser.add_argument("--stride", type=int, default=1, help="with --size: explore only one workflow in n")
     parser.add_argument("--basic", action="store_true", help="with --size: only basic constructs and stimuli")
     parser.add_argument("--cluster", choices=CLUSTERS, default="OnePartition", help="with --size or --seeds")
     parser.add_argument("--repairs", action="store_true", help="with --size or --seeds: also migrate, set and rewind")

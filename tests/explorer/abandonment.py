@@ -77,6 +77,7 @@ class Part:
 
     def __init__(self, abandonment, is_abandoned):
         self._abandonment, self._is_abandoned = abandonment, is_abandoned
+        self.replaced = abandonment.cluster.replaced
 
     def get(self, method, request, response):
         found = self._abandonment.cluster.get(method, request, response)

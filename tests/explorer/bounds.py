@@ -1,49 +1,72 @@
-"""How much `make test`, `make thorough` and `make soak` explore."""
+"""How much `make test`, `make thorough` and `make soak` explore. Only the seeds of `make test` are fixed."""
 
+from math import ceil
+
+from tests.campaigns import FIRST_SEED, sized
 from tests.explorer.campaigns import Exhaustive, Repaired, Sampled
 from tests.explorer.clusters import SmallBatches, TwoPartitions
 from tests.explorer.failure_holds import Holding
+from tests.explorer.mixed import Mixed
 from tests.explorer.permits import Limited
+from tests.explorer.restarts import Restarting
 from tests.explorer.variants import Varied
+
+
+def _seeds(start, stop):
+    """Counts from this run's first seed. A sample takes a fifth of the seeds."""
+    seeds = range(FIRST_SEED + start, FIRST_SEED + stop)
+    return sized(seeds[: ceil(len(seeds) / 5)], seeds)
+
+
+def _share(search, one_in):
+    """A sample takes a random share of the search's workflows."""
+    return search._replace(stride=search.stride * sized(one_in, 1), seed=FIRST_SEED)
+
 
 GATE = (
     Exhaustive(size=1, depth=3),
-    Exhaustive(size=2, depth=2, stride=11),
-    Sampled(range(20)),
-    Sampled(range(30, 40), TwoPartitions),
-    Sampled(range(40, 50), SmallBatches),
-    Sampled(range(50, 60), Holding),
-    Repaired(Sampled(range(50, 53))),
-    Limited(Sampled(range(60, 66))),
-    Varied(Sampled(range(70, 72))),
+    Exhaustive(size=2, depth=2, stride=40),
+    Restarting(size=1, depth=2, stride=30),
+    Restarting(size=2, depth=1, stride=240),
+    Sampled(range(8), walks=4),
+    Sampled(range(30, 34), TwoPartitions, walks=4),
+    Sampled(range(40, 44), SmallBatches, walks=4),
+    Sampled(range(50, 54), Holding, walks=4),
+    Repaired(Sampled(range(50, 52), walks=4)),
+    Limited(Sampled(range(60, 64), walks=4)),
+    Varied(Sampled(range(70, 72), walks=4)),
+    Mixed(range(2), Holding, size=4, length=14, walks=3),
 )
 
 THOROUGH = (
-    Exhaustive(size=1, depth=4),
-    Exhaustive(size=2, depth=3),
-    Exhaustive(size=3, depth=3, only_basic=True),
-    Exhaustive(size=1, depth=4, cluster=TwoPartitions),
-    Sampled(range(100, 200)),
-    Sampled(range(200, 250), TwoPartitions),
-    Sampled(range(250, 300), SmallBatches),
-    Sampled(range(300, 360), Holding),
-    Repaired(Exhaustive(size=1, depth=3)),
-    Repaired(Exhaustive(size=2, depth=2, only_basic=True)),
-    Repaired(Sampled(range(400, 480))),
-    Repaired(Sampled(range(480, 500), TwoPartitions)),
-    Repaired(Sampled(range(500, 520), SmallBatches)),
-    Limited(Exhaustive(size=1, depth=4)),
-    Limited(Sampled(range(600, 700))),
-    Limited(Sampled(range(700, 750), TwoPartitions)),
-    Limited(Sampled(range(750, 770), SmallBatches)),
-    Limited(Sampled(range(770, 800), Holding)),
-    Repaired(Limited(Sampled(range(800, 850)))),
-    Varied(Sampled(range(40))),
-    Varied(Sampled(range(40, 60), TwoPartitions)),
-    Varied(Sampled(range(60, 80), SmallBatches)),
-    Varied(Sampled(range(80, 100), Holding)),
-    Repaired(Varied(Sampled(range(100, 120)))),
-    Limited(Varied(Sampled(range(120, 135)))),
+    _share(Exhaustive(size=1, depth=4), one_in=4),
+    _share(Exhaustive(size=2, depth=3), one_in=20),
+    _share(Exhaustive(size=3, depth=3, only_basic=True), one_in=20),
+    _share(Exhaustive(size=1, depth=4, cluster=TwoPartitions), one_in=4),
+    _share(Restarting(size=2, depth=2, stride=31), one_in=5),
+    _share(Restarting(size=1, depth=2, cluster=TwoPartitions, stride=7), one_in=3),
+    Sampled(_seeds(100, 200)),
+    Sampled(_seeds(200, 250), TwoPartitions),
+    Sampled(_seeds(250, 300), SmallBatches),
+    Sampled(_seeds(300, 360), Holding),
+    Repaired(_share(Exhaustive(size=1, depth=3), one_in=4)),
+    Repaired(_share(Exhaustive(size=2, depth=2, only_basic=True), one_in=5)),
+    Repaired(Sampled(_seeds(400, 480))),
+    Repaired(Sampled(_seeds(480, 500), TwoPartitions)),
+    Repaired(Sampled(_seeds(500, 520), SmallBatches)),
+    Limited(_share(Exhaustive(size=1, depth=4), one_in=7)),
+    Limited(Sampled(_seeds(600, 700))),
+    Limited(Sampled(_seeds(700, 750), TwoPartitions)),
+    Limited(Sampled(_seeds(750, 770), SmallBatches)),
+    Limited(Sampled(_seeds(770, 800), Holding)),
+    Repaired(Limited(Sampled(_seeds(800, 850)))),
+    Varied(Sampled(_seeds(0, 40))),
+    Varied(Sampled(_seeds(40, 60), TwoPartitions)),
+    Varied(Sampled(_seeds(60, 80), SmallBatches)),
+    Varied(Sampled(_seeds(80, 100), Holding)),
+    Repaired(Varied(Sampled(_seeds(100, 120)))),
+    Limited(Varied(Sampled(_seeds(120, 135)))),
+    Mixed(_seeds(0, 100), Holding, size=4, length=14, walks=6),
 )
 
 SOAK = (
@@ -52,10 +75,10 @@ SOAK = (
     Exhaustive(size=3, depth=3),
     Exhaustive(size=2, depth=3, cluster=TwoPartitions),
     Exhaustive(size=2, depth=3, cluster=SmallBatches),
-    Sampled(range(1_000, 4_000)),
-    Sampled(range(4_000, 5_000), TwoPartitions),
-    Sampled(range(5_000, 6_000), SmallBatches),
+    Sampled(_seeds(1_000, 4_000)),
+    Sampled(_seeds(4_000, 5_000), TwoPartitions),
+    Sampled(_seeds(5_000, 6_000), SmallBatches),
     Repaired(Exhaustive(size=2, depth=3)),
-    Repaired(Sampled(range(10_000, 11_000))),
-    Varied(Sampled(range(12_000, 13_000))),
+    Repaired(Sampled(_seeds(10_000, 11_000))),
+    Varied(Sampled(_seeds(12_000, 13_000))),
 )

@@ -7,6 +7,7 @@ from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass, field
+from math import ceil
 from multiprocessing import get_context
 from random import Random
 from typing import NamedTuple
@@ -23,25 +24,30 @@ PROGRESS_S = 10
 
 
 class Exhaustive(NamedTuple):
-    """Every workflow of one size, with every order of `depth` stimuli. With `stride`, only every nth workflow."""
+    """Every workflow of one size, with every order of `depth` stimuli. With `stride`, `seed` draws one in n."""
 
     size: int
     depth: int
     cluster: type = OnePartition
     stride: int = 1
     only_basic: bool = False
+    seed: int = 0
 
     @property
     def name(self):
         return f"size-{self.size}-{self.cluster.__name__}"
 
     def __str__(self):
-        share = "every workflow" if self.stride == 1 else f"one workflow in {self.stride}"
+        share = "every workflow" if self.stride == 1 else f"one workflow in {self.stride} (seed {self.seed})"
         basic = ", only basic constructs and stimuli" if self.only_basic else ""
         return f"{share} of size {self.size}, every order of {self.depth} stimuli{basic}, {self.cluster.__name__}"
 
+    def population(self):
+        return workflows.of_size(self.size, self.only_basic)
+
     def jobs(self):
-        return workflows.of_size(self.size, self.only_basic)[:: self.stride]
+        population = self.population()
+        return Random(f"share {self}").sample(population, ceil(len(population) / self.stride))
 
     def workflow(self, job):
         return job
@@ -80,7 +86,7 @@ class Sampled(NamedTuple):
             space.walk(random, self.length, self.weights)
 
     @staticmethod
-    def weights(ledger, choices):
+    def weights(choices):
         return [each.weight for each in choices]
 
 

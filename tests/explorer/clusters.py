@@ -12,12 +12,14 @@ from konik.sdk.client.deployment.registration import register_workflows
 from konik.statemachine import budget, limits
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import WF_RUNS
 from konik.statemachine.topology import slots
 from konik.testing.client import EngineClient, finish
-from konik.testing.engine import Endless, Engine
+from konik.testing.engine import Endless, Engine, MemoryView
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
 from tests.explorer import library
+from tests.explorer.variants import NamedChild
 
 LIMITS = {"INTERRUPT_HANDLERS_MAX": 2, "REQUESTS_QUEUED_MAX": 2}
 """The limits that users meet, low enough for a few stimuli to reach them."""
@@ -45,6 +47,10 @@ class OnePartition:
     def __init__(self, program):
         self.program = program
         self.engines = self._start()
+        self.replaced = {}
+        """By the step that has started it, each replaced child as the API has last shown it."""
+        if program.find(NamedChild):
+            self.home.view.write = self._write_and_keep_replaced
         for version in filter(None, (program.revised, program)):
             workflows = [library.next_waiter.compiled, *version.workflows]
             finish(register_workflows(EngineClient(self.engines[0]), workflows))
@@ -53,6 +59,18 @@ class OnePartition:
 
     def _start(self):
         return [Engine()]
+
+    def _write_and_keep_replaced(self, changes):
+        """One log entry can end a child and replace it. No query between two entries would see its last steps."""
+        view = self.home.view
+        for key, value in changes.items():
+            if value and key.startswith(keys.WF_RUN) and key[keys.end_of_wf_run(key) :] == keys.PART_WF_RUN:
+                old, new = WF_RUNS.parse(view.get(key) or value), WF_RUNS.parse(value)
+                if old.incarnation != new.incarnation:
+                    past = Engine()
+                    past.view.restore(view.pairs)
+                    self.replaced = self.replaced | {old.parent_trigger.triggering_node_run.SerializeToString(): past}
+        MemoryView.write(view, changes)
 
     @classmethod
     def lowered_limits(cls):
@@ -129,11 +147,11 @@ class OnePartition:
 
     def snapshot(self):
         engines = [(each.view.snapshot(), each.index, each.now_ms, each.number, each.tickets) for each in self.engines]
-        return engines, self.is_connected
+        return engines, self.is_connected, self.replaced
 
     def restore(self, snapshot):
         """The machines keep their caches, which hold only definitions. No stimulus changes those."""
-        engines, self.is_connected = snapshot
+        engines, self.is_connected, self.replaced = snapshot
         for engine, (view, *counters) in zip(self.engines, engines, strict=True):
             engine.view.restore(view)
             engine.index, engine.now_ms, engine.number, engine.tickets = counters

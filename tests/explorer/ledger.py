@@ -14,7 +14,7 @@ from konik.api.pb.wf_run_pb2 import INTERRUPT, WfRun
 from konik.sdk import from_value
 from konik.sdk.language.task_context import TaskContext
 from tests.explorer.abandonment import Abandonment, Part
-from tests.explorer.constructs import Child, Deadline, OnInterrupt, RetriedTask, Timeout
+from tests.explorer.constructs import Child, Deadline, OnInterrupt, Restart, RetriedTask, Timeout
 from tests.explorer.library import BACKOFF_S
 from tests.explorer.programs import Program, Site
 
@@ -138,6 +138,7 @@ class Handler(NamedTuple):
     scope: str
     thread: int
     outcome: Outcome | None
+    is_aborted: bool
 
 
 class Repairs(NamedTuple):
@@ -187,6 +188,8 @@ class Ledger(NamedTuple):
     """The unfinished children of earlier roots."""
     first_position: int = 0
     """Where the root has last started or restarted."""
+    is_restarting: bool = False
+    """The root stands at its `restart`, and waits for its handlers."""
     steps: tuple[Step, ...] = ()
     marks: frozenset[Mark] = frozenset()
     handlers: tuple[Handler, ...] = ()
@@ -252,8 +255,14 @@ class Ledger(NamedTuple):
         return next(each for each in self.runs if each.site is child)
 
     def limit_ms(self, site):
-        """When a timeout or a deadline that has started is over."""
-        return self.marked("begins", site)[0].time_ms + site.construct.limit_s(site) * 1000
+        """When a timeout or a deadline that has started is over. A restart starts the deadline again."""
+        return max(each.time_ms for each in self.marked("begins", site)) + site.construct.limit_s(site) * 1000
+
+    @property
+    def is_overdue(self):
+        """Whether the root's deadline has passed."""
+        deadlines = [each for each in self.program.body if each.is_a(Deadline) and self.marked("begins", each)]
+        return any(self.limit_ms(each) <= self.now_ms for each in deadlines)
 
     def timers_ms(self):
         """The times at which something is due for an open step, including those that have passed."""
@@ -299,6 +308,7 @@ def observed(ledger, cluster):
         ledger = ledger._replace(repairs=ledger.repairs._replace(setting=0, is_released=False))
     ledger = ledger._replace(
         first_position=current.first_position,
+        is_restarting=current.is_restarting,
         runs=tuple(current.runs),
         orphans=tuple(sorted({each.id for each in earlier.runs if each.outcome is None})),
         steps=tuple(current.steps),
@@ -308,7 +318,8 @@ def observed(ledger, cluster):
         sends=_with_sends(ledger, current, earlier),
         aborted=ledger.aborted - raised,
     )
-    if not ledger.is_live or _has_deadline_ended_pause(ledger):
+    # Law 5 leaves open whether a workflow's deadline ends a pause, as an abort does, or waits for its end.
+    if not ledger.is_live or ledger.is_overdue and ledger.runs[0].status != HALTED:
         return ledger._replace(is_paused=False)
     return ledger
 
@@ -345,12 +356,6 @@ def _is_aborted(step):
     return step.outcome is not None and step.outcome.exception == "Aborted"
 
 
-def _has_deadline_ended_pause(ledger):
-    """Law 5 leaves open whether a workflow's deadline ends a pause, as an abort does, or waits for its end."""
-    deadlines = (ledger.limit_ms(each.site) for each in ledger.marked("begins") if each.site.is_a(Deadline))
-    return ledger.runs[0].status != HALTED and any(each <= ledger.now_ms for each in deadlines)
-
-
 def _attempt(scheduled):
     call, key = from_value(scheduled.variables[0].value), TaskContext(scheduled).idempotency_key
     return Attempt(call, scheduled.attempt_number, scheduled.task_def_id.name, key, scheduled.SerializeToString())
@@ -364,17 +369,18 @@ def _outcome(status, failure):
     return OK if status == COMPLETED else None
 
 
+def _scope_of(run, cluster):
+    """An orphan has the scope of an earlier run."""
+    return cluster.get("GetVariable", VariableId(wf_run_id=run.id, name="scope"), Variable).value.str
+
+
 class _Reader:
     """Reads a run and its children through the public API."""
 
     def __init__(self, ledger, cluster):
         self.runs, self.steps, self.marks, self.handlers, self.sends = [], [], [], [], []
-        self.first_position = 0
+        self.first_position, self.is_restarting = 0, False
         self._program, self._scope, self._cluster = ledger.program, ledger.scope, cluster
-
-    def _scope_of(self, run):
-        """An orphan has the scope of an earlier run."""
-        return self._cluster.get("GetVariable", VariableId(wf_run_id=run.id, name="scope"), Variable).value.str
 
     def read_handlers(self, id):
         if not self._program.handlers:
@@ -383,24 +389,32 @@ class _Reader:
             if each.type == INTERRUPT:
                 trigger = each.interrupt_trigger_id
                 site = self._program.handlers[trigger.external_event_def_id.name.replace("-", "_")]
-                self.handlers.append(Handler(site, trigger.guid, each.number, _outcome(each.status, each.failure)))
+                outcome = _outcome(each.status, each.failure)
+                self.handlers.append(Handler(site, trigger.guid, each.number, outcome, each.aborted))
 
-    def read(self, id, started_by, start=None):
-        run = self._cluster.get("GetWfRun", id, WfRun)
-        if start is not None and run.parent_trigger.triggering_node_run != start:
-            return  # A child with the same chosen id has replaced it.
+    def _read_child(self, start, cluster):
+        id = start.run_child_wf.child_wf_run_id
+        if cluster.get("GetWfRun", id, WfRun).parent_trigger.triggering_node_run != start.id:
+            cluster = cluster.replaced[start.id.SerializeToString()]
+        self.read(id, self._program.site_of(start), cluster)
+
+    def read(self, id, started_by, cluster=None):
+        cluster = cluster or self._cluster
+        run = cluster.get("GetWfRun", id, WfRun)
         self.runs.append(Run(id.SerializeToString(), started_by, run.status, _outcome(run.status, run.failure)))
         if started_by is None:
             self.first_position = run.first_position
         scopes = {} if started_by else {each.thread: each.scope for each in self.handlers}
-        for node in self._cluster.get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList).results:
+        for node in cluster.get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList).results:
             kind, failures = node.WhichOneof("node_type"), node.failures
             for line in node.logs:
                 site, scope, word, value = line.text.split(" ", 3)
                 time_ms = node.arrival_time.ToMilliseconds()
                 self.marks.append(Mark(self._program.sites[int(site)], scope, word, value, time_ms))
+            if kind == "exit" and not node.HasField("end_time"):
+                self.is_restarting |= self._program.site_of(node) in self._program.find(Restart)
             if node.run_child_wf.HasField("child_wf_run_id") and not failures:
-                self.read(node.run_child_wf.child_wf_run_id, self._program.site_of(node), node.id)
+                self._read_child(node, cluster)
             elif kind in STEPS or failures:
                 site, thread = self._program.site_of(node), node.id.thread_run_number
                 if kind == "task" and "compensate" in node.node_name:
@@ -408,7 +422,7 @@ class _Reader:
                 work = node.user_task.user_task_run_id if kind == "user_task" else node.task.task_run_id
                 work = (node.send_event.WhichOneof("answer") or "").encode() or work.SerializeToString()
                 if node.send_event.WhichOneof("recipient"):
-                    scope = self._scope_of(run)
+                    scope = _scope_of(run, cluster)
                     step = scope, run.incarnation, node.id.SerializeToString()
                     self.sends.append(Sending(f"{scope}/{site.number}", step, work.decode()))
                 is_given_up = node.status == HALTED and node.HasField("end_time")

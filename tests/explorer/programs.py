@@ -111,12 +111,13 @@ class Writer:
         options += [f"deadline=timedelta(seconds={s.construct.limit_s(s)})" for s in sites if s.is_a(Deadline)]
         self.line("")
         self.line(f"@workflow({', '.join(options)})" if options else "@workflow")
-        again = ", has_restarted: bool = False" if any(each.is_a(Restart) for each in sites) else ""
+        within = [inner for each in sites for inner in each.within]
+        again = ", has_restarted: bool = False" if any(each.is_a(Restart) for each in within) else ""
         keyword = "async def" if any(each.is_async for each in sites) else "def"
         with self.indented(f"{keyword} {name}(scope: str, key: str{again}) -> None:"):
             if has_flag:
                 self.line("is_released = False")
-            for setup in dict.fromkeys(inner.construct.setup for each in sites for inner in each.within):
+            for setup in dict.fromkeys(each.construct.setup for each in within):
                 for line in setup:
                     self.line(line)
             if name != "flow":

@@ -24,7 +24,9 @@ class Restarting(Exhaustive):
     def name(self):
         return f"restarts-{super().name}"
 
-    def jobs(self):
+    def __str__(self):
+        return f"{super().__str__()}, with a restart"
+
+    def population(self):
         handlers = workflows.HANDLERS if self.size > 1 else ((),)
-        found = [(*each, Restart(before), *after) for each, before, after in product(handlers, BEFORE, AFTER)]
-        return found[:: self.stride]
+        return [(*each, Restart(before), *after) for each, before, after in product(handlers, BEFORE, AFTER)]

@@ -82,10 +82,10 @@ class Space:
             self._end(*self.settled(history))
 
     def walk(self, random, length, weights):
-        """Tries one random history. `weights` gets a ledger and its choices, and says how likely each one is."""
+        """Tries one random history. `weights` gets the possible stimuli, and says how likely each one is."""
         history, found = self.start, []
         while not found and len(history) <= length and (choices := stimuli.choices(history[-1].node.ledger)):
-            (stimulus,) = random.choices(choices, weights(history[-1].node.ledger, choices))
+            (stimulus,) = random.choices(choices, weights(choices))
             history, found = self.extended(history, stimulus)
         self._end(*((history, found) if found else self.settled(history)))
 

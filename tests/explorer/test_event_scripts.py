@@ -1,4 +1,4 @@
-"""Scripts for the laws about events, holding and stuck runs. Each is the test of a mutant."""
+"""Scripts for the laws about events, holding and stuck runs. Most are the test of a mutant."""
 
 import pytest
 
@@ -22,6 +22,14 @@ SCRIPTS = {
         "Script([Beside('calls'), Deadline([Wait('queued')])], [Interrupt('calls'), Start(), Time(), Pause()])"
     ),
     "stuck": "Script([OnInterrupt('blocks'), Wait()], [Start(), Interrupt('blocks')])",
+    "interrupt-during-a-restart": (
+        "Script([Beside('waits'), Restart([Task()]), Wait()], "
+        "[Start(), Interrupt('waits'), Succeed(0), Interrupt('waits')])"
+    ),
+    "stuck-at-a-restart": (
+        "Script([Beside('blocks'), Beside('releases'), Restart([Task()])], "
+        "[Start(), Interrupt('blocks'), Succeed(0), Interrupt('releases')])"
+    ),
 }
 
 

@@ -20,6 +20,7 @@ from konik.statemachine import limits
 from konik.statemachine.entry import refused
 from konik.statemachine.rejection import Code
 from konik.testing.engine import Refused
+from tests.campaigns import FIRST_SEED, sized
 from tests.explorer import library, stimuli, workflows
 from tests.explorer.clusters import OnePartition
 from tests.explorer.ledger import Ledger, observed
@@ -31,7 +32,7 @@ from tests.processes.server_processes import Cluster
 
 pytestmark = pytest.mark.thorough
 
-SEEDS = range(60)
+SEEDS = range(FIRST_SEED, FIRST_SEED + sized(20, 60))
 SIZE, LENGTH = 5, 8
 CONCURRENT = 10
 PATIENCE_S = 30

@@ -55,6 +55,16 @@ SCRIPTS = {
         "[Repairable(), Restart([Task()]), Task()],"
         " [Start(), Migrate(), Succeed(0), Fail(0), Set('setting'), Rewind(0, False), Migrate()], Holding"
     ),
+    "migration-of-held-code": "[Repairable(), Raise()], [Start(), Migrate()], Holding",
+    "migration-of-a-held-timeout": "[Repairable(), Timeout([Wait()])], [Start(), Time(), Migrate()], Holding",
+    "rewind-after-an-aborted-handler": (
+        "[Beside('raises'), Repairable(), Task()],"
+        " [Start(), Interrupt('raises'), Fail(0), LetFail(), Rewind(0, False)], Holding"
+    ),
+    "compensation-of-a-replaced-child": "[Repairable(), NamedChild([Undo(), Task()])], [Start(), Rewind(0, True)]",
+    "clean-up-of-a-replaced-child": (
+        "[Repairable(), NamedChild([Finally([Sleep()], [Wait()])])], [Start(), Send('a'), Rewind(0, True), Abort()]"
+    ),
 }
 
 

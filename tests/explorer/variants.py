@@ -8,14 +8,11 @@ from tests.explorer.constructs import (
     Compound,
     Construct,
     Deadline,
-    Finally,
     First,
     OnInterrupt,
     Parallel,
     Raise,
     Repairable,
-    Reraise,
-    Swallow,
     construct,
 )
 
@@ -109,16 +106,9 @@ def _varied(block, random, is_racing):
         if isinstance(each, Compound):
             kind = _VARIANTS.get(type(each), type(each)) if random.random() < 0.8 else type(each)
             blocks = [_varied(inner, random, is_racing or isinstance(each, First)) for inner in each.blocks]
-            is_unfit = is_racing if kind is Tasks else kind is NamedChild and _outlasts_an_abort(each)
-            each = (type(each) if is_unfit else kind)(*blocks)
+            each = (type(each) if is_racing and kind is Tasks else kind)(*blocks)
         found.append(each)
         if not isinstance(each, Deadline | OnInterrupt | Repairable | Raise) and random.random() < 0.6:
             place = len(found) - random.randint(0, 1)
             found.insert(place, random.choice((Count(), Count(), Emit(), Emit("interrupt"))))
     return tuple(found)
-
-
-def _outlasts_an_abort(construct):
-    """A rewind can abort such a child and replace it at once, so that the ledger would miss its last steps."""
-    inner = (each for block in construct.blocks for each in block if isinstance(each, Compound))
-    return isinstance(construct, Swallow | Reraise | Finally) or any(map(_outlasts_an_abort, inner))

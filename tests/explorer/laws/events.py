@@ -143,7 +143,7 @@ def interrupt_is_handled_once(t):
     started = Counter(each.scope for each in after.handlers)
     handled = {each.scope for each in after.marked("handles")}
     has_capacity = len(after.open_handlers) < t.cluster.limits["INTERRUPT_HANDLERS_MAX"]
-    is_stopped = after.is_paused or after.aborted or after.repairs.is_rewinding
+    is_stopped = after.is_paused or after.aborted or after.repairs.is_rewinding or after.is_restarting
     is_due = after.outcome is not None or has_capacity and not is_stopped
     for sent in (each for each in after.sent if each.name in after.program.handlers):
         if started[sent.content] > 1:
@@ -151,6 +151,17 @@ def interrupt_is_handled_once(t):
         elif sent.scope == after.scope and sent.content not in handled and is_due:
             if not is_recorded_as_dropped(sent, after, t.cluster):
                 yield f"no handler has got {sent.content}, and nothing records that"
+
+
+@rule
+def restart_waits_only_for_earlier_handlers(t):
+    """The changes of a later handler would be lost, so its interrupt stays queued until the run has restarted."""
+    before, after = t.before, t.after
+    if after.is_restarting and not after.open_handlers and not after.is_paused:
+        yield "the run does not restart, although no handler is running"
+    if before.is_restarting and after.is_restarting and t.is_same_run:
+        for scope in {each.scope for each in after.handlers} - {each.scope for each in before.handlers}:
+            yield f"the handler of {scope} has started while the run waits to restart"
 
 
 @rule

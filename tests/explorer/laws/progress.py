@@ -47,7 +47,7 @@ def _can_be_released(ledger):
     releasers = [each.inside(OnInterrupt)[0].construct.action for each in ledger.program.find(Release)]
     started = {each.scope for each in ledger.handlers}
     is_queued = any(e.name in releasers and e.scope == ledger.scope and e.content not in started for e in ledger.sent)
-    return bool(releasers) and not is_queued
+    return bool(releasers) and not is_queued and not ledger.is_restarting
 
 
 @rule
