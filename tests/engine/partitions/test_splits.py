@@ -294,7 +294,8 @@ def test_a_late_report_does_not_take_a_split_back(group: Partitioned) -> None:
 def test_a_decision_exists_for_every_message_without_a_home() -> None:
     """Both halves deliver such a message if it is deferred at the fork, unless `fork` removes it from the child."""
     homeless = {kind.__name__ for kind, home in homes._HOMES.items() if home is None}
-    assert homeless == {"BulkBatch", "Empty", "FeedTrim", "LimitSweep", "MigrationStart", "RunWfRequest"}
+    of_reviews = {"Review", "ReviewCursor"}  # A split enlarges the scope of a review, which then starts again.
+    assert homeless == {"BulkBatch", "Empty", "FeedTrim", "LimitSweep", "MigrationStart", "RunWfRequest"} | of_reviews
 
 
 def test_a_decision_exists_for_every_table_and_index() -> None:
