@@ -16,6 +16,7 @@ from konik.sdk import (
     SyncClient,
     Worker,
     Workflow,
+    from_environment,
     parallel,
     sleep,
     task,
@@ -24,7 +25,6 @@ from konik.sdk import (
 )
 from konik.sdk.builder import SpawnedThreads
 from konik.sdk.cli.main import app
-from tests.processes.client_clusters import client_cluster
 
 log = logging.getLogger(__name__)
 is_broken, is_downloading = threading.Event(), threading.Event()
@@ -102,12 +102,12 @@ def in_threads(wf):
 
 
 @pytest.fixture(scope="module")
-def server(tmp_path_factory):
+def server(shared_cluster):
     """A node with these workflows and a worker for them."""
     is_ready, is_over = threading.Event(), threading.Event()
 
-    async def work(address):
-        async with Client(address) as client:
+    async def work():
+        async with Client(**from_environment()) as client:
             for each in (parent, compensates, drains, downloads, sleeps):
                 await each.register(client)
             await Workflow("in-threads", in_threads).register(client)
@@ -115,23 +115,21 @@ def server(tmp_path_factory):
                 is_ready.set()
                 await asyncio.to_thread(is_over.wait)
 
-    with client_cluster(tmp_path_factory.mktemp("cluster"), size=1) as cluster:
-        address = cluster.bootstrap().addresses[0]
-        worker = threading.Thread(target=lambda: asyncio.run(work(address)))
-        worker.start()
-        try:
-            assert is_ready.wait(60)
-            yield address
-        finally:
-            is_over.set()
-            worker.join()
+    worker = threading.Thread(target=lambda: asyncio.run(work()))
+    worker.start()
+    try:
+        assert is_ready.wait(60)
+        yield shared_cluster.addresses[0]
+    finally:
+        is_over.set()
+        worker.join()
 
 
 @pytest.fixture
 def client(server):
     is_broken.set()
     happened.clear()
-    with SyncClient(server) as client:
+    with SyncClient(**from_environment()) as client:
         yield client
 
 

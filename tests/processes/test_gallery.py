@@ -1,15 +1,14 @@
 """The examples do on a node what they do without a server."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from contextlib import suppress
 from typing import Any
 
 import pytest
 import pytest_asyncio
 
-from konik.sdk import Client, NotFound, Run, RunFailed, Worker
-from tests.processes.client_clusters import client_cluster
+from konik.sdk import Client, NotFound, Run, RunFailed, Worker, from_environment
 from tests.processes.server_processes import Cluster
 from tests.workflows.gallery import BUILT, Case, cases, load
 
@@ -17,15 +16,9 @@ ASKED_SECONDS_MAX = 10.0
 CASES = cases()
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with client_cluster(tmp_path_factory.mktemp("cluster"), size=1) as cluster:
-        yield cluster.bootstrap()
-
-
 @pytest_asyncio.fixture
-async def client(cluster: Cluster) -> AsyncIterator[Client]:
-    async with Client(cluster.addresses) as client:
+async def client(shared_cluster: Cluster) -> AsyncIterator[Client]:
+    async with Client(**from_environment()) as client:
         yield client
 
 

@@ -17,13 +17,13 @@ from konik.sdk import (
     Worker,
     WorkflowEvent,
     ask,
+    from_environment,
     interrupt,
     sleep,
     task,
     workflow,
 )
 from konik.testing import Cluster
-from tests.processes.client_clusters import client_cluster
 from tests.unit.testing.troubles import OUTCOMES, outcome_of, troubled
 
 
@@ -159,16 +159,16 @@ def scenario(client):
     return {name: outcome(call) for name, call in calls.items()}
 
 
-def test_the_kit_and_a_cluster_agree(tmp_path):
-    async def on_the_cluster(cluster):
-        async with Client(cluster.addresses) as client:
+def test_the_kit_and_a_cluster_agree(shared_cluster):
+    async def on_the_cluster():
+        async with Client(**from_environment()) as client:
             await client.deploy(buy, review, troubled)
             async with Worker(client, [*buy.tasks, *troubled.tasks]):
-                return await asyncio.to_thread(scenario, SyncClient(cluster.addresses))
+                return await asyncio.to_thread(scenario, SyncClient(**from_environment()))
 
     in_the_kit = scenario(Cluster(buy, review, troubled, retries=True).sync_client())
-    with client_cluster(tmp_path, 1) as cluster:
-        assert in_the_kit == asyncio.run(on_the_cluster(cluster.bootstrap()))
+    assert in_the_kit == asyncio.run(on_the_cluster())
+
     assert in_the_kit["id"] == (str, "'order_a'")
     assert in_the_kit["result"] == (Order, repr(Order("a", Decimal(180))))
     errors = {name: in_the_kit[name][0].__name__ for name in ("missing result", "taken id", "late request", "failure")}

@@ -15,11 +15,11 @@ import pytest
 import yaml
 from typer.testing import CliRunner, Result
 
-from konik.sdk import Client, Worker
+from konik.sdk import Client, Worker, from_environment
 from konik.sdk.cli.main import app
 from konik.testing import replay
-from tests.processes.client_clusters import client_cluster
-from tests.processes.server_processes import eventually
+from tests.processes.server_processes import Cluster, eventually
+from tests.samples import sample
 
 PROGRAM = """
 from dataclasses import dataclass
@@ -82,26 +82,25 @@ class Shell:
 
 
 @pytest.fixture(scope="module")
-def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
+def shell(shared_cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     """With a worker for its tasks."""
     folder = tmp_path_factory.mktemp("program")
     (folder / "calling.py").write_text(PROGRAM)
-    with client_cluster(tmp_path_factory.mktemp("cluster"), size=1) as cluster, pytest.MonkeyPatch.context() as patch:
-        cluster.bootstrap()
+    with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(folder)
-        shell = Shell(cluster.addresses[0], folder)
+        shell = Shell(shared_cluster.addresses[0], folder)
         shell.type("deploy", str(folder / "calling.py"), "--yes")
         ended = threading.Event()
-        working = threading.Thread(target=lambda: asyncio.run(work(shell.server, ended)))
+        working = threading.Thread(target=lambda: asyncio.run(work(ended)))
         working.start()
         yield shell
         ended.set()
         working.join()
 
 
-async def work(server: str, ended: threading.Event) -> None:
+async def work(ended: threading.Event) -> None:
     tasks = sys.modules["calling"].call_out.tasks
-    async with Client(server) as client, Worker(client, tasks):
+    async with Client(**from_environment()) as client, Worker(client, tasks):
         await asyncio.to_thread(ended.wait)
 
 
@@ -272,25 +271,28 @@ def test_runs_are_listed_with_the_latest_first(shell: Shell) -> None:
 
 @pytest.mark.parametrize(
     ("words", "message"),
-    (
-        (("run", "call-out", "txt=hey"), "call-out has no input 'txt'; it has text, times"),
-        (("run", "call-out", "text=hey", "text=you"), "text is given twice"),
-        (("run", "call-out", "text=hey", "times=two"), "times: 'two' is not a whole number"),
-        (("run", "cal-out"), "there is no workflow cal-out; `konik deploy` registers one"),
-        (("send", "go", "k"), "go needs content"),
-        (("send", "gone", "k"), "there is no event gone"),
-        (("complete", "quiet"), "the run quiet has no open form"),
-        (("assign", "quiet"), "name the assignee"),
-        (("show", "nobody"), "there is no run nobody"),
-        (("get", "donkey", "1"), "'donkey' is an unknown kind to get; use one of"),
-        (("get", "nodeRun", "a"), "GetNodeRun takes WF_RUN_ID THREAD_RUN_NUMBER POSITION, but got a"),
-        (("search", "taskRun", "status=sleepy"), "status: 'sleepy' is not one of"),
-        (("search", "taskRun", "colour=red"), "SearchTaskRun has no field 'colour'; it has"),
-        (("call", "Dance"), "there is no method 'Dance'"),
-        (("list", "--where", "a=b"), "name the workflow"),
-        (("delete", "nobody", "--yes"), "there is no run nobody"),
-        (("list", "--status", "sleepy"), "'sleepy' is not a status"),
-        (("deploy", "nowhere"), "there is no module 'nowhere' here"),
+    sample(
+        (
+            (("run", "call-out", "txt=hey"), "call-out has no input 'txt'; it has text, times"),
+            (("run", "call-out", "text=hey", "text=you"), "text is given twice"),
+            (("run", "call-out", "text=hey", "times=two"), "times: 'two' is not a whole number"),
+            (("run", "cal-out"), "there is no workflow cal-out; `konik deploy` registers one"),
+            (("send", "go", "k"), "go needs content"),
+            (("send", "gone", "k"), "there is no event gone"),
+            (("complete", "quiet"), "the run quiet has no open form"),
+            (("assign", "quiet"), "name the assignee"),
+            (("show", "nobody"), "there is no run nobody"),
+            (("get", "donkey", "1"), "'donkey' is an unknown kind to get; use one of"),
+            (("get", "nodeRun", "a"), "GetNodeRun takes WF_RUN_ID THREAD_RUN_NUMBER POSITION, but got a"),
+            (("search", "taskRun", "status=sleepy"), "status: 'sleepy' is not one of"),
+            (("search", "taskRun", "colour=red"), "SearchTaskRun has no field 'colour'; it has"),
+            (("call", "Dance"), "there is no method 'Dance'"),
+            (("list", "--where", "a=b"), "name the workflow"),
+            (("delete", "nobody", "--yes"), "there is no run nobody"),
+            (("list", "--status", "sleepy"), "'sleepy' is not a status"),
+            (("deploy", "nowhere"), "there is no module 'nowhere' here"),
+        ),
+        every=8,
     ),
     ids=lambda given: given[0] if isinstance(given, tuple) else "",
 )

@@ -6,7 +6,6 @@ import pytest
 from typer.testing import CliRunner
 
 from konik.sdk.cli.main import app
-from tests.processes.client_clusters import client_cluster
 
 PROGRAM = """
 from dataclasses import dataclass
@@ -44,19 +43,17 @@ def echo(text: str, times: int = 1) -> str:
 
 
 @pytest.fixture(scope="module")
-def konik(tmp_path_factory):
+def konik(shared_cluster, tmp_path_factory):
     folder = tmp_path_factory.mktemp("program")
     (folder / "email.py").write_text(PROGRAM)
-    with client_cluster(folder / "cluster", size=1) as cluster:
 
-        def run(*words, code=0):
-            result = CliRunner().invoke(app, words, env={"KONIK_SERVERS": cluster.addresses[0]})
-            assert result.exit_code == code, result.output or result.exception
-            return result.output
+    def run(*words, code=0):
+        result = CliRunner().invoke(app, words)
+        assert result.exit_code == code, result.output or result.exception
+        return result.output
 
-        cluster.bootstrap()
-        run("deploy", str(folder / "email.py"), "--yes")
-        yield run
+    run("deploy", str(folder / "email.py"), "--yes")
+    return run
 
 
 def test_a_struct_is_written_as_json(konik):

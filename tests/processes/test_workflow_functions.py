@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from datetime import timedelta
 from pathlib import Path
 
@@ -21,6 +21,7 @@ from konik.sdk import (
     RunFailed,
     TaskStatus,
     Worker,
+    from_environment,
     from_value,
     parallel,
     sleep,
@@ -29,7 +30,6 @@ from konik.sdk import (
     wf_run_id,
     workflow,
 )
-from tests.processes.client_clusters import client_cluster
 from tests.processes.server_processes import Cluster
 
 ORDERS = Path(__file__).parents[2] / "examples" / "orders"
@@ -106,15 +106,9 @@ def waits() -> None:
     sleep(timedelta(hours=1))
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with client_cluster(tmp_path_factory.mktemp("cluster"), size=1) as cluster:
-        yield cluster.bootstrap()
-
-
 @pytest_asyncio.fixture
-async def client(cluster: Cluster) -> AsyncIterator[Client]:
-    async with Client(cluster.addresses) as client:
+async def client(shared_cluster: Cluster) -> AsyncIterator[Client]:
+    async with Client(**from_environment()) as client:
         for each in (sums, waits, collects, thinks_long):
             await each.register(client)
         async with Worker(client, [*both.tasks, *collects.tasks, thinks]):
@@ -180,8 +174,8 @@ def many_of_both() -> None:
 
 
 @pytest.mark.asyncio
-async def test_a_worker_runs_no_more_at_once_than_it_may(cluster: Cluster) -> None:
-    async with Client(cluster.addresses) as client:
+async def test_a_worker_runs_no_more_at_once_than_it_may(shared_cluster: Cluster) -> None:
+    async with Client(**from_environment()) as client:
         await many_of_both.register(client)
         async with Worker(client, many_of_both.tasks, concurrency_in_all=2):
             runs = [await client.start(many_of_both) for _ in range(3)]
@@ -219,8 +213,8 @@ async def test_registering_it_again_makes_no_new_version(client: Client) -> None
     assert (await sums.register(client)).id == (await sums.register(client)).id
 
 
-def test_the_example_with_an_order_runs_on_a_cluster(cluster: Cluster) -> None:
-    host, _, port = cluster.addresses[0].rpartition(":")
+def test_the_example_with_an_order_runs_on_a_cluster(shared_cluster: Cluster) -> None:
+    host, _, port = shared_cluster.addresses[0].rpartition(":")
     environment = os.environ | {"LHC_API_HOST": host, "LHC_API_PORT": port}
     ran = subprocess.run(
         [sys.executable, "run.py"], cwd=ORDERS, env=environment, capture_output=True, text=True, timeout=60
