@@ -61,23 +61,32 @@ layers: setup ## import-linter: the order of packages
 	$(V)/lint-imports
 
 # `test` runs its lanes concurrently. Each is one process that collects only its own files, whereas every xdist worker
-# would collect all of them. Two lanes wait for real processes, sockets and timers. The others use the remaining CPU
-# time, at a low priority, so that they cannot cause a timeout.
+# would collect all of them. Three lanes wait for real processes, sockets and timers, each with its own range of ports.
+# The others use the remaining CPU time, at a low priority, so that they cannot cause a timeout.
 ENGINE := tests/engine tests/limits tests/unit/statemachine tests/scenarios tests/hazards tests/linearisability
 WORKFLOWS := tests/workflows tests/explorer tests/migrations
 SOURCE := tests/house tests/contract tests/mutants
 COMPUTING := $(ENGINE) $(WORKFLOWS) $(SOURCE) tests/sim
+OPERATIONS := tests/releases tests/operations tests/kubernetes tests/chaos tests/platforms \
+	tests/processes/test_split.py tests/processes/production
 NICE := nice -n 15
 DURATIONS := .durations.tsv
 LANE := env KONIK_DURATIONS=$(DURATIONS) $(V)/pytest -q -rfEs
 
 test: lint layers test-programs ## Everything that CI checks; records each file's time in .durations.tsv
 	@rm -f $(DURATIONS)
-	@$(MAKE) --no-print-directory -j test-processes test-sockets test-engine test-workflows test-source
+	@$(MAKE) --no-print-directory -j test-processes test-operations test-rest test-engine test-workflows test-source
 	@$(V)/python -m tests.durations $(DURATIONS)
 
 test-processes: setup ## A lane of `test`: real nodes
-	$(LANE) tests/processes
+	$(LANE) tests/processes $(addprefix --ignore=,$(OPERATIONS))
+
+test-operations: setup ## A lane of `test`: upgrades, splits, runbooks, the chart and the console
+	KONIK_TEST_WORKER=1 $(LANE) $(OPERATIONS)
+	KONIK_TEST_WORKER=1 $(LANE) tests/console # Separately: Playwright's event loop conflicts with asyncio tests.
+
+test-rest: setup ## A lane of `test`: the tests that no other lane has
+	KONIK_TEST_WORKER=2 $(LANE) tests $(addprefix --ignore=,$(COMPUTING) $(OPERATIONS) tests/processes tests/console)
 
 test-engine: setup ## A lane of `test`: the state machine and Raft
 	$(NICE) $(LANE) $(ENGINE)
@@ -88,11 +97,6 @@ test-workflows: setup ## A lane of `test`: the compiler, the explorer and migrat
 test-source: setup ## A lane of `test`: mypy, the rules for the source, and the simulations
 	$(NICE) $(V)/mypy
 	$(NICE) $(LANE) $(SOURCE) tests/sim
-
-test-sockets: export KONIK_TEST_WORKER := 1
-test-sockets: setup ## A lane of `test`: all other tests, with their own range of ports
-	$(LANE) tests $(addprefix --ignore=,$(COMPUTING) tests/processes tests/console)
-	$(LANE) tests/console # Separately: Playwright's event loop conflicts with asyncio tests.
 
 thorough: setup thorough-programs ## A sample of the slow tests whose files have changed: ALL=1; SINCE=COMMIT; MINUTES=12; SEED=1; PARTS="chaos mutants"; OPTIONS=--help
 	@$(V)/python -m tests.thorough $(if $(filter-out 0,$(ALL)),--all) $(if $(SINCE),--since "$(SINCE)") \

@@ -41,8 +41,9 @@ class Recorder:
 
     def _record(self, name: str) -> None:
         wall, cpu = time.monotonic(), cpu_seconds()
+        used = max(0.0, cpu - self._cpu)  # The children of a killed process take their time with them.
         with self._path.open("a") as file:
-            file.write(f"{cpu - self._cpu:.2f}\t{wall - self._wall:.2f}\t{name}\n")
+            file.write(f"{used:.2f}\t{wall - self._wall:.2f}\t{name}\n")
         self._wall, self._cpu = wall, cpu
 
 

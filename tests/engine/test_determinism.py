@@ -21,6 +21,7 @@ from konik.statemachine.rejection import Code
 from konik.testing.engine import NONCE, MemoryView
 from tests.engine.invariants import check_all
 from tests.engine.stories import Recorded, Story, is_refusal, replay
+from tests.samples import sample
 
 ROOT = Path(__file__).parents[2]
 STEPS = st.integers(10, 100)
@@ -140,7 +141,7 @@ _ANSWERED = sorted(
 )
 
 
-@pytest.mark.parametrize("method", _ANSWERED)
+@pytest.mark.parametrize("method", sample(_ANSWERED, every=4))
 @settings(max_examples=15, deadline=None, suppress_health_check=list(HealthCheck))
 @given(data=st.data())
 def test_malformed_requests_are_refused_in_a_declared_way(method: str, data: st.DataObject) -> None:

@@ -36,10 +36,10 @@ STANDSTILL_SECONDS = 2.0
 """A look that takes longer than that shows a machine that stood still, which counts for no longer than this."""
 
 _WORKER = os.environ.get("KONIK_TEST_WORKER") or os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")
-_FIRST_PORT = 20_000 + int(_WORKER) % 2 * 5_000
+_FIRST_PORT = 20_000 + int(_WORKER) % 3 * 3_500
 
-PORTS = range(_FIRST_PORT, _FIRST_PORT + 5_000)
-"""A restarted node finds its ports free: outgoing connections and the other test worker use other ranges."""
+PORTS = range(_FIRST_PORT, _FIRST_PORT + 3_500)
+"""A restarted node finds its ports free: outgoing connections and the other test workers use other ranges."""
 
 PORTS_APART = 31
 """Between rows that are handed out one after the other."""

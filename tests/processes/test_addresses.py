@@ -16,6 +16,7 @@ from konik.api.pb.cluster_pb2 import LEADER
 from konik.cluster.config.address import Address
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import START_SECONDS_MAX, STOP_SECONDS_MAX, Cluster, eventually, free_ports
+from tests.samples import sample
 
 KONIK = (sys.executable, "-m", "konik.sdk.cli")
 EXAMPLE = Path(__file__).parents[2] / "examples" / "quickstart" / "with_konik_sdk.py"
@@ -27,7 +28,7 @@ def address_of(cluster: Cluster, which: str) -> str:
     return {"client": node.client, "peer": cluster.peers[node.name], "http": cluster.http[node.name]}[which]
 
 
-@pytest.mark.parametrize("which", ["client", "peer", "http"])
+@pytest.mark.parametrize("which", sample(["client", "peer", "http"], every=3))
 def test_a_node_whose_address_is_taken_names_it_and_starts_when_it_is_free(tmp_path: Path, which: str) -> None:
     with Cluster(tmp_path, size=1) as cluster:
         node = cluster.nodes[0]

@@ -22,6 +22,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield cluster
 
 
+@pytest.mark.thorough
 def test_it_catches_up_by_a_copy_of_the_state_while_the_cluster_serves(cluster: Cluster) -> None:
     leader, lagging = cluster.leader(), cluster.followers()[0]
     lagging.kill()

@@ -17,6 +17,7 @@ from konik.sdk import Client, LHStatus, ThreadBuilder, Worker, Workflow, task
 from tests.processes import task_worker
 from tests.processes.client_clusters import PARTITIONS
 from tests.processes.server_processes import Cluster, Node
+from tests.samples import sample
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "quickstart" / "with_konik_sdk.py"
 SECONDS_MAX = 60.0
@@ -126,7 +127,7 @@ def begins(process: subprocess.Popen[str]) -> None:
     assert process.stdout is not None and process.stdout.readline(), "the worker has ended"
 
 
-@pytest.mark.parametrize(("number", "code"), [(signal.SIGTERM, 0), (signal.SIGINT, -signal.SIGINT)])
+@pytest.mark.parametrize(("number", "code"), sample([(signal.SIGTERM, 0), (signal.SIGINT, -signal.SIGINT)], every=2))
 def test_a_busy_worker_that_is_stopped_fails_no_run(cluster: Cluster, leader: Node, number: int, code: int) -> None:
     """Without retries a single attempt that is lost would fail its run, and after a minute only."""
 

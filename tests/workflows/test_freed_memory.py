@@ -8,6 +8,7 @@ import pytest
 from konik.sdk import Event, parallel, task, undo, workflow
 from konik.statemachine.context import Reader
 from konik.testing import Cluster
+from tests.samples import sample
 
 go = Event("go", int)
 
@@ -54,7 +55,7 @@ ACTIONS = {
 }
 
 
-@pytest.mark.parametrize("action", ACTIONS)
+@pytest.mark.parametrize("action", sample(ACTIONS, every=4))
 def test_no_transaction_or_query_is_left_to_the_garbage_collector(action):
     cluster = Cluster(release(0))
     run = cluster.start(release(0), 40)
