@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.campaigns import FIRST_SEED
 from tests.thorough.parts import PYTEST, THOROUGH, command_line, dependencies, soak
 from tests.thorough.sources import Sources
 
@@ -69,4 +70,4 @@ def test_the_parts_collect_every_slow_test_once_and_a_hundred_seeds_of_partition
     in_parts = Counter(test for command in commands if "pytest" in command for test in collected(command))
     assert in_parts == Counter(collected([*PYTEST, "-m", "thorough or soak"]))
     simulations = collected([*PYTEST, "-m", "not soak", "-k", "nothing_is_lost", "tests/sim/partitions"])
-    assert {test.partition("[")[2] for test in simulations} == {f"{seed}]" for seed in range(100)}
+    assert {test.partition("[")[2] for test in simulations} == {f"{FIRST_SEED + each}]" for each in range(100)}
