@@ -78,8 +78,12 @@ def test_backlogs_are_measured_through_a_split_and_ended_by_their_runbooks(tmp_p
         until_sums(machines, "limit_waiters", "limit", {})
         machines.follow("".join(blocks("subscription-backlog")))
         until_sums(machines, "subscription_gap", "subscription", {})
-        follow_for_incident(machines, *blocks("held-runs"))
-        until_sums(machines, "incident_runs", "state", {"failed": RUNS})
         look, rescue = blocks("incidents")
         follow_for_incident(machines, look, f"konik incidents set 3f9a1c by=1 --yes {SERVER}\n", rescue)
         until_sums(machines, "incident_runs", "state", {})
+
+        with SyncClient(addresses(machines)) as client:
+            client.start(divides, 0)
+        until_sums(machines, "incident_runs", "state", {"held": 1})
+        follow_for_incident(machines, *blocks("held-runs"))
+        until_sums(machines, "incident_runs", "state", {"failed": 1})
