@@ -124,7 +124,7 @@ dependencies: setup ## Test with the lowest and the newest versions that pyproje
 	$(V)/python scripts/dependency_versions.py lowest
 	$(V)/python scripts/dependency_versions.py newest
 
-releases: setup ## Record the data and the public API of each release again, from git history
+releases: setup ## Record the data, the public API and the log entries of the last release, from git history
 	$(V)/python -m tests.releases.record_data
 	$(V)/python -m tests.releases.record_api
 	$(V)/python -m tests.releases.histories

@@ -54,6 +54,7 @@ def passes(which: str, extras: tuple[str, ...], tests: tuple[str, ...]) -> bool:
         uv("venv", "--python", sys.executable, environment)
         uv("pip", "install", "--python", python, "--requirement", pins, "--editable", ".", *TOOLS)
         command = [python, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short", *tests]
+        command += ["-m", "not soak", "-k", "not git_history"]  # A record depends on the libraries that made it.
         variables = os.environ | {"PYTHONPATH": str(ROOT / "examples" / "orders")}
         return subprocess.run(command, cwd=ROOT, env=variables).returncode == 0
 

@@ -33,7 +33,8 @@ def _codec(method):
 
 
 class Api:
-    def __init__(self, address):
+    def __init__(self, address, tenant=None):
+        self.address, self._metadata = address, [("tenantid", tenant)] if tenant else []
         self._channel = grpc.insecure_channel(address, options=[("grpc.use_local_subchannel_pool", 1)])
         self.settle = lambda: None
         """Waits for the messages between partitions. One partition has none."""
@@ -44,7 +45,7 @@ class Api:
     def call(self, method, request=None, /, *, metadata=(), seconds=SECONDS_MAX, **fields):
         path, declared = METHODS[method]
         send = self._channel.unary_unary(path, *_codec(declared))
-        return send(request or fields, timeout=seconds, metadata=metadata, wait_for_ready=True)
+        return send(request or fields, timeout=seconds, metadata=[*self._metadata, *metadata], wait_for_ready=True)
 
     def cluster_time(self):
         """Returns the time with which the node dates request ids, in seconds."""

@@ -7,6 +7,8 @@ from tests.releases.api import Api, value
 
 EPOCH = 1_735_689_600
 """The wall clock at the start of a recording: 2025-01-01T00:00:00Z. Servers run with a shifted clock."""
+PREPARED = EPOCH - 600
+"""The wall clock at which the applications start, so that they do not delay the rest of a recording."""
 RECORDED = EPOCH + 120
 """The wall clock at which the answers hold. No timer is due for the next half minute."""
 LATER = EPOCH + 3 * 3600

@@ -1,7 +1,7 @@
 """The log entries of a release's own tests, with what the release's code makes of them. See `recording/replay.py`.
 
 Recording takes about ten minutes and does not depend on the checkout, so the files are kept in the user's cache
-directory. `python -m tests.releases.histories` selects the sample that is committed for `make test`.
+directory. `python -m tests.releases.histories` records the sample that is committed.
 """
 
 import gzip
@@ -9,7 +9,6 @@ import hashlib
 import lzma
 import os
 import subprocess
-import sys
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
@@ -25,6 +24,10 @@ CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "koni
 TESTS = (
     "tests/engine",
     "tests/workflows",
+    "tests/migrations",
+    *(f"tests/explorer/test_{name}_scripts.py" for name in ("event", "repair", "stopping", "variant")),
+    "tests/explorer/test_calls.py",
+    "tests/explorer/test_restarts.py",
     "tests/security/test_tenants.py",
     "tests/unit/cluster/partitions",
     "tests/unit/statemachine/partitions",
@@ -33,32 +36,46 @@ TESTS = (
 )
 """The tests that drive a state machine in memory. An earlier release has only some of them."""
 
-SAMPLE_BYTES_MAX = 2_000_000
-"""Before compression."""
-SAMPLED_HISTORY_BYTES_MAX = 100_000
+SAMPLED = (
+    "tests/workflows/retracing",
+    *(
+        f"tests/workflows/test_{name}.py"
+        for name in (
+            "assigned_values batches calls compensation completion ending_and_timing failure_holds handler_failures "
+            "handover holds incident_repairs interrupts limits migrating_deploys migration paused_calls requests "
+            "restart retraceable_history side_by_side stopping waiting"
+        ).split()
+    ),
+    "tests/workflows/branches",
+    *(f"tests/engine/python/test_{name}.py" for name in ("cancellation", "groups", "pauses", "rescue", "retention")),
+    "tests/migrations/test_cases.py",
+    "tests/explorer/test_repair_scripts.py",
+)
+"""The tests of the Python engine and of its repairs."""
+SAMPLED_STEPS_MAX = 200
 
 
-def of_release(commit):
-    """Yields all histories of a release, and records them first if the cache lacks them."""
+def of_release(commit, tests=TESTS, steps_max=2_000):
+    """Yields the histories of a release's tests, and records them first if the cache lacks them."""
     old, plugin, program = release(commit), RECORDING / "entries.py", RECORDING / "replay.py"
 
     def record(file):
-        tests = [each for each in TESTS if (old.source / each).exists()]
-        command = [old.python, "-m", "pytest", "-q", "-p", plugin.stem, "-p", "no:cacheprovider", *tests]
+        paths = [each for each in tests if (old.source / each).exists()]
+        command = [old.python, "-m", "pytest", "-q", "-p", plugin.stem, "-p", "no:cacheprovider", *paths]
         environment = os.environ | {"KONIK_HISTORIES": str(file), "PYTHONPATH": str(RECORDING)}
         # A test that fails still gives valid input: the outcomes come from a replay.
         assert subprocess.run(command, cwd=old.source, env=environment).returncode in (0, 1)
 
     def add_outcomes(file):
-        inputs = _cached(f"{commit}-inputs", [plugin], record)
-        subprocess.run([old.python, "-P", program, inputs, file], check=True)
+        inputs = _cached(f"{commit}-inputs", tests, [plugin], record)
+        subprocess.run([old.python, "-P", program, inputs, file, str(steps_max)], check=True)
 
-    with gzip.open(_cached(f"{commit}-outcomes", [plugin, program], add_outcomes)) as file:
+    with gzip.open(_cached(f"{commit}-outcomes-{steps_max}", tests, [plugin, program], add_outcomes)) as file:
         yield from replay.read(file)
 
 
-def _cached(name: str, programs: list[Path], make: Callable[[Path], None]) -> Path:
-    digest = hashlib.sha256(repr(TESTS).encode() + b"".join(each.read_bytes() for each in programs)).hexdigest()
+def _cached(name: str, tests: tuple[str, ...], programs: list[Path], make: Callable[[Path], None]) -> Path:
+    digest = hashlib.sha256(repr(tests).encode() + b"".join(each.read_bytes() for each in programs)).hexdigest()
     found = CACHE / f"{name}-{digest[:12]}"
     if not found.exists():
         CACHE.mkdir(parents=True, exist_ok=True)
@@ -78,38 +95,10 @@ def _sample_file(commit):
 
 
 def _write_sample(commit):
-    """Repeatedly takes the history that reaches the most new lines of the state machine for its size."""
-    lines = {
-        packed: _lines_reached(history[1])
-        for history in of_release(commit)
-        if len(packed := msgpack.packb(history)) <= SAMPLED_HISTORY_BYTES_MAX
-    }
-    reachable, chosen = len(set().union(*lines.values())), []
-    while any(lines.values()) and sum(map(len, chosen)) < SAMPLE_BYTES_MAX:
-        chosen.append(max(lines, key=lambda packed: len(lines[packed]) / len(packed)))
-        reached = lines.pop(chosen[-1])
-        lines = {packed: new for packed, each in lines.items() if (new := each - reached)}
-    _sample_file(commit).write_bytes(lzma.compress(b"".join(chosen), preset=9 | lzma.PRESET_EXTREME))
-    print(f"{len(chosen)} histories miss {len(set().union(*lines.values()))} of {reachable} lines")
-
-
-def _lines_reached(steps):
-    reached = set()
-
-    def trace(frame, event, argument):
-        if "statemachine" not in (file := frame.f_code.co_filename):
-            return None
-        reached.add((file, frame.f_lineno))
-        return trace
-
-    sys.settrace(trace)
-    try:
-        list(replay.outcomes(steps))
-    finally:
-        sys.settrace(None)
-    return reached
+    packed = b"".join(map(msgpack.packb, of_release(commit, SAMPLED, SAMPLED_STEPS_MAX)))
+    _sample_file(commit).write_bytes(lzma.compress(packed))
 
 
 if __name__ == "__main__":
-    print(f"selecting the sample of {LAST_RELEASE}", flush=True)
+    print(f"recording the sample of {LAST_RELEASE}", flush=True)
     _write_sample(LAST_RELEASE)

@@ -1,6 +1,6 @@
 """Exports a release from git history, with a Python environment in which `konik` is that release.
 
-    python -m tests.releases.history 298013d8    # prints the directory that contains `python` and `konik`
+    python -m tests.releases.history cbccb435    # prints the directory that contains `python` and `konik`
 
 The environment shares the third-party packages of the interpreter that creates it, so nothing is downloaded.
 """
@@ -21,10 +21,11 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 CACHE = ROOT / ".venv" / "releases"
 
-NAMES = {"6bd31b8": "0.1.0 (format 0)", "71a44a8": "0.1.0 (format 1)", "298013d8": "0.2.0"}
+NAMES = {"6bd31b8": "0.1.0 (format 0)", "71a44a8": "0.1.0 (format 1)", "298013d8": "0.2.0", "cbccb435": "0.3.0"}
 """The commits that were released, oldest first, with their names in the manual."""
 RELEASES = tuple(NAMES)
 FORMAT_0, FORMAT_1, *SINCE_0_2 = RELEASES
+RELEASE_0_2, *SINCE_0_3 = SINCE_0_2
 LAST_RELEASE = RELEASES[-1]
 
 

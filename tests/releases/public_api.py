@@ -72,13 +72,17 @@ def describe(source):
 # Python
 
 
-def python_names():
+def exported_names(modules):
     """Yields each exported name, and each public member of an exported class."""
-    for module_name in filter(find_spec, MODULES):
+    for module_name in modules:
         with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
             module = import_module(module_name)
         for name in module.__all__:
             yield from _exported(f"{module_name}.{name}", getattr(module, name))
+
+
+def python_names():
+    yield from exported_names(filter(find_spec, MODULES))
     if find_spec("konik.testing"):
         for name in vars(import_module("konik.testing.plugin")):
             if name.startswith("konik_"):

@@ -1,4 +1,4 @@
-"""Records the data of each release into tests/releases/<commit>/: `python -m tests.releases.record_data [NAME]`.
+"""Records the data of a release into tests/releases/<commit>/: `python -m tests.releases.record_data [NAME]`.
 
 | file                | content                                                                             |
 |---------------------|-------------------------------------------------------------------------------------|
@@ -6,6 +6,8 @@
 | backup.xz           | a backup, taken at that checkpoint                                                  |
 | answers.json.xz     | for each of the two: the release's answers, and how it finishes the waiting runs    |
 | partitions/         | from 0.2.0 on: the same for a node that has split, with messages in transit         |
+| files.tar.xz        | from 0.3.0 on: the objects, databases and tokens of `applications/`                 |
+| jobs.xz             | from 0.3.0 on: the states along some bulk jobs; see `recording/job_states.py`       |
 | random-log.bin.xz   | format 0 only: a simulated log with states along it; see `recording/random_log.py`  |
 
 A recording is a promise. Record again only to cover more, never to make a failing test pass.
@@ -18,7 +20,7 @@ import sys
 import tarfile
 import tempfile
 import time
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 import grpc
@@ -26,12 +28,14 @@ import grpc
 from tests.processes.partitioned import PartitionedCluster, children_of
 from tests.processes.server_processes import Cluster, eventually
 from tests.releases import finishing, nodes
-from tests.releases.history import FORMAT_0, RELEASES, SINCE_0_2, release
+from tests.releases.api import Api
+from tests.releases.applications import jobs, launcher
+from tests.releases.history import FORMAT_0, LAST_RELEASE, ROOT, SINCE_0_2, SINCE_0_3, release
 from tests.releases.recording import questions, scenario, waiting
 
 HERE = Path(__file__).parent
 PROGRAMS = HERE / "recording"
-PARTITIONED = tuple(f"{commit}/partitions" for commit in SINCE_0_2)
+PARTITIONED = tuple(f"{commit}/partitions" for commit in SINCE_0_2 if (HERE / commit / "partitions").exists())
 """The names of the recordings with two partitions. Each of the others is named by its commit."""
 
 SETTLE_SECONDS = 0.5
@@ -44,17 +48,19 @@ def random_log(seed, file):
 
 class Recorder:
     def __init__(self, name: str, scratch: Path):
-        self._old, self._is_partitioned = release(name.partition("/")[0]), name in PARTITIONED
+        self._old, self._is_partitioned = release(name.partition("/")[0]), name.endswith("/partitions")
         self._target, self._scratch, self._backup = HERE / name, scratch, scratch / "backup"
+        self._name, self._has_applications = name, self._old.commit in SINCE_0_3
         self._expected = {"backup": {}, "directory": {}}
 
     def record(self):
         self._target.mkdir(parents=True, exist_ok=True)
         with self._cluster("first", checkpoint_seconds=100_000) as cluster:
+            if self._has_applications:
+                self._start_applications(cluster)
             self._fill(cluster)
-            self._archive(cluster.nodes[0].data)
-            if self._is_partitioned:
-                self._drop_answers_that_change(cluster)
+            self._archive("data.tar.xz", cluster.nodes[0].data, "data.mdb")
+            self._drop_answers_that_change(cluster)
             self._finish(cluster, "directory")
         with self._cluster("second", cluster_id="restored") as cluster:
             self._konik("restore", self._backup, "--config", cluster.nodes[0].configuration)
@@ -64,10 +70,18 @@ class Recorder:
         if self._old.commit == FORMAT_0:
             random_log(1, self._scratch / "log")
             self._write("random-log.bin.xz", (self._scratch / "log").read_bytes())
+        if self._name in SINCE_0_3:
+            command = [self._old.python, "-m", "tests.releases.recording.job_states"]
+            self._write("jobs.xz", subprocess.check_output(command, cwd=ROOT))
+
+    def _start_applications(self, cluster):
+        with self._serving(cluster, finishing.PREPARED, "--bootstrap") as api:
+            launcher.run("start", api.address, self._scratch / "files", launcher.NAMES["directory"], self._old.python)
+        self._archive("files.tar.xz", self._scratch / "files", "*")
 
     def _fill(self, cluster):
         (node,), has_functions = cluster.nodes, self._old.commit != FORMAT_0
-        with self._serving(cluster, finishing.EPOCH, "--bootstrap") as api:
+        with self._serving(cluster, finishing.EPOCH, *([] if self._has_applications else ["--bootstrap"])) as api:
             for program in ("graphs.py", "functions.py")[: 1 + has_functions]:
                 subprocess.run([self._old.python, PROGRAMS / program, node.client], check=True)
             scenario.before_restart(api, has_functions)
@@ -78,30 +92,47 @@ class Recorder:
                 subprocess.run([self._old.python, PROGRAMS / "workflows.py", node.client], check=True)
                 waiting.start(api)
             scenario.before_backup(api)
-            self._expected["backup"]["answers"] = questions.answers(api)
+            self._ask(api, "backup")
             receive = api.poll("awaited")
             self._konik("backup", self._backup, "--server", node.client)
             scenario.after_backup(api, has_functions, receive)
             if self._is_partitioned:
                 waiting.before_freeze(api)
-            self._expected["directory"]["answers"] = questions.answers(api)
+            self._ask(api, "directory")
+            if self._has_applications:
+                self._begin_jobs(node)
             if self._is_partitioned:
                 self._leave_work_in_transit(cluster, api)
+            else:
+                node.kill()
+
+    def _ask(self, api, source):
+        self._expected[source]["answers"] = questions.answers(api)
+        if self._has_applications:
+            with closing(Api(api.address, "features")) as tenant:
+                self._expected[source]["features"] = questions.answers(tenant, questions.about_features)
+
+    def _begin_jobs(self, node):
+        with closing(Api(node.client, "jobs")) as api:
+            incidents = {each["wf_spec_name"]: each["id"] for each in api.results("ListIncidents")}
+            ids = [api.call(*each)["id"] for each in jobs.requests(incidents)]
+            eventually(lambda: api.call("GetBulkJob", id=ids[0])["bulk_migration"].get("report"), "a run is judged")
+            _assert_unfinished(api, ids)
 
     def _leave_work_in_transit(self, cluster, api):
         (node,) = cluster.nodes
         frozen = children_of(node)[waiting.FROZEN]
         api.settle = lambda: None
-        jobs = waiting.leave_in_transit(api, frozen.suspend)
+        ids = waiting.leave_in_transit(api, frozen.suspend)
         with suppress(grpc.RpcError):  # The definition is stored, and its answer waits for the frozen partition.
             api.call("PutTaskDef", name="in-transit", seconds=2)
-        assert not any("status" in api.call("GetBulkJob", id=id) for id in jobs), "a job has finished; record again"
+        _assert_unfinished(api, ids)
         assert nodes.messages_in_transit(cluster.http[node.name]) > 3
         node.kill()
         frozen.kill()
 
     def _drop_answers_that_change(self, cluster):
-        """The work in transit changes a few answers, each time with other timestamps."""
+        """Work in transit, and timers that have fired since the questions, change a few of the release's answers."""
         recorded = self._expected["directory"]["answers"]
         with self._serving(cluster, finishing.RECORDED) as api:
             finishing.wait_for_bulk_jobs(api)
@@ -131,13 +162,17 @@ class Recorder:
     def _konik(self, *arguments):
         subprocess.run([self._old.konik, *arguments], check=True)
 
-    def _archive(self, data):
-        with tarfile.open(self._target / "data.tar.xz", "w:xz") as archive:
-            for file in sorted(data.glob("**/data.mdb")):
+    def _archive(self, name, data, pattern):
+        with tarfile.open(self._target / name, "w:xz") as archive:
+            for file in sorted(filter(Path.is_file, data.rglob(pattern))):
                 archive.add(file, file.relative_to(data), filter=_anonymous)
 
     def _write(self, name, content):
         (self._target / name).write_bytes(lzma.compress(content))
+
+
+def _assert_unfinished(api, ids):
+    assert not any("status" in api.call("GetBulkJob", id=id) for id in ids), "a job has finished; record again"
 
 
 def _anonymous(member):
@@ -146,7 +181,7 @@ def _anonymous(member):
 
 
 if __name__ == "__main__":
-    for name in sys.argv[1:] or (*RELEASES, *PARTITIONED):
+    for name in sys.argv[1:] or (LAST_RELEASE, f"{LAST_RELEASE}/partitions"):
         print(f"recording {name}", flush=True)
         with tempfile.TemporaryDirectory() as scratch:
             Recorder(name, Path(scratch)).record()

@@ -20,7 +20,9 @@ from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.operations import replica as operations
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.replica.replica import Replica
-from tests.processes.server_processes import Cluster
+from konik.cluster.streams.buffer import Buffer
+from konik.statemachine.version import KNOWN
+from tests.processes.server_processes import Cluster, eventually
 from tests.releases.api import METHODS, SECONDS_MAX, Api
 from tests.releases.history import FORMAT_0, FORMAT_1
 
@@ -36,10 +38,16 @@ def expected(commit, source):
     return json.loads(recorded(commit, "answers.json.xz"))[source]
 
 
-def unpack_directory(commit, data_dir):
-    with tarfile.open(HERE / commit / "data.tar.xz") as archive:
+def unpack_directory(commit, data_dir, name="data.tar.xz"):
+    with tarfile.open(HERE / commit / name) as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Python 3.11.4 and later
         archive.extractall(data_dir)
+
+
+def unpack_files(commit, directory):
+    """Returns a new copy of the applications' own files."""
+    unpack_directory(commit, directory / "files", "files.tar.xz")
+    return directory / "files"
 
 
 def unpack_backup(commit, directory):
@@ -64,6 +72,7 @@ def serving(config, wall):
         running.push_async_callback(node.close)
         await node.start()
         operations.register(local := LocalPartition(node))
+        Buffer().serve(local)
         server = Server(Router(ClusterPartitions(config, local)), config)
         await server.start()
         running.push_async_callback(server.stop, 0)
@@ -77,6 +86,10 @@ def serving(config, wall):
             assert (errors, node.services.machine.internal_errors) == ([], 0)
         finally:
             run(running.aclose())
+
+
+def wait_for_newest_version(api):
+    eventually(lambda: api.call("GetMachineVersion")["active"] == KNOWN, "the version rises")
 
 
 @contextmanager
@@ -121,7 +134,14 @@ def _without_new_fields(commit, method, answer):
 def assert_same_answers(api, commit, answers):
     """Asks the recorded questions. The address that workers are sent to depends on the test's ports."""
     for method, request, answer in answers:
-        found = _without_new_fields(commit, method, api.ask(method, request))
+        found = api.ask(method, request)
+        while "bookmark" in found and "bookmark" not in answer:  # A busy node ends a page early.
+            page = api.call(method, request | {"bookmark": found["bookmark"]})
+            found = page | {"results": found.get("results", []) + page.get("results", [])}
+        found = _without_new_fields(commit, method, found)
+        if method == "GetLimitKey" and "rate" not in answer["settings"]:
+            for each in (found, answer):  # The review after a restore renews this time, which only a rate uses.
+                each["key"].pop("spent_at_ms", None)
         if method == "GetTaskWorkerGroup" and "NOT_FOUND" not in (found, answer):
             for group in (found, answer):
                 for worker in group["task_workers"].values():

@@ -1,16 +1,22 @@
 """Data that a release stored opens, gives that release's answers, and its waiting runs finish as they did there."""
 
+from contextlib import closing
+from itertools import product
+
 import pytest
 
 from konik.cluster.config import load
 from konik.cluster.recovery.restore import restore_data_directory
 from tests.processes.partitioned import PartitionedCluster
 from tests.releases import finishing, nodes, stored
-from tests.releases.history import RELEASES, SINCE_0_2
+from tests.releases.api import Api
+from tests.releases.applications import launcher
+from tests.releases.history import FORMAT_0, LAST_RELEASE, RELEASE_0_2, RELEASES, SINCE_0_2, SINCE_0_3
 from tests.releases.record_data import PARTITIONED
 from tests.releases.recording import waiting
 
 SOURCES = ("directory", "backup")
+QUICK = ((FORMAT_0, "backup"), (LAST_RELEASE, "directory"))
 
 
 def prepare(config, name, source):
@@ -24,9 +30,16 @@ def cluster_id(source):
     return "tests" if source == "directory" else "restored"
 
 
+def assert_same_answers(api, commit, expected):
+    stored.assert_same_answers(api, commit, expected["answers"])
+    if commit in SINCE_0_3:
+        with closing(Api(api.address, "features")) as tenant:
+            stored.assert_same_answers(tenant, commit, expected["features"])
+
+
 def corrected(commit, outcomes):
     """Returns the recorded outcomes with the corrections that the changelog lists. Both arise after the upgrade."""
-    if commit != "298013d8":
+    if commit != RELEASE_0_2:
         return outcomes
     heap, incident = outcomes["a-heap"], outcomes["a-incident"]
     failed, succeeded = ["TASK_FAILED", None], ["TASK_SUCCESS", {"str": "bill(a-incident)"}]
@@ -39,13 +52,15 @@ def corrected(commit, outcomes):
     return outcomes | {"a-heap": heap, "a-incident": incident}
 
 
-@pytest.mark.parametrize("source", SOURCES)
-@pytest.mark.parametrize("commit", RELEASES)
+@pytest.mark.parametrize(
+    ("commit", "source"),
+    [pytest.param(*each, marks=() if each in QUICK else pytest.mark.thorough) for each in product(RELEASES, SOURCES)],
+)
 def test_stored_data_gives_the_same_answers_and_its_runs_finish(commit, source, tmp_path):
     config, expected = stored.single_node(tmp_path, cluster_id=cluster_id(source)), stored.expected(commit, source)
     prepare(config, commit, source)
     with stored.serving(config, finishing.RECORDED) as api:
-        stored.assert_same_answers(api, commit, expected["answers"])
+        assert_same_answers(api, commit, expected)
         if commit not in SINCE_0_2:
             assert_counts_match_the_objects(api, expected["answers"])
     with stored.serving(config, finishing.LATER) as api:
@@ -54,16 +69,18 @@ def test_stored_data_gives_the_same_answers_and_its_runs_finish(commit, source, 
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("source", SOURCES)
-@pytest.mark.parametrize("commit", SINCE_0_2)
-def test_so_does_the_data_of_two_partitions(commit, source, tmp_path):
-    expected = stored.expected(name := f"{commit}/partitions", source)
+@pytest.mark.parametrize("name", PARTITIONED)
+def test_so_does_the_data_of_two_partitions(name, source, tmp_path):
+    commit, expected = name.partition("/")[0], stored.expected(name, source)
     with PartitionedCluster(tmp_path, size=1, partitions=1, cluster_id=cluster_id(source)) as cluster:
         prepare(load(cluster.nodes[0].configuration), name, source)
         with nodes.serving(cluster, finishing.RECORDED) as api:
             assert len(cluster.leaders()) == 2
-            stored.assert_same_answers(api, commit, expected["answers"])
+            assert_same_answers(api, commit, expected)
         with nodes.serving(cluster, finishing.LATER) as api:
             assert finishing.finish(api) == corrected(commit, expected["outcomes"])
+            if commit in SINCE_0_3:
+                launcher.run("finish", api.address, stored.unpack_files(name, tmp_path), launcher.NAMES[source])
 
 
 @pytest.mark.parametrize("source", SOURCES)

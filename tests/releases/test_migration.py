@@ -1,4 +1,4 @@
-"""Runs that 0.2.0 started move to new code where their history suffices, and the others stay with the reason.
+"""Runs that a release started move to new code where their history suffices, and the others stay with the reason.
 
 `tests/migrations/` compares many more such runs with their oracles, on this code with the earlier version active.
 """
@@ -12,9 +12,9 @@ import pytest
 
 from tests.releases import finishing, stored
 from tests.releases.api import SECONDS_MAX
+from tests.releases.history import SINCE_0_2
 from tests.releases.test_data import corrected
 
-RELEASE = "298013d8"
 RECORDING = Path(__file__).with_name("recording")
 
 STAYING = {"a-pruned": "dropped old steps"}
@@ -47,9 +47,10 @@ def migrate(api, name):
 
 
 @pytest.mark.thorough
-def test_recorded_runs_move_or_stay_with_their_reason_and_finish_as_before(tmp_path):
+@pytest.mark.parametrize("commit", SINCE_0_2)
+def test_recorded_runs_move_or_stay_with_their_reason_and_finish_as_before(commit, tmp_path):
     config = stored.single_node(tmp_path, cluster_id="tests")
-    stored.unpack_directory(RELEASE, config.data_dir)
+    stored.unpack_directory(commit, config.data_dir)
     with stored.serving(config, finishing.RECORDED) as api:
         files, address = ("functions.py", "workflows.py"), str(config.me.client)
         names = [name for file in files for name in deploy_revised(file, tmp_path, address)]
@@ -64,4 +65,4 @@ def test_recorded_runs_move_or_stay_with_their_reason_and_finish_as_before(tmp_p
         outcomes = finishing.finish(api)
     with_new_code = {id for id, each in outcomes.items() if each.get("variables", {}).pop("0/is_revised", None)}
     assert with_new_code == moved & outcomes.keys()
-    assert outcomes == corrected(RELEASE, stored.expected(RELEASE, "directory")["outcomes"])
+    assert outcomes == corrected(commit, stored.expected(commit, "directory")["outcomes"])

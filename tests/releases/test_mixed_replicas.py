@@ -3,6 +3,8 @@
 Replicas of both releases apply the same log during a rolling upgrade. The logs here come from the release's own tests.
 """
 
+from itertools import islice
+
 import pytest
 
 from tests.releases import histories
@@ -66,9 +68,10 @@ def assert_same_bytes(recorded, steps_min):
     assert count > steps_min
 
 
+@pytest.mark.parametrize("stride", [16, pytest.param(1, marks=pytest.mark.thorough)])
 @pytest.mark.parametrize("commit", SINCE_0_2)
-def test_a_sample_of_entries_changes_the_same_bytes_as_in_the_release(commit):
-    assert_same_bytes(histories.sample(commit), 1_000)
+def test_a_sample_of_entries_changes_the_same_bytes_as_in_the_release(commit, stride):
+    assert_same_bytes(islice(histories.sample(commit), 0, None, stride), 1_000 // stride)
 
 
 @pytest.mark.thorough

@@ -6,9 +6,7 @@ import sys
 import pytest
 
 from tests.processes.server_processes import Cluster
-from tests.releases.history import FORMAT_1, SINCE_0_2, release
-
-RELEASE_0_2 = SINCE_0_2[0]
+from tests.releases.history import FORMAT_1, RELEASE_0_2, SINCE_0_2, release
 
 PROGRAM = """
 import asyncio, sys
@@ -71,7 +69,7 @@ def run(tmp_path):
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("commit", [FORMAT_1, RELEASE_0_2])
+@pytest.mark.parametrize("commit", [FORMAT_1, *SINCE_0_2])
 def test_a_restart_with_an_old_sdk_keeps_the_deploy_and_the_rollback(commit, run):
     assert run(commit, "old", "register") == [(0, 0), (0, 0)]
     deployed = run(None, "new", "deploy")

@@ -79,7 +79,8 @@ def random_zone(chance, now_s):
     return TimeZone(name="zone", transitions=transitions, offsets=offsets)
 
 
-@pytest.mark.parametrize(("seed", "count"), [(0, 30), pytest.param(1, 400, marks=pytest.mark.thorough)])
+@pytest.mark.thorough
+@pytest.mark.parametrize(("seed", "count"), [(0, 30), (1, 400)])
 def test_random_cron_expressions_give_the_released_results(seed, count, monkeypatch):
     monkeypatch.setattr(cron, "_CHUNK_CHARACTERS", 3)
     chance, logs = Random(seed), []

@@ -11,7 +11,9 @@ from pathlib import Path
 import pytest
 
 from tests.processes.server_processes import Cluster
-from tests.releases.history import FORMAT_0, FORMAT_1, RELEASES, SINCE_0_2, release
+from tests.releases.history import FORMAT_1, RELEASES, SINCE_0_2, release
+
+pytestmark = pytest.mark.thorough
 
 HERE = Path(__file__).parent
 
@@ -51,7 +53,6 @@ def test_replaced_python_names_work_and_warn_at_the_users_line(server):
     }
 
 
-@pytest.mark.thorough
 def test_that_program_runs_on_the_release_itself(server):
     assert python(RENAMED, server, interpreter=release("6bd31b8").python).stdout == RENAMED_OUTPUT
 
@@ -65,14 +66,12 @@ def test_importing_the_old_builder_module_keeps_the_workflow_decorator():
     assert python("-c", program).stdout == "True True\n"
 
 
-@pytest.mark.parametrize(
-    "commit", [FORMAT_0, *(pytest.param(each, marks=pytest.mark.thorough) for each in RELEASES[1:])]
-)
+@pytest.mark.parametrize("commit", RELEASES)
 def test_the_builder_example_of_a_release_runs(commit, server):
     assert "COMPLETED" in python(HERE / commit / "programs" / "with_konik_sdk.py", server).stdout
 
 
-WITH_ORDERS = [FORMAT_1, *(pytest.param(each, marks=pytest.mark.thorough) for each in SINCE_0_2)]
+WITH_ORDERS = [FORMAT_1, *SINCE_0_2]
 
 
 @pytest.mark.parametrize("commit", WITH_ORDERS)
@@ -87,12 +86,12 @@ def test_the_tests_of_that_example_pass(commit, tmp_path):
     assert "3 passed" in python("-m", "pytest", cwd=project, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1").stdout
 
 
-@pytest.mark.thorough
-def test_the_recorded_workflows_are_deployed_with_todays_sdk_after_that_of_0_2_0(tmp_path):
+@pytest.mark.parametrize("commit", SINCE_0_2)
+def test_the_recorded_workflows_are_deployed_with_todays_sdk_after_that_of_a_release(commit, tmp_path):
     with Cluster(tmp_path, size=1) as cluster:
         (address,) = cluster.bootstrap().addresses
         for program in ("graphs.py", "functions.py"):
-            python(HERE / "recording" / program, address, interpreter=release("298013d8").python)
+            python(HERE / "recording" / program, address, interpreter=release(commit).python)
         for program in ("graphs.py", "functions.py", "workflows.py"):
             python(HERE / "recording" / program, address)
 
@@ -103,7 +102,6 @@ def test_status_json_prints_json_and_warns(server):
     assert "--json is deprecated; use --output json" in done.stderr
 
 
-@pytest.mark.thorough
 def test_runs_migrate_between_versions_that_one_sdk_compiled(server):
     """Runs of a release can still migrate, as long as its SDK also compiles their next version."""
     for interpreter in (release(FORMAT_1).python, sys.executable):

@@ -1,6 +1,6 @@
 """Upgrades real nodes of each release to this checkout, as docs/operations/upgrading.md describes.
 
-The thorough tests export the releases from git history.
+The tests export the releases from git history.
 """
 
 import json
@@ -18,7 +18,7 @@ from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import SERVER, Cluster, eventually
 from tests.releases import finishing, stored
 from tests.releases.api import Api
-from tests.releases.history import FORMAT_0, FORMAT_1, LAST_RELEASE, release
+from tests.releases.history import FORMAT_0, FORMAT_1, LAST_RELEASE, RELEASE_0_2, RELEASES, release
 from tests.releases.record_data import PROGRAMS
 from tests.releases.recording import questions, scenario
 
@@ -51,6 +51,7 @@ def assert_no_errors(cluster):
         assert not node.logged("is not compared") and not node.logged("the states of nodes differ")
 
 
+@pytest.mark.thorough
 def test_konik_server_migrates_a_single_node_of_format_0(tmp_path):
     with Cluster(tmp_path, size=1) as cluster:
         (node,) = cluster.nodes
@@ -81,16 +82,24 @@ def sagas(commit, cluster):
     assert program.returncode == 0, errors.read_text()
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize(
-    ("commit", "version", "partitions"),
-    [(FORMAT_1, 1, 1), pytest.param(LAST_RELEASE, 2, 1, marks=pytest.mark.soak), (LAST_RELEASE, 2, 2)],
+    ("commit", "partitions", "runs"),
+    [
+        (LAST_RELEASE, 1, 10),
+        pytest.param(LAST_RELEASE, 2, 50, marks=pytest.mark.thorough),
+        pytest.param(RELEASE_0_2, 2, 50, marks=pytest.mark.thorough),
+        pytest.param(FORMAT_1, 1, 50, marks=pytest.mark.thorough),
+    ],
 )
-def test_three_nodes_of_a_release_are_upgraded_one_at_a_time_under_load(commit, version, partitions, tmp_path):
+def test_three_nodes_of_a_release_are_upgraded_one_at_a_time_under_load(commit, partitions, runs, tmp_path):
+    version = RELEASES.index(commit)  # From format 1 on, each release has added one version.
+
     def versions():
         return [each.machine_version for replicas in cluster.replicas().values() for each in replicas.values()]
 
-    with old_cluster(commit, tmp_path, partitions, checkpoint_commands=200, log_tail_entries=0) as cluster:
+    with old_cluster(
+        commit, tmp_path, partitions, checkpoint_commands=max(100, 4 * runs), log_tail_entries=0
+    ) as cluster:
         start(cluster, "--bootstrap")
         deploy(cluster)
         batches = []
@@ -103,7 +112,7 @@ def test_three_nodes_of_a_release_are_upgraded_one_at_a_time_under_load(commit, 
                 ) as callers:
                     node.terminate()
                     for _ in range(10 * partitions):  # The log is cut meanwhile, so the node needs a snapshot.
-                        callers.wait_for_more(50)
+                        callers.wait_for_more(runs)
                     node.start(command=SERVER)
                     cluster.whole(SECONDS_MAX)
                     wait_for_more_sagas()

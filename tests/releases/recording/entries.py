@@ -30,6 +30,9 @@ class History:
         self._apply, self._begin_term = machine.apply, machine.begin_term
         machine.apply, machine.begin_term = self.apply, self.begin_term
         view.put, view.delete = self._watching(view.put), self._watching(view.delete)
+        self._restored, self._pending = {}, None
+        """The snapshot of the latest step that restores one, and a later snapshot that no entry has followed yet."""
+        self._restore, view.restore = getattr(view, "restore", None), self.restore
 
     def _watching(self, write):
         def watched(key, *value):
@@ -37,6 +40,11 @@ class History:
             write(key, *value)
 
         return watched
+
+    def restore(self, snapshot):
+        self._restore(snapshot)
+        self._pending = dict(snapshot)
+        self._written.clear()
 
     def apply(self, index, entry):
         commands = [(*each[:3], tuple(each.id), each.client_id and tuple(each.client_id), each[5]) for each in entry[3]]
@@ -55,6 +63,10 @@ class History:
         if (limits := _limits()) != self._limits:
             self.steps.append(("limits", dict(limits.items() - self._limits.items())))
             self._limits = limits
+        if self._pending is not None:
+            changed = sorted({key for key, _ in self._pending.items() ^ self._restored.items()})
+            self.steps.append(("restore", {key: self._pending.get(key) for key in changed}))
+            self._restored, self._pending = self._pending, None
         if self._written:
             self.steps.append(("write", {key: self._view.pairs.get(key) for key in sorted(self._written)}))
         self.steps.append((kind, argument))

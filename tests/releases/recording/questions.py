@@ -24,7 +24,7 @@ _GETTERS = {
 """The method that fetches each result of a search."""
 
 
-def answers(api: Api):
+def answers(api: Api, questions=None):
     """Returns [method, request, answer] for each question that the release implements."""
     found = {}
 
@@ -36,7 +36,7 @@ def answers(api: Api):
             for id in answer.get("results", ()) if method in _GETTERS else ():
                 ask(_GETTERS[method], id)
 
-    for method, request in _questions(api):
+    for method, request in (questions or _questions)(api):
         ask(method, request)
     return list(found.values())
 
@@ -89,6 +89,19 @@ def _questions(api: Api):
         yield "SearchCorrelatedEvent", {"external_event_def_id": event_def}
     if "billing" in wf_spec_names(api):
         yield from _questions_since_0_2(api)
+    yield from _questions_about_runs(api)
+
+
+def about_features(api: Api):
+    """The questions for the tenant of `applications/features.py`."""
+    for method in ("SearchWfSpec", "SearchTaskDef", "ListRuns", "ListIncidents", "ListLimits", "ListSubscriptions"):
+        yield method, {}
+    for id in ({"name": "lock", "key": "account"}, {"name": "seats"}, {"name": "service"}):
+        yield "GetLimitKey", {"id": id}
+    yield from _questions_about_runs(api)
+
+
+def _questions_about_runs(api: Api):
     for id in runs(api):
         yield "GetWfRun", id
         for method in ("ListNodeRuns", "ListVariables", "ListTaskRuns", "ListExternalEvents"):

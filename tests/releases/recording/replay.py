@@ -1,15 +1,16 @@
 """Applies recorded histories to a state machine. The same file runs under every release and under this checkout.
 
-    replay.py INPUT OUTPUT    # adds the outcome of each step
+    replay.py INPUT OUTPUT STEPS    # keeps that many steps of each history, and adds their outcomes
 
 A history is the name of the test that made it, and a list of steps. A step has a kind and an argument:
 
-| kind   | argument                                                     |
-|--------|--------------------------------------------------------------|
-| entry  | the index, and the fields of the Batch                       |
-| term   | the index and the Raft term of a new leader's first entry    |
-| write  | keys and values that the test wrote directly into the state  |
-| limits | constants of `statemachine/limits.py` that the test changed  |
+| kind    | argument                                                                     |
+|---------|------------------------------------------------------------------------------|
+| entry   | the index, and the fields of the Batch                                       |
+| term    | the index and the Raft term of a new leader's first entry                    |
+| write   | keys and values that the test wrote directly into the state                  |
+| restore | a snapshot that replaces the state, as its differences from the previous one |
+| limits  | constants of `statemachine/limits.py` that the test changed                  |
 """
 
 import gzip
@@ -27,7 +28,7 @@ class State:
     """An ordered map that knows its net changes."""
 
     def __init__(self):
-        self._pairs, self._before = SortedDict(), {}
+        self._pairs, self._before, self._snapshot = SortedDict(), {}, {}
         self.get = self._pairs.get
 
     def put(self, key, value):
@@ -43,6 +44,11 @@ class State:
                 self.delete(key)
             else:
                 self.put(key, value)
+
+    def restore(self, differences):
+        self._snapshot = {key: value for key, value in (self._snapshot | differences).items() if value is not None}
+        self._pairs.clear()
+        self._pairs.update(self._snapshot)
 
     def first(self, start, stop):
         key = next(self._pairs.irange(start), stop)
@@ -88,8 +94,8 @@ def outcomes(steps):
                         forked |= getattr(effect, "changes", {})
             elif kind == "term":
                 replica.begin_term(*argument)
-            elif kind == "write":
-                state.write(argument)
+            elif kind in ("write", "restore"):
+                getattr(state, kind)(argument)
                 state.take_changes()
                 replica.replaced()
             else:
@@ -120,6 +126,7 @@ if __name__ == "__main__":
     with open(sys.argv[1], "rb") as source, gzip.open(sys.argv[2], "wb", compresslevel=1) as target:
         seen = set()
         for test, steps in read(source):
+            del steps[int(sys.argv[3]) :]
             if (identity := hash(msgpack.packb(steps))) not in seen:
                 seen.add(identity)
                 msgpack.pack((test, _with_outcomes(steps)), target)
