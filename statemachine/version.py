@@ -247,8 +247,8 @@ JOB_QUEUES: Final = Change(4)
 """Each WfSpec has a queue of bulk jobs. A job can fail or be cancelled, and a deploy cancels a migration."""
 WAIT_REVIEWS: Final = Change(4)
 """Partitions record the events that pass between them, and review their waits after a recovery."""
-RETRACED_CATCHES: Final = Change(4)
-"""A run that stands at an error of its code can be retraced if that code has caught another failure just before."""
+RETRACED_FAILURES: Final = Change(4)
+"""Retracing follows a failure that was caught just before an error of the code, and a handler's failure at an EXIT."""
 
 
 class UnknownVersion(Exception):

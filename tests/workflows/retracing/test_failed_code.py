@@ -1,8 +1,10 @@
 """A run that has failed, or holds its failure, continues on fixed code."""
 
+import logging
+
 import pytest
 
-from konik.sdk import KonikError, parallel, timeout, undo, workflow
+from konik.sdk import KonikError, interrupt, parallel, timeout, undo, workflow
 from konik.testing import Cluster
 from tests.workflows.retracing.library import (
     DAY,
@@ -13,6 +15,7 @@ from tests.workflows.retracing.library import (
     findings,
     keys,
     made,
+    moved,
     note,
     paid,
     release,
@@ -60,6 +63,57 @@ def test_a_run_that_has_compensated_stays_failed():
     deploy(cluster, dividing_safely)
     assert findings(run.migrate()) == ["it has already compensated after its code failed"]
     assert run.status == "ERROR"
+
+
+def test_held_code_that_has_logged_and_caught_a_failure_continues_on_the_fix():
+    def recovering(least):
+        def flow() -> int:
+            undo(release, note("hold"))
+            try:
+                size = check("")
+                logging.info("dividing")
+                share = 100 // size
+            except ZeroDivisionError:
+                share = 100 // max(size, least)
+            return charge(share)
+
+        return flow
+
+    cluster, run = started(recovering(0), hold_failures=DAY)
+    deploy(cluster, recovering(1), hold_failures=DAY)
+    assert (run.migrate().moved, run.result) == (1, 100)
+
+
+@pytest.mark.parametrize("options", [{}, {"hold_failures": DAY}])
+def test_a_fixed_except_clause_still_gets_the_exception_of_a_handler(options):
+    def catching(least):
+        def flow(size: int) -> int:
+            @interrupt(moved)
+            def on_moved(address: str) -> None:
+                raise ValueError(address)
+
+            try:
+                share = paid.wait("key")
+                try:
+                    note("paid")
+                finally:
+                    paid.wait("receipt")
+            except ValueError:
+                share = 100 // max(size, least)
+            return share + paid.wait("rest")
+
+        return flow
+
+    cluster, run = started(catching(0), 0, **options)
+    cluster.send(paid, "key", 7)
+    cluster.interrupt(run, moved, "nowhere")
+    cluster.send(paid, "receipt", 0)
+    for least in (1, 2):  # The second move retraces the first.
+        deploy(cluster, catching(least), **options)
+        assert run.migrate().moved == 1
+        assert run.variables()["share"] == 100 // least
+    cluster.send(paid, "rest", 1)
+    assert run.result == 51
 
 
 def branching(least):

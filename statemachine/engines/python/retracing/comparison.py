@@ -6,7 +6,7 @@ from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import KeptRepair, TraceCursor
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python.control import failure_holds
 from konik.statemachine.engines.python.retracing import alignment, findings, history, matching, outcomes, passes
 from konik.statemachine.engines.python.retracing.history import PastStep, Untraceable
@@ -48,7 +48,7 @@ class VersionComparison(Pass):
             self.compare_times(thread)
             self._compare_conditions([thread.number], record.ms)
         begins_cut = not new.HasField("cut") and record.plan.kind == "nop" and _ends_in_error_of_code(record)
-        if begins_cut:
+        if begins_cut and not self._catches_handler_failure(record):
             new.cut.position, new.cut.through = record.position, thread.current_node_position
         try:
             before = matching.follow(self.own, record)
@@ -59,6 +59,16 @@ class VersionComparison(Pass):
         elif not record.is_a_note and not new.cut.assignments:
             new.cut.assignments.update(self.own.session.assignments)
         self._compare_conditions(self.new.cursors, record.ms)
+
+    def _catches_handler_failure(self, record: PastStep) -> bool:
+        """Returns whether this record or a later one catches a handler's pending failure. A cut would lose that."""
+        run, thread, unraised = self.run, record.thread, self.progress.unraised
+        if thread.number or not unraised or not version.RETRACED_FAILURES.is_active(run.context.txn):
+            return False
+        rest = (run.node_run(thread, each) for each in range(record.position, thread.current_node_position))
+        return any(
+            history.is_failure_of(run.thread(unraised[0]), raised) for each in rest for raised in each.failures[:1]
+        )
 
     def _follow(self, record: PastStep, before: Turn, own: TraceCursor, new: TraceCursor) -> None:
         if own.has_crashed and before.request is not None:

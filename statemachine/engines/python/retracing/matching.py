@@ -4,7 +4,7 @@ from functools import partial
 
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python import kept
 from konik.statemachine.engines.python.retracing import alignment, findings, history, outcomes, requests
 from konik.statemachine.engines.python.retracing.alignment import Difference
@@ -123,9 +123,13 @@ def _was_refused(record: PastStep) -> bool:
 
 def _arguments_worked(record: PastStep) -> bool:
     failure = record.failure
-    return (
-        failure is None or outcomes.has_started(record) or _was_refused(record) or failure.failure_name != "VAR_ERROR"
-    )
+    if failure is None or outcomes.has_started(record) or _was_refused(record) or failure.failure_name != "VAR_ERROR":
+        return True
+    # An EXIT waits for concurrent handlers, so it can raise a failure that was not pending when it began.
+    run, thread = record.run, record.thread
+    if record.plan.kind != "exit" or not version.RETRACED_FAILURES.is_active(run.context.txn):
+        return False
+    return thread.HasField("failed_handler") and history.is_failure_of(run.thread(thread.failed_handler), failure)
 
 
 def _may_differ(record: PastStep, difference: Difference, request: Request, reference: Request | None) -> bool:

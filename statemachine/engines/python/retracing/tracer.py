@@ -11,7 +11,7 @@ from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import KeptRepair, Trace, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python import kept, task_groups
 from konik.statemachine.engines.python.control import failure_holds, handler_failures
 from konik.statemachine.engines.python.evaluation import Evaluator
@@ -155,16 +155,34 @@ class Tracer:
         marker = record.node_run.abandoned
         self._begin_turn(record, marker.assignments if record.is_abandoned else {}, marker.sequence)
         self._leave_hold(record.thread, cursor, record.raiser)
+        is_ahead = self._is_ahead(record, cursor)
         clause = self._leave(record, cursor, turn or Turn()) if cursor.state == AT_STEP else None
         is_final = record.is_last and record.thread.status in TERMINAL and not record.node_run.HasField("hold")
         stops = record.plan.kind == "nop" and not is_final and not record.is_abandoned
-        self.advance(record.thread, cursor, stops_at_crash=stops, clause=clause)
+        if not (stops and is_ahead):
+            self.advance(record.thread, cursor, stops_at_crash=stops, clause=clause)
         if stops:
             cursor.position = record.position
+
+    def _is_ahead(self, record: PastStep, cursor: TraceCursor) -> bool:
+        """Returns whether the code has already reached or passed the record's failure.
+
+        A caught failure has a record if its program has logged, but the trace continues to the next uncaught one.
+        """
+        if cursor.state != FAILED or not cursor.position or record.failure is None:
+            return False
+        if not version.RETRACED_FAILURES.is_active(self.run.context.txn):
+            return False
+        if record.raiser is None and not _is_caught(history.record(self.run, record.thread, cursor.position)):
+            return False
+        return _is_caught(record) or cursor.failure.classes == record.node_run.failures[0].classes
 
     def run_again(self, failed: PastStep, cursor: TraceCursor) -> None:
         """Runs the code that replaces the end of a history, at the time of `failed`, up to a step or an error."""
         self._begin_turn(failed, cursor.cut.assignments, 2**64)
+        if cursor.state == FAILED and version.RETRACED_FAILURES.is_active(self.run.context.txn):
+            if not self.catches(cursor, cursor.failure):
+                return  # The code has reached its error from a record before the cut.
         if cursor.state == AT_STEP:
             self._leave(failed, cursor, Turn())
         self.advance(failed.thread, cursor, stops_at_crash=True)
@@ -337,6 +355,11 @@ class Tracer:
         cursor.ClearField("failure")
         self.session.meter.overdraw(limits.FUEL_PER_WAKEUP)
         return self.evaluator(thread.number)
+
+
+def _is_caught(record: PastStep) -> bool:
+    spec, raised = record.node_run.thread_spec_name, record.node_run.failures
+    return bool(raised) and failure_holds.is_caught(record.version, spec, record.plan.name, raised[0])
 
 
 def _has_decided(run: Run, member: ThreadRun) -> bool:
