@@ -102,6 +102,8 @@ class Step(NamedTuple):
     was_held: bool = False
     held_until_ms: int | None = None
     """Set while its failure is held."""
+    first_exception: str = ""
+    """The class of its first failure. A cancellation or a handler's exception can replace one that is held."""
 
     @property
     def id(self):
@@ -258,11 +260,10 @@ class Ledger(NamedTuple):
         """When a timeout or a deadline that has started is over. A restart starts the deadline again."""
         return max(each.time_ms for each in self.marked("begins", site)) + site.construct.limit_s(site) * 1000
 
-    @property
-    def is_overdue(self):
-        """Whether the root's deadline has passed."""
+    def is_overdue_at(self, time_ms):
+        """Whether the root's deadline has passed then, unless it restarts before."""
         deadlines = [each for each in self.program.body if each.is_a(Deadline) and self.marked("begins", each)]
-        return any(self.limit_ms(each) <= self.now_ms for each in deadlines)
+        return any(self.limit_ms(each) <= time_ms for each in deadlines)
 
     def timers_ms(self):
         """The times at which something is due for an open step, including those that have passed."""
@@ -293,6 +294,7 @@ def observed(ledger, cluster):
     if not ledger.generation:
         return ledger
     root = WfRunId(id=cluster.run_id)
+    is_overdue = ledger.is_overdue_at(ledger.now_ms)
     earlier = _Reader(ledger, cluster)
     if ledger.repairs.rewinds:
         ledger, cluster = _without_abandoned(ledger, Abandonment(cluster, ledger))
@@ -319,7 +321,7 @@ def observed(ledger, cluster):
         aborted=ledger.aborted - raised,
     )
     # Law 5 leaves open whether a workflow's deadline ends a pause, as an abort does, or waits for its end.
-    if not ledger.is_live or ledger.is_overdue and ledger.runs[0].status != HALTED:
+    if not ledger.is_live or is_overdue and ledger.runs[0].status != HALTED:
         return ledger._replace(is_paused=False)
     return ledger
 
@@ -438,5 +440,6 @@ class _Reader:
                         work,
                         node.HasField("hold"),
                         node.hold.until.ToMilliseconds() if node.HasField("hold") and not node.hold.outcome else None,
+                        _outcome(ERROR, failures[0]).exception if failures else "",
                     )
                 )

@@ -65,6 +65,21 @@ SCRIPTS = {
     "clean-up-of-a-replaced-child": (
         "[Repairable(), NamedChild([Finally([Sleep()], [Wait()])])], [Start(), Send('a'), Rewind(0, True), Abort()]"
     ),
+    "held-after-a-caught-failure": (
+        "[Repairable(), Timeout([Finally([Wait()], [Undo()])])], [Start(), Time(), Migrate(), Rewind(0, True)], Holding"
+    ),
+    "held-after-catching-from-a-handler": (
+        "[OnInterrupt('raises'), Repairable(), Reraise([Task()], [Undo()])],"
+        " [Start(), Interrupt('raises'), Succeed(0), Migrate()], Holding"
+    ),
+    "paused-rewind-of-a-held-child": "[Repairable(), Child([Raise()])], [Start(), Pause(), Rewind(0, True)], Holding",
+    "rewind-of-held-clean-up": (
+        "[Repairable(), Child([Finally([Undo()], [Child([Raise()])])])], [Start(), Rewind(0, True)], Holding"
+    ),
+    "handler-that-fails-after-the-body": (
+        "[Beside('waits_and_raises'), Repairable(), Task(), Undo()],"
+        " [Start(), Interrupt('waits_and_raises'), Succeed(0), Send('reply'), Migrate()]"
+    ),
 }
 
 

@@ -38,6 +38,10 @@ SCRIPTS = {
         " [Start(), Interrupt('calls'), Abort(), Send('a')])"
     ),
     "rescued handler": "Script([OnInterrupt('calls'), Wait()], [Start(), Interrupt('calls'), Fail(0), Rescue()])",
+    "deadline before a restart": (
+        "Script([OnInterrupt('blocks'), Deadline([Restart([Task()]), Wait()])],"
+        " [Start(), Interrupt('blocks'), Succeed(0), Pause(), Time()])"
+    ),
 }
 
 

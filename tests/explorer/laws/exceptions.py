@@ -59,7 +59,7 @@ def handler_is_aborted_only_with_its_run(t):
     known = {each.scope for each in t.before.handlers if each.is_aborted}
     for handler in (each for each in after.handlers if each.is_aborted and each.scope not in known):
         has_failed = any(each.thread == MAIN and each.outcome not in (None, OK) for each in after.steps)
-        if not (has_failed or after.aborts or after.is_overdue):
+        if not (has_failed or after.aborts or t.before.is_overdue_at(after.now_ms)):
             yield f"the handler of {handler.scope} was aborted, although the run continues"
 
 

@@ -31,11 +31,25 @@ def caught_error_is_not_held(t):
             yield f"the error of {step.call} is held, although an `except` catches it"
 
 
+def _abandoned_holds(ledger):
+    return [each for each in ledger.repairs.abandoned_steps if each.held_until_ms is not None]
+
+
+@rule
+def rewind_ends_the_hold(t):
+    """It reaches branches and children when the run may move. Like an abort, it waits for those of clean-up."""
+    after = t.after
+    for step in _abandoned_holds(after):
+        is_cleanup = any(each.is_cleanup and each.outcome is None for each in after.repairs.abandoned_steps)
+        if not (after.repairs.is_rewinding and (after.is_paused or is_cleanup)):
+            yield f"{step.id} is abandoned, and still held"
+
+
 @rule
 def held_run_is_an_incident(t):
     if isinstance(t.cluster, Holding) and not t.after.orphans:
         is_listed = any(each.state == Incident.HELD for each in t.cluster.incidents())
-        if is_listed != bool(t.after.held_steps):
+        if is_listed != bool(t.after.held_steps or _abandoned_holds(t.after)):
             yield "an incident lists a run that is not held" if is_listed else "a held run is in no incident"
 
 

@@ -35,7 +35,7 @@ def equivalent_code_changes_nothing(t):
 
 def _held_errors_of_code(ledger):
     """The classes of the held errors that a run's own code has raised, or has raised again."""
-    classes = {each.outcome.exception for each in ledger.held_steps if each.kind == "entrypoint"}
+    classes = {each.first_exception for each in ledger.held_steps if each.kind == "entrypoint"}
     return {"TimeoutError" if each == "NotInTime" else each for each in classes}
 
 
@@ -149,9 +149,12 @@ def abandoned_step_stops(t):
 
 @rule
 def rewind_waits_only_for_steps(t):
+    """`held_failures.py` says for which holds it may wait."""
     after, repairs = t.after, t.after.repairs
     waits = [
-        each for each in repairs.abandoned_steps if each.outcome is None and each.kind in (*LEAVES, "compensation")
+        each
+        for each in repairs.abandoned_steps
+        if each.held_until_ms is not None or each.outcome is None and each.kind in (*LEAVES, "compensation")
     ]
     if repairs.is_rewinding and not waits and not after.is_held and after.is_connected and after.is_live:
         yield "the rewind has not finished, and no step is open"
