@@ -19,6 +19,17 @@ from konik.statemachine.topology import slots
 INQUIRE: Final = messages.MessageKind("InquireAboutOffer", OfferInquiry)
 SETTLE: Final = messages.MessageKind("SettleCorrelationKey", CorrelatedEventId)
 
+_STEP: Final = "konik-step-"
+
+
+def guid_of_step(sender: NodeRunId, id: str) -> str:
+    """Returns the guid of an event that a workflow sends. Its first part is the same if the run is started again."""
+    return f"{_STEP}{deliveries.digest(sender.SerializeToString(deterministic=True)).hex()}:{id}"
+
+
+def _step_of(guid: str) -> bytes:
+    return guid.partition(":")[0].encode() if guid.startswith(_STEP) else b""
+
 
 def details_of(offer: EventOffer) -> OfferDetails:
     copy = offer.event
@@ -122,17 +133,24 @@ def _on_contradiction(context: Context, known: EventOfferAnswer, answer: EventOf
 
 def _dispute(context: Context, answer: EventOfferAnswer) -> None:
     if answer.details.arrival and (answer.taken or not is_final(answer)):
-        slot = slots.of_correlation(context.tenant, answer.id)
-        for mark in filter(None, (answer.details.arrival, answer.details.sent_guid.encode())):
+        slot, guid = slots.of_correlation(context.tenant, answer.id), answer.details.sent_guid
+        for mark in filter(None, (answer.details.arrival, guid.encode(), _step_of(guid))):
             record = DeliveryRecord(slot=slot, time_ms=context.now_ms, answer=answer)
             deliveries.save(context, _of_event(context, deliveries.DISPUTED, answer.id, mark), record)
         context.send(SETTLE, answer.id)
 
 
 def claims_on(context: Context, event: CorrelatedEvent) -> list[EventOfferAnswer]:
-    """Returns the answers of the WfRuns that have taken or still hold an event which its key is not offering."""
+    """Returns the answers of the WfRuns that have taken or still hold an event which its key is not offering.
+
+    Reports a WfRun that has another event from the same step. The sender may have been lost together with the key.
+    """
     if not context.is_partitioned:
         return []
+    if step := _step_of(event.guid):
+        earlier = deliveries.find(context, _of_event(context, deliveries.DISPUTED, event.id, step))
+        if earlier is not None and earlier.answer.details.sent_guid != event.guid:
+            report(context, earlier.answer, Loss.EVENT_TAKEN_TWICE)
     answers = _disputing(context, event.id, event.arrival, event.guid)
     return [each for each in answers if each.taken or not is_final(each)]
 

@@ -17,6 +17,7 @@ from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import homes
 from konik.statemachine.runs import deliveries
+from konik.statemachine.runs.events import offer_records
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import slots
 
@@ -33,7 +34,8 @@ def send(context: Context, sent: SentEvent, *, is_masked: bool) -> None:
         receipt, id = sent.receipt, _id_of(sent, is_masked)
         deliveries.report_earlier_losses(context, receipt.sender.wf_run_id)
         if sent.HasField("to_key"):
-            sent.to_key.guid = id  # Even a key in this partition can pass the event on to another.
+            # Even a key in this partition can pass the event on to another.
+            sent.to_key.guid = offer_records.guid_of_step(receipt.sender, id)
         if deliveries.crosses(context, homes.recipient(context.tenant, sent)):
             receipt.id, receipt.time_ms, receipt.event = id, context.now_ms, request_of(sent).external_event_def_id.name
             if find(context, deliveries.SENT, receipt) is not None:

@@ -341,6 +341,19 @@ def test_a_lost_send_is_an_incident_unless_the_run_repeats_it_exactly(again):
     assert (site.read(), site.read(), len(site.incidents)) == ((7, None, 0) if again == 7 else (7, 8, 1))
 
 
+@consumed
+def test_a_taken_event_whose_sender_was_lost_with_its_key_is_an_incident_when_it_is_sent_again(config):
+    site = Site(config)
+    id, survivor = site.start(), site.lag(KEYS)
+    site.keys.event("other", 7, sender := site.start("relay", KEYS))
+    site.cluster.deliver()
+    site.recover(survivor)
+    site.keys.start(sender, "relay", key=site.key)
+    site.keys.event("other", 7, sender)
+    assert (site.result(id), site.read()) == (7, 7)
+    assert "Check for a duplicate" in site.errors(id)
+
+
 def test_a_lost_event_that_its_key_now_refuses_is_an_incident_of_its_sender():
     site = Site(ONCE)
     id, survivor = site.start("relay"), site.lag(KEYS)
