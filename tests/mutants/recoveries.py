@@ -5,6 +5,7 @@ from tests.mutants.mutant import Mutant
 SIMULATION = (
     "sim/partitions/test_recoveries.py::test_a_partition_continues_from_its_best_replica_and_no_old_one_leads_again"
 )
+LAGGING = "sim/partitions/test_recoveries.py::test_each_run_finishes_or_is_in_an_incident_although_the_survivor_lagged"
 DECISIONS = "unit/cluster/recovery/test_decisions.py::"
 RECORDS = "engine/partitions/test_recovery_records.py::"
 REVIEWS = "engine/partitions/test_reviews.py::"
@@ -15,7 +16,7 @@ MUTANTS = (
         "konik.statemachine.commands.reviews.rounds",
         "if not deliveries.are_recorded(context):",
         "if True:",
-        SIMULATION,
+        LAGGING,
     ),
     Mutant(
         "a recovered key offers nothing during the review of waits",
@@ -51,7 +52,7 @@ MUTANTS = (
         "if partition != routing.own_number(context.txn):",
         "if False:",
         SIMULATION,
-        first_seed=8,
+        first_seed=11,
     ),
     Mutant(
         "a recovery skips the terms of the lost entries",

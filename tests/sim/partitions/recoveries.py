@@ -152,6 +152,7 @@ class Recovering(Partitioned):
     """The cluster and its operator. Each round loses the majority of one partition."""
 
     group_class = RecoveredGroup
+    lag_seconds = 0.4
     groups: list[RecoveredGroup]  # type: ignore[assignment]
 
     def __init__(self, seed: int, directory: Path, left_out: Container[Cause] = ()) -> None:
@@ -195,11 +196,14 @@ class Recovering(Partitioned):
     def _let_survivors_lag(self) -> None:
         """The two survivors are cut off at different times, so both may lack entries, and one more than the other."""
         world, group = self.world, self.victim
-        first, second, *lost = world.random.sample(group.nodes, len(NAMES))
-        for node, after, seconds in ((first, 0.0, 1.0), (second, 0.6, 0.4)):
+        first, second, *lost = self._survivors_first()
+        for node, after, seconds in ((first, 0.0, 1.0), (second, 1.0 - self.lag_seconds, self.lag_seconds)):
             others = [(name, node.name) for name in NAMES if name != node.name]
             world.after(after, partial(group.network.block, others, seconds))
         world.after(1.0, partial(self._lose, lost))
+
+    def _survivors_first(self) -> list[GuardedReplica]:
+        return self.world.random.sample(self.victim.nodes, len(NAMES))
 
     def _lose(self, lost: list[GuardedReplica]) -> None:
         self.victim.lost = lost
@@ -261,3 +265,12 @@ class Recovering(Partitioned):
     def is_done(self) -> bool:
         is_current = all(node.services and node.generation == self._generation for node in self.victim.nodes)
         return not self._is_recovering and is_current and super().is_done()
+
+
+class Lagging(Recovering):
+    """The leader is among the lost replicas, so it keeps committing while the survivors are cut off."""
+
+    lag_seconds = 0.9
+
+    def _survivors_first(self) -> list[GuardedReplica]:
+        return sorted(super()._survivors_first(), key=lambda node: bool(node.services and node.services.is_leader))
