@@ -26,6 +26,9 @@ NODE_LOSS_SECONDS = 5.0
 CHECK_SECONDS = 0.25
 """How often the leader checks the members."""
 
+FOUNDING_SECONDS_MAX = 10.0
+"""How long a node that has founded a cluster alone waits for the others before it trusts its own clock."""
+
 log = structlog.get_logger()
 
 
@@ -73,6 +76,23 @@ class LeaderDuties:
         """Whether SetRandomSecret was submitted in this term."""
         self._configuring = False
         """Whether a ConfigureCluster command of this term is in flight."""
+
+    def when_founded(self, has_majority: Callable[[], bool], then: Callable[[], None]) -> None:
+        """Calls `then` at once, except in a new cluster: that first admits nodes until `has_majority()`.
+
+        Changes of the membership have no time, so the clock of a lone founder does not set the cluster's.
+        """
+        until = self._clock.monotonic() + FOUNDING_SECONDS_MAX
+
+        def check() -> None:
+            now = self._clock.monotonic()
+            if not self._admits or meta.now_ms(self._view) > 0 or has_majority() or now >= until:
+                then()
+            else:
+                self._change_members()
+                self._check_timer = self._scheduler.call_at(now + CHECK_SECONDS, check)
+
+        check()
 
     def lead(self) -> None:
         """Starts the duties. This replica is the leader and can propose entries."""
@@ -128,12 +148,15 @@ class LeaderDuties:
         self._raise_version(processes)
         self._set_secret()
         self._store_addresses()
+        self._change_members()
+        self.on_applied()
+        self._check_timer = self._scheduler.call_at(now + CHECK_SECONDS, self._check)
+
+    def _change_members(self) -> None:
         self._members.name_founders()
         self._members.promote_learner()
         if self._admits:
             self._members.admit()
-        self.on_applied()
-        self._check_timer = self._scheduler.call_at(now + CHECK_SECONDS, self._check)
 
     def _store_addresses(self) -> None:
         """Stores the members' client addresses in the state if they differ. Workers get them from the state.

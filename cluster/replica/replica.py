@@ -51,6 +51,7 @@ from konik.statemachine.dedup import NONCE_BYTES
 from konik.statemachine.entry import Process
 from konik.statemachine.partitions import generations
 from konik.statemachine.rejection import failed_precondition, invalid
+from konik.statemachine.topology.routing import REPLICAS_DEFAULT
 
 TRANSFER_SECONDS_MAX = 0.5
 """How long a stopping leader waits for its successor."""
@@ -114,6 +115,8 @@ class Replica:
             fatal=fatal,
             release=machine_release.THIS,
             admits=config.admit_nodes,
+            # A founder with settings to store admits no node before that entry, so it cannot wait for any.
+            expected_nodes=len(config.members) if (config.partitions, config.replicas) == (1, REPLICAS_DEFAULT) else 1,
             fail_at_thread_limit=config.fail_at_thread_limit,
             memory=self._memory,
             shares=TenantShares(config.tenant_query_share, config.tenant_short_streams_per_s),

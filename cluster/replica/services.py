@@ -72,6 +72,7 @@ class Services:
         fatal: Callable[[BaseException], None],
         release: Release = THIS,
         admits: bool = False,
+        expected_nodes: int = 1,
         memory: Memory = DEFAULT_MEMORY,
         shares: TenantShares = DEFAULT_SHARES,
         fail_at_thread_limit: bool = False,
@@ -84,6 +85,7 @@ class Services:
         * `on_membership(membership, since)` is called with each new membership and the index of its entry.
         * `after_entry(index, term, commands)` is called after each entry, before the next one starts.
         * `on_accepted(accepted)` is called with each caller's command that succeeded, for the audit trail.
+        * `expected_nodes` is the size of a new cluster. Its first command waits until a majority of them has joined.
 
         The other parameters are those of `CallerServices` and `MaintenanceServices`.
 
@@ -91,7 +93,7 @@ class Services:
         """
         self._state, self._clock, self.scheduler = state, clock, scheduler
         self._after_accepted, self._after_entry, self._fatal = on_accepted, after_entry, fatal
-        self._on_membership = on_membership
+        self._on_membership, self._expected_nodes = on_membership, expected_nodes
         self._listed_since: int | None = None
         self.process = process
         self.memory = memory
@@ -275,14 +277,22 @@ class Services:
             self.callers.polls.on_node_lost()
 
     def _on_term(self, term: int) -> None:
-        """Handles the first entry of a term."""
+        """Handles the first entry of a term. Its leader proposes entries as soon as it knows a majority's clocks."""
         self.callers.polls.on_new_term()
-        self.maintenance.clock_offsets.when_compared(lambda: self._lead(term))
+        if self._leads(term):
+            self.maintenance.duties.when_founded(
+                lambda: 2 * len(self.member_view.voters()) > self._expected_nodes,
+                lambda: self.maintenance.clock_offsets.when_compared(lambda: self._lead(term)),
+            )
+
+    def _leads(self, term: int) -> bool:
+        core = self.driver.core
+        return core.role is Role.LEADER and core.term == term
 
     def _lead(self, term: int) -> None:
-        """Starts proposing entries, if this replica is that term's leader."""
-        core, clocks = self.driver.core, self.maintenance.clock_offsets
-        if core.role is Role.LEADER and core.term == term:
+        """Starts proposing entries, if this replica is still that term's leader."""
+        if self._leads(term):
+            clocks = self.maintenance.clock_offsets
             self.callers.proposer.lead(
                 LeaderClock(self.machine.time_ms, self._clock.monotonic, clocks.majority_wall, clocks.is_confirmed)
             )

@@ -10,6 +10,14 @@ TESTS = "sim/test_fitness.py::test_"
 
 MUTANTS = (
     Mutant(
+        "fitness: a lone founder's clock does not set the time",
+        "konik.cluster.maintenance.leader_duties",
+        " or has_majority() or ",
+        " or True or ",
+        "unit/cluster/replica/test_services.py"
+        "::test_a_founder_dates_no_entry_until_a_majority_has_joined_or_it_gives_up",
+    ),
+    Mutant(
         "fitness: a wrong clock is unfit",
         FITNESS,
         "abs(error) > (OFF_SECONDS if is_me else SUCCESSOR_OFF_SECONDS)",

@@ -154,9 +154,11 @@ def test_a_requested_transfer_is_refused_with_the_reason(cluster, flaw):
 
 
 def test_a_wrong_clock_does_not_lead_after_the_founding_or_a_restart_of_all(unstarted):
-    for _ in range(8):
-        for node in unstarted.nodes:
-            unstarted.start(node, "ahead" if node is unstarted.a else None)
+    for _ in range(3):
+        unstarted.start(unstarted.a, "ahead")
+        unstarted.run(0.25)  # Its election timeout ends first.
+        unstarted.start(unstarted.b)
+        unstarted.start(unstarted.c)
         assert unstarted.write() == 0
         for node in unstarted.nodes:
             node.crash()

@@ -18,6 +18,7 @@ from konik.cluster.callers.state_reader import QUERY_SECONDS
 from konik.cluster.clock import MARGIN_MS
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Peer
+from konik.cluster.maintenance.leader_duties import FOUNDING_SECONDS_MAX
 from konik.cluster.maintenance.member_view import SILENT_SECONDS_MAX
 from konik.cluster.peers import frames
 from konik.cluster.raft.membership import Membership
@@ -102,7 +103,7 @@ class FakeDriver:
 
 
 class World:
-    def __init__(self, clock: HandClock) -> None:
+    def __init__(self, clock: HandClock, **options: Any) -> None:
         self.clock, self.view = clock, View()
         self.log: list[bytes] = []
         self.frames: list[tuple[str, Any]] = []
@@ -125,6 +126,7 @@ class World:
             after_entry=lambda index, term, commands: None,
             on_accepted=lambda accepted: None,
             fatal=self.fatal.append,
+            **options,
         )
 
     def become(self, role: Role, leader: str | None, term: int = TERM) -> None:
@@ -343,6 +345,18 @@ def test_a_defect_is_logged_with_its_entry_and_answered_when_another_node_has_me
     world.services.on_peer_message("b", (tag, *outcome, False))
     world.clock.advance()
     assert [answer.code for answer in answers] == [Code.INTERNAL] and world.services.applier.applied == entry
+
+
+@pytest.mark.parametrize("joins", [True, False])
+def test_a_founder_dates_no_entry_until_a_majority_has_joined_or_it_gives_up(clock: HandClock, joins: bool) -> None:
+    world = World(clock, admits=True, expected_nodes=5)
+    world.lead()
+    clock.advance(FOUNDING_SECONDS_MAX / 2)
+    assert world.log == [b""]
+    if joins:
+        world.driver.core.membership = Membership.of("a", "b", "c")
+    clock.advance(1 if joins else FOUNDING_SECONDS_MAX)
+    assert "konik.ConfigureCluster" in world.methods()
 
 
 def test_a_node_that_is_to_stop_stands_back(world: World) -> None:
