@@ -19,6 +19,9 @@ SCRIPTS = {
     "paused-branches": "[Parallel([Task()], [Child([Task()])])], [StopWorker(), Start(), Pause(), StartWorker()]",
     "paused-reminder": "[Form()], [Start(), Pause(), Time()]",
     "terminated-reminder": "[Form()], [StopWorker(), Start(), Time(), Terminate(), StartWorker()]",
+    "interrupted-rescue": (
+        "[OnInterrupt('raises'), Locked([Task()])], [Start(), Fail(0), Interrupt('raises'), Rescue()], TwoPartitions"
+    ),
 }
 
 

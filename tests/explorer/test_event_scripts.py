@@ -30,6 +30,12 @@ SCRIPTS = {
         "Script([Beside('blocks'), Beside('releases'), Restart([Task()])], "
         "[Start(), Interrupt('blocks'), Succeed(0), Interrupt('releases')])"
     ),
+    "group-after-its-timeout": (
+        "Script([Timeout([Sleep(), Parallel([Wait()], [Undo()])])], [Start(), Pause(), Time(), Time(), Resume()])"
+    ),
+    "error-after-the-deadline": (
+        "Script([Deadline([First([Task()], [Wait()])])], [Start(), Pause(), Fail(0), Send('a'), Time()], Holding)"
+    ),
 }
 
 

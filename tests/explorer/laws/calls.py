@@ -81,7 +81,10 @@ def result_reaches_its_call(t):
 
 @rule
 def failed_call_can_be_rescued(t):
-    """That holds unless code has reacted to a failure, or the run's time is over."""
+    """That holds unless code has reacted to a failure, or the run's time is over.
+
+    A stored interrupt is handled first. Its exception can end the run again while the call still waits for a permit.
+    """
     before = t.before
     if not isinstance(t.stimulus, Rescue) or before.runs[0].status != ERROR or before.aborts:
         return
@@ -89,5 +92,6 @@ def failed_call_can_be_rescued(t):
     has_reacted = before.marked("caught") or before.marked("finally") or before.marked("raises")
     has_reacted = has_reacted or any(each.task == compensate.name for each in before.attempts)
     is_late = any(before.limit_ms(each.site) <= t.after.now_ms for each in before.marked("begins"))
-    if before.attempts_of(call) and not has_reacted and not is_late and not t.after.is_live:
+    is_overtaken = any(each.outcome == t.after.outcome for each in set(t.after.handlers) - set(before.handlers))
+    if before.attempts_of(call) and not (has_reacted or is_late or is_overtaken or t.after.is_live):
         yield f"the run has failed at {call}, and a rescue does not repeat that"

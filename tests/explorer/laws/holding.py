@@ -57,7 +57,8 @@ def hold_changes_only_timing(space, history):
     if twin is None:
         return
     seen = {(each.site, each.word, each.value) for each in held.marks}
-    for mark in twin.marks:
+    late = _late_sites(ledgers[start], held, twin)
+    for mark in (each for each in twin.marks if not any(_follows(each, site) for site in late)):
         if (mark.site, mark.word, mark.value) not in seen and not mark.value.startswith(CANCELLATIONS):
             yield f"without the hold, {mark.site} {mark.word} {mark.value}".rstrip()
     outcomes = {each.id: each.outcome for each in held.steps}
@@ -65,6 +66,19 @@ def hold_changes_only_timing(space, history):
         was_open = any(each.id == step.id for each in ledgers[start].open_steps)
         if was_open and step.kind == "external_event" and step.outcome not in (None, OK) and outcomes[step.id] == OK:
             yield f"without the hold, {step.site} takes no event"
+
+
+def _late_sites(before, held, twin):
+    """The steps that the twin has entered or passed in time, and that the held run has reached after their deadline."""
+    known = {each.id for each in before.steps}
+    ended = [each for each in held.steps if each.id not in known and each.site is not None and each.outcome is not None]
+    entered = {each.site for each in twin.steps if each.kind not in LEAVES or each.outcome is not None}
+    return entered & {each.site for each in ended if each.outcome.exception == "DeadlineReached"}
+
+
+def _follows(mark, site):
+    """Whether the mark is inside the site's statement, after it, or belongs to a block around it."""
+    return mark.site.within[-1].number >= site.number
 
 
 _OF_A_HOLD = Pause | Resume | Interrupt | Send | Report | Answer | Time
@@ -83,9 +97,18 @@ def _twin(space, history):
                 # If a deadline has ended the hold, it cancels even a step that the twin has passed at once.
                 is_overdue = isinstance(history[-1].stimulus, Time) and any(each.outcome for each in new)
                 return None if is_overdue else twin.ledger
+            if _is_too_late_to_hold(twin.ledger, history[-1].node.ledger):
+                return twin.ledger
             if not isinstance(stimulus, Time):
                 break
     return twin.ledger
+
+
+def _is_too_late_to_hold(twin, held):
+    """Whether the twin holds an error that the held run has met after its deadline, when law 5 lets nothing hold it."""
+    unheld = {each.id for each in held.steps if not each.was_held}
+    threads = {each.thread for each in twin.held_steps if each.id in unheld}
+    return any(each.thread in threads and each.site and _is_overdue(each.site, held) for each in held.steps)
 
 
 def _is_tie(stimulus, ledger):
