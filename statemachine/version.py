@@ -247,6 +247,8 @@ JOB_QUEUES: Final = Change(4)
 """Each WfSpec has a queue of bulk jobs. A job can fail or be cancelled, and a deploy cancels a migration."""
 WAIT_REVIEWS: Final = Change(4)
 """Partitions record the events that pass between them, and review their waits after a recovery."""
+REPEATED_RESCUES: Final = Change(4)
+"""A rescued task stays the same call if it is cancelled before it starts again, and is then rescued once more."""
 RETRACED_FAILURES: Final = Change(4)
 """Retracing follows a failure that was caught just before an error of the code, and a handler's failure at an EXIT."""
 

@@ -22,6 +22,10 @@ SCRIPTS = {
     "interrupted-rescue": (
         "[OnInterrupt('raises'), Locked([Task()])], [Start(), Fail(0), Interrupt('raises'), Rescue()], TwoPartitions"
     ),
+    "rescue-after-a-cancelled-rescue": (
+        "[Parallel([Locked([Task()])], [Wait(has_timeout=True)])],"
+        " [Start(), Fail(0), Close(), Rescue(), Time(), Rescue(), Time(), Rescue(), Open()]"
+    ),
 }
 
 

@@ -9,8 +9,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from konik.api.pb.node_run_pb2 import Continuation, NodeRun
+from konik.api.pb.node_run_pb2 import Continuation, NodeRun, Repair
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python import blocks, kept, node_runs, transitions
 from konik.statemachine.engines.python.steps import task
 from konik.statemachine.plan.compiled import NodePlan
@@ -45,11 +46,36 @@ def repeat(at: At) -> None:
 def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], failed: NodeRun | None) -> None:
     """The arguments are computed again from the variables `names`, which have changed since."""
     start: Callable[[At], None] | None = None
-    if failed is not None and failed.task.HasField("task_run_id") and node.kind == "task":
-        earlier = task.task_of(At(run, thread, failed, node)).task_run
+    if failed is not None and node.kind == "task" and (call := _call_of(run, failed)) is not None:
+        earlier = task.task_of(At(run, thread, call, node)).task_run
+        may_differ = names or (call is not failed and kept.assigned_since(run, call.sequence))
         if node.node.task.task_def_id.name in ("", earlier.task_def_id.name):  # The run may have migrated meanwhile.
-            start = partial(task.repeat_or_replace if names else task.repeat, earlier=earlier)
+            start = partial(task.repeat_or_replace if may_differ else task.repeat, earlier=earlier)
     preamble = kept.preamble(run.plan, thread, node, names)
     transitions.arrive(run, thread, node, start, preamble)
     if preamble is not None:
         run.node_run(thread).recomputed_from.extend(names)
+
+
+def _call_of(run: Run, failed: NodeRun) -> NodeRun | None:
+    """Returns the NodeRun with the step's TaskRun. A repetition that was cancelled before its start has none."""
+    while not failed.task.HasField("task_run_id"):
+        if not version.REPEATED_RESCUES.is_active(run.context.txn):
+            return None
+        run.context.fuel += limits.FUEL_PER_WAKEUP
+        earlier = run.find_node_run(failed.id.thread_run_number, failed.id.position - 1)
+        if earlier is None or not _is_repetition(failed, earlier):
+            return None
+        failed = earlier
+    return failed
+
+
+def _is_repetition(node_run: NodeRun, earlier: NodeRun) -> bool:
+    """Returns whether a NodeRun repeats the step of the one before it, or waits to do so."""
+    if node_run.HasField("continuation"):
+        return node_run.continuation.repeats
+    if earlier.HasField("continuation"):
+        return earlier.continuation.repeats and not earlier.failures
+    kinds = {each.kind for each in earlier.repairs}
+    is_unhandled = bool(earlier.failures) and not earlier.failures[-1].was_properly_handled
+    return is_unhandled and Repair.RESCUE in kinds and Repair.SKIP not in kinds
