@@ -97,12 +97,6 @@ class Server:
         for port in self._ports:
             await port.start()
 
-    async def set_ready(self, is_ready: bool) -> None:
-        """Sets the answer of gRPC's health service on each port that has one."""
-        for port in self._ports:
-            if isinstance(port, Port):
-                await port.set_ready(is_ready)
-
     async def stop(self, grace_s: float) -> None:
         """Stops accepting calls, and gives running ones `grace_s` to finish."""
         await asyncio.gather(*(port.stop(grace_s) for port in self._ports))

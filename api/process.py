@@ -143,7 +143,6 @@ async def _serve_clients(
         running.push_async_callback(http.stop)
     await server.start()
     running.push_async_callback(server.stop, GRACE_SECONDS)
-    monitoring.on_readiness = server.set_ready
     running.callback(keep_running(monitoring.watch, "readiness").cancel)
     if http is not None:
         await http.start()

@@ -122,12 +122,12 @@ class Port:
             self._server.add_insecure_port(str(self.address))
         else:
             self._server.add_secure_port(str(self.address), self._credentials)
-        await self.set_ready(False)
         await self._server.start()
+        await self._set_health(health_pb2.HealthCheckResponse.SERVING)
 
     async def stop(self, grace_s: float) -> None:
         """Stops accepting calls, and gives running ones `grace_s` to finish."""
-        await self.set_ready(False)
+        await self._set_health(health_pb2.HealthCheckResponse.NOT_SERVING)
         await self._wait_until_quiet()
         await self._server.stop(grace_s)
 
@@ -139,8 +139,6 @@ class Port:
             if self._table.calls == before:
                 return
 
-    async def set_ready(self, is_ready: bool) -> None:
-        """Sets the answer of the health service. Calls are served either way."""
-        status = health_pb2.HealthCheckResponse.SERVING if is_ready else health_pb2.HealthCheckResponse.NOT_SERVING
+    async def _set_health(self, status: "health_pb2.HealthCheckResponse.ServingStatus.ValueType") -> None:
         for service in ("", WIRE_SERVICE):
             await self._health.set(service, status)

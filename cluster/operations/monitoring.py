@@ -1,7 +1,7 @@
 """The health, readiness and measurements of a node, combined from its replicas."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from time import monotonic
 from typing import Final, NamedTuple
 
@@ -58,8 +58,6 @@ class Monitoring:
         self._caught_up = asyncio.Event()
         """Set when all of the node's replicas have been ready at once since this process started."""
         self._is_stopping = False
-        self.on_readiness: Callable[[bool], Awaitable[None]] | None = None
-        """Gets each verdict before its probe does, so that gRPC's health service agrees with `/readyz`."""
 
     @property
     def partition_count(self) -> int:
@@ -86,12 +84,7 @@ class Monitoring:
 
         It stays ready until it can serve nothing, or another node can serve more; see `outages.py`.
         """
-        readiness = self._judge(await self._ask(requests.READINESS, READY_SECONDS_MAX + ANSWER_SECONDS_MAX))
-        if self.on_readiness is not None:
-            await self.on_readiness(readiness.ready)
-        return readiness
-
-    def _judge(self, answers: dict[int, bytes | Rejection]) -> Readiness:
+        answers = await self._ask(requests.READINESS, READY_SECONDS_MAX + ANSWER_SECONDS_MAX)
         if self._is_stopping:
             return Readiness(False, ["stopping"])
         partitions, reasons = self._partitions, self._problems(answers)

@@ -209,21 +209,21 @@ def test_only_the_node_that_is_cut_off_becomes_unready(tmp_path: Path, network: 
         machines.follow(f"# on {', '.join(NAMES)}\nsystemctl start konik")
         eventually(lambda: all(node.status() for node in machines.running), "all nodes serve", START_SECONDS_MAX)
         until_problems(addresses(machines))
-        eventually(lambda: all(is_serving(machines, name) for name in NAMES), "all nodes are ready")
+        eventually(lambda: all(readiness(machines, name)[0] == 200 for name in NAMES), "all nodes are ready")
         status = machines.nodes["konik-1"].figures
         [cut] = [status.leader] if is_isolated else set(NAMES) - set(status.partitions[1].nodes)
         others, port = set(NAMES) - {cut}, () if is_isolated else (PEER_PORT + 10,)
 
         def has_become(is_ready: bool) -> bool:
-            assert all(is_serving(machines, name) and readiness(machines, name)[0] == 200 for name in others)
-            return is_serving(machines, cut) == is_ready
+            assert all(readiness(machines, name)[0] == 200 for name in others)
+            return (readiness(machines, cut)[0] == 200) == is_ready
 
         for name in others:
             (network.block if is_isolated else network.block_port)(name, cut, *port)
         started = time.monotonic()
         eventually(lambda: has_become(False), "the node is not ready")
         print(f"unready after {time.monotonic() - started:.1f} s")
-        assert readiness(machines, cut)[0] == 503
+        assert is_serving(machines, cut), "a liveness probe over gRPC must not restart the node"
         for name in others:
             (network.unblock if is_isolated else network.unblock_port)(name, cut, *port)
         eventually(lambda: has_become(True), "the node is ready again", START_SECONDS_MAX)

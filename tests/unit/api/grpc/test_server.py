@@ -31,7 +31,6 @@ async def serving(port: int) -> AsyncIterator[Server]:
     members = {"a": {"peer": "127.0.0.1:1", "client": f"localhost:{port}"}}
     server = Server(routed(FakeServing()), load(cluster_id="c", node="a", data_dir=Path("/nowhere"), members=members))
     await server.start()
-    await server.set_ready(True)
     try:
         yield server
     finally:
@@ -55,13 +54,6 @@ async def test_a_node_that_serves_says_so_for_itself_and_for_the_service(free_po
         with pytest.raises(grpc.aio.AioRpcError) as unknown:
             await health(channel, "another.Service")
         assert unknown.value.code() is grpc.StatusCode.NOT_FOUND
-
-
-async def test_a_node_that_is_not_ready_says_so(free_port: int) -> None:
-    async with serving(free_port) as server, grpc.aio.insecure_channel(f"localhost:{free_port}") as channel:
-        await server.set_ready(False)
-        for service in ("", WIRE_SERVICE):
-            assert await health(channel, service) == health_pb2.HealthCheckResponse.NOT_SERVING
 
 
 async def test_a_node_that_stops_says_so_to_who_watches(free_port: int) -> None:

@@ -1,7 +1,6 @@
 """Which outages make a running node unready."""
 
 import asyncio
-from unittest.mock import AsyncMock
 
 import pytest
 import pytest_asyncio
@@ -30,7 +29,6 @@ class Probed:
         monkeypatch.setattr(Surveyor, "ask_node", self._ask)
         monkeypatch.setattr(outages, "ASK_SECONDS", 0)
         self.monitoring = Monitoring(self.node, self.node.config, now=self.clock.monotonic)
-        self.monitoring.on_readiness = AsyncMock()
 
     async def _ask(self, node):
         self.asked.add(node)
@@ -51,7 +49,6 @@ class Probed:
         for seconds in (0, after, 0):
             self.clock.now += seconds
             ready, _ = await self.monitoring.readiness()
-            self.monitoring.on_readiness.assert_awaited_with(ready)
         return ready
 
 
