@@ -11,11 +11,13 @@ from konik.api.pb.enums_pb2 import COMPLETED, ERROR
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_METADATA, PutPrincipalRequest
-from konik.sdk import Event, PermissionDenied, WorkflowError, task, to_value, workflow
+from konik.sdk import Event, Limit, PermissionDenied, WorkflowError, task, to_value, workflow
 from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.runs import deletion
+from konik.statemachine.runs.incidents import backfill
 from konik.statemachine.runs.jobs import progress
+from konik.statemachine.runs.permits import sweeps
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.client import EngineClient, finish
@@ -53,6 +55,16 @@ def newer(key: str, cents: int = 100) -> int:
 @workflow
 def done() -> int:
     return 1
+
+
+lock = Limit("lock", concurrent=1)
+
+
+@workflow
+def locked(key: str) -> str:
+    with lock:
+        go.wait(key)
+    return key
 
 
 class Shop:
@@ -247,6 +259,30 @@ def test_a_lasting_error_fails_its_job_alone(shop, module, function, errors, rea
     assert failed.state == "failed" and reason in failed.reason and len(shop.engine.unexpected) == errors
     shop.engine.unexpected.clear()
     assert shop.until_ended(second).state == shop.until_ended(migration).state == "completed"
+
+
+def test_a_backfill_outlasts_any_number_of_failures_and_delays_no_job(shop):
+    shop.engine.view.put(version.KEY, keys.number(1))
+    shop.engine.call("konik.RaiseVersion", RaiseVersion(version=4))
+    with patch.object(backfill, "_review", side_effect=RuntimeError):
+        assert shop.until_ended(shop.delete()).state == "completed"
+        while len(shop.engine.unexpected) <= limits.BULK_ATTEMPTS_MAX:
+            shop.step()
+    shop.engine.unexpected.clear()
+    assert shop.engine.view.get(backfill._KEY)
+    shop.cluster.skip(timedelta(hours=1))
+    assert not shop.engine.view.get(backfill._KEY)
+
+
+def test_a_failed_sweep_is_tried_again():
+    cluster = Cluster(locked)
+    cluster.start(locked, "first")
+    second = cluster.start(locked, "second")
+    cluster.send(go, "second", "")
+    with patch.object(sweeps, "_portion", side_effect=RuntimeError), pytest.raises(RuntimeError):
+        finish(EngineClient(cluster.engine).set_limit(lock, concurrent=2))
+    cluster.skip(timedelta(minutes=1))
+    assert second.result == "second"
 
 
 def test_a_job_that_cannot_record_a_result_fails(shop):

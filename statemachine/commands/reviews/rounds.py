@@ -17,6 +17,7 @@ from konik.statemachine.commands.reviews import sweep
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import outbox
 from konik.statemachine.runs import deliveries
+from konik.statemachine.runs.jobs import queue as job_queue
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import batches
 from konik.statemachine.topology import routing, slots
@@ -45,6 +46,7 @@ def _update(context: Context, news: Review) -> None:
             if partition != routing.own_number(context.txn):
                 outbox.send_to(context, partition, _NEWS, Review(scope=scope))
         batches.send(context, _on_comparing, ReviewCursor(scope=scope))
+        job_queue.restart_all(context)
     if news.scope == scope:
         review.finished[:] = sorted({*review.finished, *news.finished})
     context.txn.put(_KEY, review.SerializeToString(deterministic=True))

@@ -25,6 +25,7 @@ from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Refused
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, in_simulated_time
+from tests.engine.partitions.recovering import Survivor, finish_review
 from tests.engine.partitions.routed import call
 from tests.engine.partitions.splitting import Splitting
 from tests.engine.partitions.test_cluster_wide_commands import PAUSE_SECONDS, job_of
@@ -148,6 +149,18 @@ def test_a_later_deploy_ends_a_job_even_if_a_batch_is_on_its_way(cluster, batche
         cluster.wait(PAUSE_SECONDS)
     assert job_of(cluster, job.id).is_cancelled
     assert [revision(cluster, number) for number in range(RUNS + 1)] == [*before, 2]
+
+
+@pytest.mark.parametrize("lost", [0, 1])
+def test_a_job_moves_every_run_although_a_recovery_has_lost_some_of_its_batches(cluster, lost):
+    job = migrate(cluster)
+    survivor = Survivor(cluster.partitions[lost])
+    while job_of(cluster, job.id).subprocesses[1].status != BULK_JOB_COMPLETED:
+        cluster.wait(PAUSE_SECONDS)
+    survivor.recover()
+    finish_review(cluster)
+    assert job_of(cluster, job.id).status == BULK_JOB_COMPLETED
+    assert [revision(cluster, number) for number in range(RUNS)] == [int(number % 4 > 0) for number in range(RUNS)]
 
 
 def test_a_batch_that_fails_in_another_partition_is_tried_again(cluster):
