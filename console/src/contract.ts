@@ -1294,6 +1294,7 @@ export interface NodeStatus {
   uptimeS?: number;
   lastBackupMs?: string;
   recentSyncMs?: number;
+  timeOffsetMs?: string;
 }
 
 export interface NopNode {

@@ -22,7 +22,7 @@ const PROGRESS_MS = 400;
 const WORDS: Record<NonNullable<Incident["state"]>, Partial<Record<Verb, [string, string]>>> = {
   FAILED: { RESCUE: ["Rescue", "rescued"], SKIP: ["Skip the step", "continued"], ABORT: ["Dismiss", "dismissed"] },
   RETRYING: { RESCUE: ["Retry now", "retried"], ABORT: ["Abort", "aborted"] },
-  STUCK: { ABORT: ["Abort", "aborted"] },
+  STUCK: { RESCUE: ["Rescue", "rescued"], ABORT: ["Abort", "aborted"] },
   HELD: {
     RESCUE: ["Retry", "retried"],
     SKIP: ["Skip the step", "continued"],

@@ -29,7 +29,19 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
       </label>
     </Action>
   );
-  if (state === "STUCK") return abort;
+  if (state === "STUCK")
+    return (
+      <>
+        {Number(incident.rescuable ?? 0) > 0 && (
+          <Action
+            name="Rescue"
+            question={`${runs} will leave this incident, and continue unchanged. Repair the reported loss first.`}
+            act={resolve("RESCUE")}
+          />
+        )}
+        {abort}
+      </>
+    );
   if (state === "RETRYING")
     return (
       <>
