@@ -43,6 +43,8 @@ class Report:
     next_tasks_by_node: dict[str, int] | None = None
     answers_ms: dict[str, dict[str, float]] | None = None
     p99_ratio: float | None = None
+    idle_workflows_per_s: float | None = None
+    idle_cores: dict[str, float] | None = None
     pages_at_node_ms: dict[str, dict[str, float]] | None = None
     short_pages_percent: dict[str, float] | None = None
     gaps_s: list[float] | None = None

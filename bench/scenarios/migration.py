@@ -1,5 +1,7 @@
 """Migrates many live runs, and measures the job's speed, the nodes' memory, and another tenant's latency meanwhile.
 
+A second job then moves the runs back while nobody else calls, which shows how much of a core it takes.
+
 Every step of the runs is a real task. They are run on a single node, which costs a third of what three nodes do. The
 measured cluster is restored from that node's backup, which can be kept for the next measurement.
 """
@@ -7,7 +9,7 @@ measured cluster is restored from that node's backup, which can be kept for the 
 import asyncio
 import tempfile
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -17,7 +19,7 @@ from konik.api.pb.security_pb2 import PutTenantRequest, Tenant
 from konik.bench import programs
 from konik.bench.cluster import Cluster, started
 from konik.bench.load import RawClient, define, identity
-from konik.bench.machine import MemorySamples, memory_bytes
+from konik.bench.machine import MemorySamples, cpu_s, memory_bytes
 from konik.bench.report import Report, node_figures
 from konik.bench.scenarios.departure import WORKFLOW, Callers, ends_at_once
 from konik.sdk.admin.backup import take_backup
@@ -56,7 +58,9 @@ async def measure(base: Path, tls: bool, backup: Path | None, settings: Settings
         async with started(settings.nodes, base, tls, start_max_s=START_MAX_S, backup=backup) as cluster:
             progress.remove_task(bar)
             await _require_runs(cluster.client, settings.runs, backup)
-            return await _migrate(cluster, settings, progress)
+            report = await _migrate(cluster, settings, progress)
+            rate, cores = await _migrate_back(cluster, settings.runs - 1, progress)  # One has finished.
+            return replace(report, idle_workflows_per_s=rate, idle_cores=cores)
 
 
 async def _prepare(client: Client, runs: int, progress: Progress) -> None:
@@ -129,6 +133,20 @@ async def _migrate(cluster: Cluster, settings: Settings, progress: Progress) -> 
         file_system=cluster.file_system,
         **node_figures(before, await cluster.figures()),
     )
+
+
+async def _migrate_back(cluster: Cluster, runs: int, progress: Progress) -> tuple[float, dict[str, float]]:
+    """Returns the runs moved per second, and the share of a core that each node has used."""
+    await cluster.client.rollback(programs.billing)
+    bar, nodes = progress.add_task("idle migration", total=runs, now=""), await cluster.figures()
+    began_s, before_s = time.monotonic(), {node: cpu_s(status.pid) for node, status in nodes.items()}
+    report = await cluster.client.migrate(
+        programs.billing, on_progress=lambda report: progress.update(bar, completed=report.moved)
+    )
+    measured_s = time.monotonic() - began_s
+    if report.moved != runs:
+        raise KonikError(f"not all of the {runs:,} runs have moved back:\n{report}")
+    return runs / measured_s, {node: (cpu_s(nodes[node].pid) - before_s[node]) / measured_s for node in nodes}
 
 
 async def _require_moved(client: Client, report: MigrationReport, runs: int) -> None:
