@@ -32,20 +32,20 @@ _Labels = tuple[str, ...]
 _Values = Sequence[float | None]
 
 
-class _Kind(NamedTuple):
+class _BacklogKind(NamedTuple):
     labels: _Labels
     metrics: dict[str, Callable[[list[float]], float]]
     """The metric of each of a backlog's values, in their order, and how it combines several backlogs."""
 
 
-_KINDS: Final[dict[type, _Kind]] = {
-    backlogs.TaskBacklog: _Kind(
+_KINDS: Final[dict[type, _BacklogKind]] = {
+    backlogs.TaskBacklog: _BacklogKind(
         ("tenant", "task_def"), {"tasks_waiting": sum, "oldest_waiting_task_timestamp_seconds": min}
     ),
-    backlogs.LimitBacklog: _Kind(
+    backlogs.LimitBacklog: _BacklogKind(
         ("tenant", "limit"), {"limit_waiters": sum, "oldest_limit_waiter_timestamp_seconds": min}
     ),
-    backlogs.SubscriptionBacklog: _Kind(
+    backlogs.SubscriptionBacklog: _BacklogKind(
         ("tenant", "subscription"),
         {
             "subscription_gap": max,
@@ -55,14 +55,14 @@ _KINDS: Final[dict[type, _Kind]] = {
             "oldest_waiting_change_timestamp_seconds": min,
         },
     ),
-    backlogs.IncidentBacklog: _Kind(("tenant", "wf_spec", "state"), {"incident_runs": sum}),
+    backlogs.IncidentBacklog: _BacklogKind(("tenant", "wf_spec", "state"), {"incident_runs": sum}),
 }
 
 
 class _Largest:
     """The largest backlogs of one kind, compared by their values in order, and the combination of all others."""
 
-    def __init__(self, kind: _Kind) -> None:
+    def __init__(self, kind: _BacklogKind) -> None:
         self.kind = kind
         self.series: dict[_Labels, _Values] = {}
         self._ranks: list[tuple[list[float], _Labels]] = []

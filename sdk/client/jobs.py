@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import Final, Literal
+from typing import TYPE_CHECKING, Final, Literal
 
 from konik.api.pb import bulk_job_pb2 as pb
 from konik.api.pb.ids_pb2 import BulkJobId
@@ -12,7 +12,9 @@ from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.sdk.client.machine_version import CANCELLED_JOBS, require_version
 from konik.sdk.client.searches import every_page
 from konik.sdk.errors import NotFound, WorkflowError
-from konik.sdk.transport.interfaces import ApiClient
+
+if TYPE_CHECKING:
+    from konik.sdk.transport.interfaces import ApiClient, SearchClient
 
 _POLL_S: Final = 0.2
 _ENDED_LISTED_MAX: Final = 20
@@ -38,7 +40,7 @@ class BulkJob:
     reason: str
 
 
-async def list_jobs(client: ApiClient) -> list[BulkJob]:
+async def list_jobs(client: "SearchClient") -> list[BulkJob]:
     """The running jobs are searched first, so that one which ends meanwhile is not missed."""
     request = pb.SearchBulkJobRequest(status=pb.BULK_JOB_RUNNING)
     ids: list[BulkJobId] = await every_page(client, "SearchBulkJob", request, pb.BulkJobIdList)
@@ -52,12 +54,12 @@ async def list_jobs(client: ApiClient) -> list[BulkJob]:
     return sorted(found.values(), key=lambda each: (each.state == "running", each.created, each.id), reverse=True)
 
 
-async def cancel(client: ApiClient, id: str) -> BulkJob:
+async def cancel(client: "ApiClient", id: str) -> BulkJob:
     await require_version(client, "cancelling a job", needed=CANCELLED_JOBS)
     return _described(await client.call("CancelBulkJob", BulkJobId(id=id), pb.BulkJob))
 
 
-async def follow(client: ApiClient, job: pb.BulkJob) -> AsyncIterator[pb.BulkJob]:
+async def follow(client: "ApiClient", job: pb.BulkJob) -> AsyncIterator[pb.BulkJob]:
     """Yields the job's progress, up to its completion. Raises WorkflowError if it fails or is cancelled."""
     while job.status != pb.BULK_JOB_FAILED:
         yield job
@@ -72,7 +74,7 @@ async def follow(client: ApiClient, job: pb.BulkJob) -> AsyncIterator[pb.BulkJob
     )
 
 
-async def _get(client: ApiClient, id: BulkJobId) -> pb.BulkJob:
+async def _get(client: "ApiClient", id: BulkJobId) -> pb.BulkJob:
     return await client.call("GetBulkJob", pb.GetBulkJobRequest(id=id), pb.BulkJob)
 
 

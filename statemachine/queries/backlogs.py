@@ -54,14 +54,14 @@ class IncidentBacklog(NamedTuple):
     wf_runs: int
 
 
-class Backlog(NamedTuple):
+class NamedBacklog(NamedTuple):
     """One backlog. `of` is its tenant and its name, and for incidents also their state."""
 
     of: tuple[str, ...]
     values: TaskBacklog | LimitBacklog | SubscriptionBacklog | IncidentBacklog
 
 
-Steps = Iterator[Backlog | None]
+Steps = Iterator[NamedBacklog | None]
 """Yields after each bounded piece of work, with None if that has completed no backlog."""
 
 Read = Callable[[str], Reader]
@@ -88,7 +88,7 @@ def _tasks(read: Read, tenant: str) -> Steps:
         reader, encoded = read(tenant), key.removeprefix(prefix)
         task_def = reader.load(TASK_DEFS, keys.TASK_DEF + keys.text(tenant) + encoded)  # The key truncates a long name.
         name = keys.shown(encoded) if task_def is None else task_def.id.name
-        yield Backlog((tenant, name), TaskBacklog(counts.number(count), _oldest_task_s(reader, name)))
+        yield NamedBacklog((tenant, name), TaskBacklog(counts.number(count), _oldest_task_s(reader, name)))
 
 
 def _oldest_task_s(reader: Reader, task_def: str) -> float | None:
@@ -103,7 +103,7 @@ def _limits(read: Read, tenant: str) -> Steps:
     for _, raw in _rows(read, keys.LIMIT_DEF + keys.text(tenant)):
         name = LIMIT_DEFS.parse(raw).name
         count, since_ms = waiters.backlog(read(tenant).txn, tenant, name)
-        yield None if since_ms is None else Backlog((tenant, name), LimitBacklog(count, since_ms / 1000))
+        yield None if since_ms is None else NamedBacklog((tenant, name), LimitBacklog(count, since_ms / 1000))
 
 
 def _subscriptions(read: Read, tenant: str) -> Steps:
@@ -119,7 +119,7 @@ def _subscriptions(read: Read, tenant: str) -> Steps:
             dropped_s=state.dropped_ms / 1000,
             since_s=None if oldest is None else oldest.time_ms / 1000,
         )
-        yield Backlog((tenant, subscription.name), values)
+        yield NamedBacklog((tenant, subscription.name), values)
 
 
 def _incidents(read: Read, tenant: str) -> Steps:
@@ -131,7 +131,7 @@ def _incidents(read: Read, tenant: str) -> Steps:
                 by_state[state] += incident.wf_runs
             yield None
         for state, count in by_state.items():
-            yield Backlog((tenant, wf_spec, state), IncidentBacklog(count))
+            yield NamedBacklog((tenant, wf_spec, state), IncidentBacklog(count))
 
 
 def _state_of(reader: Reader, incident: Incident) -> str | None:

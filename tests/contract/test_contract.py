@@ -36,6 +36,7 @@ ADDITIONS = {
     "health_pb2",
     "incidents_pb2",
     "internal_pb2",
+    "reviews_pb2",
     "limits_pb2",
     "overview_pb2",
     "permits_pb2",

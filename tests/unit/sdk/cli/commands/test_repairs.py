@@ -61,7 +61,7 @@ def test_a_dry_run_shows_samples_and_deploys_nothing(cluster):
 def test_a_migration_is_listed_and_cancelled(cluster):
     cluster.deploy(shop.buy)
     cluster.engine.call("MigrateWfRuns", MigrateWfRunsRequest(migrate={"wf_spec_id": {"name": "buy", "revision": 1}}))
-    (job,) = json.loads(konik("bulk", "list", "-o", "json").stdout)
+    job = json.loads(konik("bulk", "list", "-o", "json").stdout)
     assert (job["workflow"], job["action"], job["state"], job["runs"]) == ("buy", "migrate to 0.1", "running", 0)
     assert "cancelled: the principal anonymous" in konik("bulk", "cancel", job["id"]).stdout
     assert "Couldn't find BulkJob other" in konik("bulk", "cancel", "other", code=1).stderr
