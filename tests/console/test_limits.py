@@ -27,6 +27,7 @@ def cluster(tmp_path_factory):
         yield cluster
 
 
+@pytest.mark.thorough
 def test_a_waiting_run_leads_to_its_key_where_an_operator_raises_the_limit(page, cluster, images):
     with SyncClient(cluster.addresses) as client:
         for number in range(4):

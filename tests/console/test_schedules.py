@@ -22,6 +22,7 @@ def tile(page, name):
     return page.locator(".tiles > div").filter(has=page.get_by_text(name, exact=True)).get_by_role("definition")
 
 
+@pytest.mark.thorough
 def test_a_schedule_is_created_in_a_zone_and_controlled(page, images):
     page.goto("/#/schedules")
     page.get_by_role("button", name="New schedule").click()

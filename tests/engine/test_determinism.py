@@ -220,6 +220,7 @@ def _own_story(method: str) -> Story:
 
 
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.thorough
 def test_what_a_step_had_in_its_hands_is_freed_without_the_garbage_collector(seed: int) -> None:
     """A node seldom collects what has lived for a while: its memory would grow for hours."""
     recorded = told(Random(seed), 200).recorded

@@ -42,6 +42,7 @@ def test_the_runbooks_need_no_other_client() -> None:
     assert "littlehorse" not in (Path(__file__).parents[2] / "docs" / "operations" / "runbooks.md").read_text()
 
 
+@pytest.mark.thorough
 def test_lost_disk(machines: Machines) -> None:
     [block] = blocks("lost-disk")
     machines.follow(block)

@@ -51,6 +51,7 @@ def test_the_servers_commands_say_that_they_do_not_run_on_windows():
 
 
 @pytest.mark.parametrize("system", ["Windows", pytest.param("Darwin", marks=pytest.mark.thorough)])
+@pytest.mark.thorough
 def test_a_new_project_is_tested_and_run(system, dev_on_macos, tmp_path):
     run(system, *KONIK, "new", tmp_path)
     pytest_ = (sys.executable, "-m", "pytest", "-p", "konik.testing.plugin", "-p", "no:faulthandler")

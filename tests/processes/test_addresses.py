@@ -18,6 +18,8 @@ from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import START_SECONDS_MAX, STOP_SECONDS_MAX, Cluster, eventually, free_ports
 from tests.samples import sample
 
+pytestmark = pytest.mark.thorough
+
 KONIK = (sys.executable, "-m", "konik.sdk.cli")
 EXAMPLE = Path(__file__).parents[2] / "examples" / "quickstart" / "with_konik_sdk.py"
 NOBODY = "http://127.0.0.1:1"
@@ -71,7 +73,6 @@ def test_nodes_at_ipv6_addresses_serve_workers_and_operators(tmp_path: Path) -> 
         assert "COMPLETED" in ran.stdout, ran.stderr
 
 
-@pytest.mark.thorough
 def test_a_cluster_on_this_machine_needs_no_proxy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for variable in ("http_proxy", "https_proxy", "grpc_proxy"):
         monkeypatch.setenv(variable, NOBODY)

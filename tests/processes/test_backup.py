@@ -116,6 +116,7 @@ def test_a_backup_of_any_node_holds_what_any_other_has_acknowledged_before(
     assert knows(backup, tmp_path / "restored", id)
 
 
+@pytest.mark.thorough
 def test_a_node_that_is_gone_is_passed_over(cluster: Cluster, tmp_path: Path) -> None:
     lost, other = cluster.followers()
     lost.kill()
@@ -196,6 +197,7 @@ async def reports() -> None:
     """A task that is done at once."""
 
 
+@pytest.mark.thorough
 def test_nodes_of_the_old_cluster_do_not_meet_those_of_the_new_one(cluster: Cluster, tmp_path: Path) -> None:
     backup = tmp_path / "backup"
     done("backup", backup, "--server", cluster.addresses[0])

@@ -17,6 +17,8 @@ from moto.server import ThreadedMotoServer
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster
 
+pytestmark = pytest.mark.thorough
+
 KEYS = {
     "AWS_ACCESS_KEY_ID": "key",
     "AWS_SECRET_ACCESS_KEY": "secret",
@@ -80,7 +82,6 @@ def test_the_latest_backups_are_kept_and_one_of_them_becomes_a_new_cluster(
             assert [found.name for found in client.stub.SearchTaskDef(SearchTaskDefRequest()).results] == ["kept"]
 
 
-@pytest.mark.thorough
 def test_what_is_not_there_is_said(tmp_path: Path, bucket: dict[str, str]) -> None:
     assert "there is no backup in" in konik("backups", "fetch", tmp_path, tmp_path / "file").stderr
     refused = konik("backups", "list", "s3://nowhere/at/all", **bucket)

@@ -18,6 +18,8 @@ from tests.processes.http2 import Idler, idlers
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import SERVER, Cluster, eventually
 
+pytestmark = pytest.mark.thorough
+
 GET_WF_RUN = "/littlehorse.LittleHorse/GetWfRun"
 MESSAGE_BYTES_MAX = 8 << 20
 MEGABYTE = 1 << 20
@@ -86,7 +88,6 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield cluster.bootstrap()
 
 
-@pytest.mark.thorough
 def test_nodes_find_each_other_and_commit_while_crowds_stand_at_every_port(cluster: Cluster, crowd: Crowd) -> None:
     first, second, third = cluster.leader(), *cluster.followers()
     for node in (first, second):
@@ -128,7 +129,6 @@ def test_messages_that_never_end_take_no_more_than_was_sent_of_them(cluster: Clu
     assert memory(node.pid) - before < 50 * MEGABYTE
 
 
-@pytest.mark.thorough
 @pytest.mark.alone
 def test_thousands_who_search_without_pause_leave_time_for_others_and_the_leader_in_office(cluster: Cluster) -> None:
     leader, nodes = cluster.leader(), [node.client for node in cluster.nodes]
@@ -143,7 +143,6 @@ def test_thousands_who_search_without_pause_leave_time_for_others_and_the_leader
     assert cluster.leader() is leader
 
 
-@pytest.mark.thorough
 def test_ten_thousand_idle_connections_do_not_keep_others_from_working(tmp_path: Path, crowd: Crowd) -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard < IDLE + DESCRIPTORS:

@@ -81,6 +81,7 @@ def test_another_nodes_directory_is_refused(tmp_path: Path) -> None:
         assert "belongs to node 'node-1', this is node 'node-2'" in refusal(second)
 
 
+@pytest.mark.thorough
 def test_another_clusters_directory_is_refused(alone: Cluster, node: Node) -> None:
     node.terminate()
     alone.configure(cluster_id="another")
@@ -104,6 +105,7 @@ def kill_once_met(cluster: Cluster, node: Node, others: list[Node]) -> None:
         node.kill()
 
 
+@pytest.mark.thorough
 def test_a_node_that_was_bootstrapped_twice_is_refused_by_its_peers(tmp_path: Path) -> None:
     with Cluster(tmp_path) as cluster:
         cluster.bootstrap()

@@ -16,6 +16,8 @@ from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster, eventually
 from tests.processes.small_disks import HEALTHY, NotPermitted, SmallDisk, health, is_full
 
+pytestmark = pytest.mark.thorough
+
 WORKFLOW = "waits-for-go"
 CALLS = 100
 
@@ -68,7 +70,6 @@ def test_a_leader_whose_disk_is_full_makes_way_for_one_that_can_write(
     assert_states_agree(cluster, WORKFLOW)
 
 
-@pytest.mark.thorough
 def test_callers_wait_while_the_disks_of_all_nodes_are_full(cluster: Cluster, disks: dict[str, SmallDisk]) -> None:
     with Callers(cluster.addresses, WORKFLOW, event=GO) as callers:
         callers.wait_for_more(CALLS)
@@ -87,7 +88,6 @@ def test_callers_wait_while_the_disks_of_all_nodes_are_full(cluster: Cluster, di
     assert_states_agree(cluster, WORKFLOW)
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize("size", [1])
 def test_a_caller_that_has_waited_long_enough_learns_why(cluster: Cluster, disks: dict[str, SmallDisk]) -> None:
     (node,) = cluster.nodes

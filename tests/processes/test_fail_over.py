@@ -135,6 +135,7 @@ def test_a_report_to_the_killed_node_is_tried_again_until_it_is_back(
     assert journal.twice == []
 
 
+@pytest.mark.thorough
 def test_a_leader_that_is_told_to_stop_transfers_leadership_without_an_election_timeout(tmp_path: Path) -> None:
     """The followers would wait an hour before an election, so only a transfer can make one of them the leader."""
     patient = ("env", "KONIK_MIN_ELECTION_TIMEOUT_S=3600", "KONIK_MAX_ELECTION_TIMEOUT_S=7200", *SERVER)
@@ -169,6 +170,7 @@ async def calls_until_the_end_of(node: Node, callers: int) -> dict[str, grpc.Sta
     return outcomes
 
 
+@pytest.mark.thorough
 def test_a_node_that_stops_answers_every_call_that_it_has_run(
     whole: Cluster, leader: Node, client: PublishedClient
 ) -> None:
@@ -184,6 +186,7 @@ def test_a_node_that_stops_answers_every_call_that_it_has_run(
             assert (error.code(), code) == (grpc.StatusCode.NOT_FOUND, grpc.StatusCode.UNAVAILABLE)
 
 
+@pytest.mark.thorough
 def test_a_node_that_stops_ends_its_poll_streams_with_an_error(leader: Node, client: PublishedClient) -> None:
     client.put_task_def("asked-for")
     client.deploy("asked-for", lambda wf: wf.execute("asked-for"))
@@ -213,6 +216,7 @@ def is_ready(cluster: Cluster, node: Node, path: str = "readyz") -> bool:
     return False
 
 
+@pytest.mark.thorough
 def test_a_node_without_a_majority_is_alive_and_not_ready_until_the_others_are_back(whole: Cluster) -> None:
     survivor, *others = whole.nodes
     assert all(is_ready(whole, node) for node in whole.nodes)

@@ -14,6 +14,8 @@ from konik.cluster.config.resources import MINIMUM_BYTES
 from tests.processes.published_client import PublishedClient, value
 from tests.processes.server_processes import NOT_FORKED, Cluster, Node, eventually
 
+pytestmark = pytest.mark.thorough
+
 LARGE = {f"part{number}": value("x" * 917_504) for number in range(8)}
 """7 MiB of inputs, each within the limit of one value."""
 
@@ -48,7 +50,6 @@ def test_large_calls_that_change_nothing_do_not_fill_the_log_for_good(cluster: C
         client.deploy("small", lambda wf: None)
 
 
-@pytest.mark.thorough
 def test_a_node_that_can_answer_nobody_takes_no_more_calls_than_fit(cluster: Cluster) -> None:
     node, other = cluster.nodes
     with PublishedClient(node.client) as client:

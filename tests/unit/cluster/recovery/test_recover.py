@@ -306,6 +306,7 @@ def kill(config: Config, point: str) -> None:
 
 
 @pytest.mark.parametrize("point", NOTHING_DONE.values(), ids=NOTHING_DONE)
+@pytest.mark.thorough
 def test_killed_before_anything_is_written_it_leaves_a_node_of_the_old_cluster(config: Config, point: str) -> None:
     kill(config, point)
     starts(configuration(config.data_dir, OLD))
@@ -334,6 +335,7 @@ def test_what_was_interrupted_goes_on_into_the_same_cluster_alone(config: Config
 
 
 @pytest.mark.parametrize("point", ["after(journal.LmdbJournal, 'found')", "pass"])
+@pytest.mark.thorough
 def test_killed_when_the_log_counts_the_node_is_whole(config: Config, point: str) -> None:
     kill(config, point)
     assert_recovered(config)

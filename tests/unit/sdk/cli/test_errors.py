@@ -197,6 +197,7 @@ def test_an_option_without_its_value(said: Any, path: tuple[str, ...], option: s
 
 
 @pytest.mark.parametrize(("path", "option"), with_options(only_single=True))
+@pytest.mark.thorough
 def test_an_option_that_is_given_twice(said: Any, path: tuple[str, ...], option: str) -> None:
     arguments = without(needed(COMMANDS[path]), option)
     assert said(*path, *arguments, option, "1", f"{option}=2") == (2, f"konik {path[0]}: {option} is given twice")
