@@ -71,7 +71,7 @@ class Run:
         self.affects_others = False
         """Whether the current pass has done something that other threads may be waiting for."""
         self.allowance = 0
-        """The fuel after which a session of the moving thread pauses, or 0. See `engines/python/slices.py`."""
+        """The fuel after which a session of the moving thread pauses, or 0. See `engines/python/live/slices.py`."""
         self._latest: tuple[NodeRun | None, bytes] = None, b""
         """The NodeRun that was last found or saved, with its key. It is usually the next one to be saved."""
         context.derived[prefix] = self

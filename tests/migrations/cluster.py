@@ -42,7 +42,7 @@ from konik.sdk.worker import attempts
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python import current_version
+from konik.statemachine.engines.python.live import current_version
 from konik.statemachine.runs import ids
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import wf_spec_key

@@ -7,7 +7,7 @@ SCRIPT = "explorer/test_calls.py::test_the_laws_hold_in_a_script"
 MUTANTS = (
     Mutant(
         "a call keeps its key through a rescue",
-        "konik.statemachine.engines.python.steps.task",
+        "konik.statemachine.engines.python.live.steps.task",
         "if not version.RESCUED_CALLS.is_active(at.run.context.txn):",
         "if True:",
         SCRIPT + "[rescue]",
@@ -49,7 +49,7 @@ MUTANTS = (
     ),
     Mutant(
         "a paused run starts no queued attempt",
-        "konik.statemachine.engines.python.control.pause",
+        "konik.statemachine.engines.python.live.control.pause",
         "pauses.withdraw_queued(run)",
         "pass",
         SCRIPT + "[paused-queue]",
@@ -63,7 +63,7 @@ MUTANTS = (
     ),
     Mutant(
         "a held attempt starts when its run resumes",
-        "konik.statemachine.engines.python.control.pause",
+        "konik.statemachine.engines.python.live.control.pause",
         "pauses.release_held(run, thread)",
         "pass",
         SCRIPT + "[paused-retry]",

@@ -28,7 +28,7 @@ MUTANTS = (
     ),
     Mutant(
         "a migration keeps the meaning of an input that the run has not read",
-        "konik.statemachine.engines.python.inputs",
+        "konik.statemachine.engines.python.live.inputs",
         "return None if class_changes.means_the_same",
         "return None if True or class_changes.means_the_same",
         "workflows/test_migration.py::test_a_run_stays_if_the_new_version_would_misread_an_input_that_it_has_not_read",
@@ -42,7 +42,7 @@ MUTANTS = (
     ),
     Mutant(
         "a wait that a handover replaces keeps its start",
-        "konik.statemachine.engines.python.migration",
+        "konik.statemachine.engines.python.live.migration",
         "return at.run.now_ms - milliseconds(at.node_run.arrival_time)",
         "return 0",
         "workflows/test_handover.py::test_a_timer_keeps_its_start_even_if_it_changes",

@@ -14,21 +14,21 @@ MUTANTS = (
     ),
     Mutant(
         "a wait that is aborted takes no event",
-        "konik.statemachine.engines.python.steps.waits",
+        "konik.statemachine.engines.python.live.steps.waits",
         "(_is_overruled(at) and _leaves_events(at))",
         "False",
         SCRIPT + "[aborted-wait]",
     ),
     Mutant(
         "an interrupt waits for the start of its run",
-        "konik.statemachine.engines.python.scheduler",
+        "konik.statemachine.engines.python.live.scheduler",
         "interrupts.on_start(run)",
         "pass",
         SCRIPT + "[early-interrupt]",
     ),
     Mutant(
         "a dropped interrupt has a reason",
-        "konik.statemachine.engines.python.threads",
+        "konik.statemachine.engines.python.live.threads",
         "drops.drop(run.context, id, reason)",
         "pass",
         SCRIPT + "[dropped-interrupt]",
@@ -42,7 +42,7 @@ MUTANTS = (
     ),
     Mutant(
         "held threads move in the order of their arrivals",
-        "konik.statemachine.engines.python.holds",
+        "konik.statemachine.engines.python.live.holds",
         "if not is_urgent and not at.node_run.has_turn:",
         "if False:",
         SCRIPT + "[race]",
@@ -63,7 +63,7 @@ MUTANTS = (
     ),
     Mutant(
         "a stuck run is an incident",
-        "konik.statemachine.engines.python.scheduler",
+        "konik.statemachine.engines.python.live.scheduler",
         "stalls.watch(run)",
         "pass",
         SCRIPT + "[stuck]",

@@ -2,7 +2,7 @@
 
 from tests.mutants.mutant import Mutant
 
-ENGINE = "konik.statemachine.engines.python"
+ENGINE = "konik.statemachine.engines.python.live"
 TEST = "workflows/test_failure_holds.py::test_"
 
 MUTANTS = (

@@ -29,14 +29,14 @@ MUTANTS = (
     ),
     Mutant(
         "the heap takes over the result of a task that is dropped",
-        "konik.statemachine.engines.python.pruning",
+        "konik.statemachine.engines.python.live.pruning",
         "take_over_result(RunHost(run), id.task_guid)",
         "pass",
         "workflows/test_large_values.py::test_a_result_outlives_the_task_that_keep_steps_drops",
     ),
     Mutant(
         "a migration keeps the classes that have written the heap's texts",
-        "konik.statemachine.engines.python.migration",
+        "konik.statemachine.engines.python.live.migration",
         "programs.leave_to(new.programs)",
         "pass",
         "workflows/test_large_values.py::test_an_unchecked_migration_reads_a_result_with_the_new_classes",

@@ -3,7 +3,7 @@
 from tests.mutants.mutant import Mutant
 
 PERMITS = "konik.statemachine.runs.permits"
-ENGINE = "konik.statemachine.engines.python"
+ENGINE = "konik.statemachine.engines.python.live"
 TEST = "workflows/test_limits.py::test_"
 
 MUTANTS = (

@@ -2,7 +2,7 @@
 
 from tests.mutants.mutant import Mutant
 
-PACKAGE = "konik.statemachine.engines.python.retracing."
+PACKAGE = "konik.statemachine.engines.python.retrace."
 TESTS = "workflows/retracing/"
 
 MUTANTS = (

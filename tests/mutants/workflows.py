@@ -21,7 +21,7 @@ MUTANTS = (
     ),
     Mutant(
         "masked stays masked: in a struct that a workflow returns",
-        "konik.statemachine.engines.python.steps.simple",
+        "konik.statemachine.engines.python.live.steps.simple",
         "flag_masked_fields(output, at.run.context)",
         "pass",
         "workflows/test_masking.py::test_a_struct_in_a_result_hides_only_its_masked_fields",

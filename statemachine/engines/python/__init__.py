@@ -1,6 +1,7 @@
 """The runtime of WfSpecs that have a module, which gives them Python's semantics.
 
-It shares the stored objects, the task queue and most node types with `run/` and `nodes/`, but has its own control
+It shares the stored objects, the task queue and most node types with `runs/`, but has its own control
 flow: failure edges instead of handler threads, structured cancellation, and threads that are stored one by one.
-Start reading at `scheduler.py`.
+
+`kernel/` has the rules of the code. `live/` applies them to a run's present, and `retrace/` to its history.
 """

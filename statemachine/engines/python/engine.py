@@ -13,10 +13,10 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.engines.python import inputs, migration, mirror, rescue, scheduler, timeouts
-from konik.statemachine.engines.python.control import abort, failure_holds, pause, termination
-from konik.statemachine.engines.python.evaluation import evaluator
-from konik.statemachine.engines.python.retracing import assignments, inspection, moves, rewinds, workspace
+from konik.statemachine.engines.python.live import inputs, migration, mirror, rescue, scheduler, timeouts
+from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
+from konik.statemachine.engines.python.live.evaluation import evaluator
+from konik.statemachine.engines.python.retrace import assignments, inspection, moves, rewinds, workspace
 from konik.statemachine.plan.compiled import PYTHON, Plan
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import failures, wf_runs

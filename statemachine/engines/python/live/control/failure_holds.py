@@ -1,0 +1,271 @@
+"""Failure holds: an error that no `except` clause will catch waits for an operator before any clean-up runs.
+
+A held thread stands at its failed NodeRun, which has a `FailureHold`. A program's failure gets a NodeRun where it is
+first raised. The thread has not ended, so its siblings continue, and its parent keeps waiting.
+
+To the rest of the run, a held step is still in progress: an abort, a deadline or the failure of a handler is raised at
+it, in place of the error. Every other end of a hold is only recorded. The thread acts on it when it may move, in its
+turn, so that a pause changes nothing but the timing.
+
+After a release, `ThreadRun.is_unwinding` keeps the failure from being held again on its way up.
+"""
+
+from collections.abc import Iterator
+from operator import attrgetter
+
+from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.internal_pb2 import Timer
+from konik.api.pb.node_run_pb2 import Failure, FailureHold
+from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
+from konik.statemachine import limits
+from konik.statemachine.context import Context
+from konik.statemachine.engines.python.kernel import task_groups
+from konik.statemachine.engines.python.live import node_runs, threads, turns, wakeups
+from konik.statemachine.engines.python.live.control import abort, deadline, handler_failures, interrupts
+from konik.statemachine.plan.compiled import PYTHON, NodePlan, Plan
+from konik.statemachine.runs import failures, wf_runs
+from konik.statemachine.runs.incidents import holds, steps
+from konik.statemachine.runs.node_type import At, at_node, current_node
+from konik.statemachine.runs.permits import claims
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
+from konik.statemachine.storage.tables import node_run_part
+from konik.statemachine.timing import timers
+
+_DEADLINE = "DeadlineReached"
+
+
+def is_held(at: At) -> bool:
+    """Returns whether the thread holds the failure of this NodeRun, and nothing has been decided."""
+    return steps.is_held(at.node_run)
+
+
+def is_of_code(at: At) -> bool:
+    """Returns whether the thread's own code has raised the NodeRun's failure, in a program or in a step's arguments."""
+    is_raised_here = at.plan.kind == "nop" or at.node_run.failures[-1].failure_name == "VAR_ERROR"
+    return is_raised_here and _source(at) is None
+
+
+def is_caught(plan: Plan, thread_spec: str, node: str, failure: Failure) -> bool:
+    """Returns whether an `except` clause of the node's own thread would catch the failure, perhaps after `finally`."""
+    classes = frozenset(failure.classes)
+    edges = plan.programs.clauses[thread_spec].around(node)
+    return any(not edge.classes or not classes.isdisjoint(edge.classes) for edge in edges)
+
+
+# Which failures are held
+
+
+def is_wanted(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> bool:
+    """Returns whether the thread is to hold a failure that is first raised at this node."""
+    if not run.plan.hold_ms or failures.status_of(failure) != ERROR or _DEADLINE in failure.classes:
+        return False
+    if _is_stopping(thread) or _is_overdue(run) or will_be_caught(run, thread, node, failure):
+        return False
+    return not any(
+        _is_stopping(each.thread) or (each.thread.aborted and abort.is_cleanup(each)) for each in _above(run, thread)
+    )
+
+
+def will_be_caught(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> bool:
+    """Like `is_caught`, but follows the failure up through groups, handlers and awaited child workflows.
+
+    The failure of a handler is raised where thread 0 stands. That of a request is its reply.
+    """
+    if is_caught(run.plan_of(thread), thread.thread_spec_name, node.name, failure):
+        return True
+    for above in _above(run, thread):
+        if thread.type == INTERRUPT and interrupts.replies(run, thread):
+            return True
+        if above.run is not run:
+            failure = failures.of_child(above.run.plan, run.plan, failure)
+        elif thread.type == CHILD:
+            failure = task_groups.raised_at(above.plan, failure)
+        run, thread = above.run, above.thread
+        if is_caught(run.plan_of(thread), thread.thread_spec_name, above.plan.name, failure):
+            return True
+    return False
+
+
+def _above(run: Run, thread: ThreadRun) -> Iterator[At]:
+    """Yields the nodes at which a failure of the thread would be raised again, innermost first."""
+    while True:
+        if thread.number:
+            at: At | None = current_node(run, run.thread(thread.parent_thread_id))
+        elif (parent := wf_runs.awaiting_parent(run)) is not None and parent.plan.semantics is PYTHON:
+            at = at_node(run.context, run.wf_run.parent_trigger.waiting_node_run)
+        else:
+            return
+        if at is None or at.thread.status in TERMINAL:
+            return
+        run.context.fuel += limits.FUEL_PER_PROGRAM
+        yield at
+        run, thread = at.run, at.thread
+
+
+def _is_stopping(thread: ThreadRun) -> bool:
+    return thread.is_unwinding or thread.aborted_by_parent or abort.is_pending(thread)
+
+
+def _is_overdue(run: Run) -> bool:
+    return (due_ms := deadline.due_ms_of(run)) is not None and due_ms <= run.now_ms
+
+
+def follow_unwinding(at: At) -> None:
+    """Notes that the failure of this NodeRun is an abort, or was released in the thread that it comes from."""
+    run, failure = at.run, at.node_run.failures[-1]
+    if at.thread.is_unwinding:
+        return
+    if "Aborted" in failure.classes and run.plan.hold_ms:
+        _set_unwinding(at, True)
+    elif (source := _source(at)) is not None and source.is_unwinding:
+        if not will_be_caught(run, at.thread, at.plan, failure):
+            _set_unwinding(at, True)
+
+
+def _source(at: At) -> ThreadRun | None:
+    """Returns the handler, branch or child workflow whose failure has become that of the NodeRun."""
+    group, waiting = at.node_run.start_multiple_threads.group, at.node_run.wait_for_child_wf
+    if (handler := handler_failures.origin_of(at)) is not None:
+        return handler
+    if group.HasField("deciding_thread"):
+        return at.run.active_thread(group.deciding_thread)
+    child = wf_runs.find(at.run.context, waiting.child_wf_run_id) if waiting.HasField("child_wf_run_id") else None
+    return None if child is None else child.threads[0]
+
+
+def on_step_while_unwinding(at: At) -> None:
+    """A step outside clean-up shows that the thread has discarded its failure, for example by `return` in `finally`."""
+    if not abort.is_cleanup(at):
+        _set_unwinding(at, False)
+
+
+def _set_unwinding(at: At, is_unwinding: bool) -> None:
+    at.thread.is_unwinding = is_unwinding
+    threads.save(at.run, at.thread)
+
+
+# The start and the end of a hold
+
+
+def begin(at: At, *, rescuable: bool) -> None:
+    """Holds the NodeRun's failure until the workflow's period is over, or until a deadline if that is earlier."""
+    run = at.run
+    times = [run.now_ms + run.plan.hold_ms, limits.TIME_MS_MAX, deadline.due_ms_of(run), *_deadlines(at)]
+    until_ms = max(min(each for each in times if each is not None), run.now_ms + 1)
+    at.node_run.hold.Clear()
+    set_timestamp(at.node_run.hold.until, until_ms)
+    run.save_node_run(at.node_run)
+    run.wf_run.threads_held += 1
+    run.save()
+    timers.start(run.context, until_ms, _timer_owner(at), Timer(failure_hold=at.node_run.id))
+    holds.join(at, rescuable=rescuable)
+    if run.may_have_blocks:
+        claims.release(run.context, run.id_of(at.thread))
+
+
+def _deadlines(at: At) -> Iterator[int]:
+    """Yields the deadlines of the step, and of the steps that wait for it. None of thread 0's applies to a handler."""
+    for each in (at, *_above(at.run, at.thread)):
+        if each.node_run.HasField("deadline"):
+            yield milliseconds(each.node_run.deadline)
+        if each.thread.type == INTERRUPT:
+            return
+
+
+def lift(at: At) -> None:
+    """Removes the hold, its timer and its incident, and decides nothing. Does nothing if the thread is not held.
+
+    When the thread moves next, it takes the failure for a new one, and may hold it again.
+    """
+    if is_held(at):
+        _close(at, FailureHold.UNDECIDED)
+        at.node_run.ClearField("hold")
+
+
+def lift_if_caught(at: At) -> None:
+    """Lifts the hold if the run has migrated to code that catches the failure, in the thread or around its group."""
+    run, thread, failure = at.run, at.thread, at.node_run.failures[-1]
+    node = at.plan.name
+    while not is_caught(run.plan_of(thread), thread.thread_spec_name, node, failure):
+        if thread.type != CHILD:
+            return
+        thread = run.thread(thread.parent_thread_id)
+        above = current_node(run, thread).plan
+        node, failure = above.name, task_groups.raised_at(above, failure)
+    lift(at)
+
+
+def end(at: At, outcome: FailureHold.Outcome) -> None:
+    """Ends the hold. The thread acts on the outcome in its turn."""
+    _close(at, outcome)
+    if outcome in (FailureHold.RELEASED, FailureHold.EXPIRED):
+        _set_unwinding(at, True)
+    turns.record(at, at.run.context.next_arrival())
+    wakeups.wake(at.run, at.thread.number)
+
+
+def cancel(at: At) -> None:
+    """Ends the hold, if there is one, for a caller that raises another failure at the NodeRun."""
+    if is_held(at):
+        _close(at, FailureHold.CANCELLED)
+
+
+def release_if_aborted(at: At) -> None:
+    """Releases the failure of a held thread that is part of the clean-up of an aborted one.
+
+    The abort is not raised in clean-up, and must not wait for the hold.
+    """
+    above = (each for each in _above(at.run, at.thread) if each.run is at.run)
+    if abort.is_pending(at.thread) or any(abort.is_pending(each.thread) and abort.is_cleanup(each) for each in above):
+        cancel(at)
+        _set_unwinding(at, True)
+
+
+def _close(at: At, outcome: FailureHold.Outcome) -> None:
+    assert is_held(at), "a hold has ended twice"
+    run, hold = at.run, at.node_run.hold
+    timers.stop(run.context, milliseconds(hold.until), _timer_owner(at))
+    holds.leave(at)
+    hold.outcome = outcome
+    run.save_node_run(at.node_run)
+    run.wf_run.threads_held -= 1
+    run.save()
+
+
+def _timer_owner(at: At) -> bytes:
+    return at.run.prefix + node_run_part(at.thread.number, at.node_run.id.position) + b"hold"
+
+
+@timers.on("failure_hold", wf_run_of=attrgetter("wf_run_id"))
+def _on_timer(context: Context, id: NodeRunId, created_ms: int) -> None:
+    at = at_node(context, id)
+    if at is None or not is_held(at) or milliseconds(at.node_run.hold.until) > context.now_ms:
+        return
+    if _raises_deadline(at):
+        node_runs.fail(at, failures.deadline_reached())
+        end(at, FailureHold.CANCELLED)
+    elif not _will_be_aborted(at):
+        end(at, FailureHold.EXPIRED)
+
+
+def _raises_deadline(at: At) -> bool:
+    """A program has no deadline of its own, and raises only that of the run."""
+    if at.node_run.HasField("deadline"):
+        return milliseconds(at.node_run.deadline) <= at.run.now_ms
+    if at.plan.kind != "nop" or at.thread.number or not _is_overdue(at.run):
+        return False
+    return is_caught(at.run.plan, at.thread.thread_spec_name, at.plan.name, failures.deadline_reached())
+
+
+def _will_be_aborted(at: At) -> bool:
+    """Returns whether a deadline has passed that cancels a step above the thread, or aborts it as a handler."""
+    for each in (at, *_above(at.run, at.thread)):
+        if each.thread.type == INTERRUPT:
+            return _is_overdue(each.run)
+        if each.node_run.HasField("deadline") and milliseconds(each.node_run.deadline) <= at.run.now_ms:
+            return True
+        if each.run is not at.run and abort.is_cleanup(each):
+            return False
+    return False

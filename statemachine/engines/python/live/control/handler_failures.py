@@ -1,0 +1,107 @@
+"""The failures of interrupt handlers, which thread 0 raises one at a time, in the order in which they occurred.
+
+They wait in the set `wakeups.UNRAISED`. Its first one is thread 0's pending failure, unless an abort is. It leaves the
+set only when it is raised, so neither an abort nor a failure of thread 0 that is rescued later can displace it.
+"""
+
+from typing import Final
+
+from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import version
+from konik.statemachine.engines.python.live import pruning, threads, wakeups
+from konik.statemachine.plan.clauses import Clauses
+from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.wf_runs import FAILED, Run
+from konik.statemachine.storage import keys
+
+_KEEPING: Final = frozenset(("task", "user_task", "start_multiple_threads", "wait_for_child_wf"))
+"""The steps whose result can be read again."""
+
+
+def add(run: Run, handler: ThreadRun) -> None:
+    """Queues the failure of a handler that has just ended."""
+    main = run.threads[0]
+    if version.HANDLER_FAILURES.is_active(run.context.txn):
+        run.wf_run.handlers_failed += 1
+        wakeups.add(run, wakeups.UNRAISED + keys.number(run.wf_run.handlers_failed), handler.number)
+        handler.is_unraised = True
+        make_next_pending(run)
+    elif not main.HasField("pending_failure"):
+        main.pending_failure.CopyFrom(handler.failure)
+        main.failed_handler = handler.number
+    run.save()
+
+
+def make_next_pending(run: Run) -> None:
+    main = run.threads[0]
+    if not main.HasField("pending_failure") and (handler := first(run)) is not None:
+        main.pending_failure.CopyFrom(handler.failure)
+        run.save()
+
+
+def first(run: Run) -> ThreadRun | None:
+    """Returns the handler whose failure is to be raised next."""
+    number = wakeups.first(run, wakeups.UNRAISED)
+    return None if number is None else run.thread(number)
+
+
+def is_pending(run: Run, thread: ThreadRun) -> bool:
+    """Returns whether the thread's pending failure is that of a handler."""
+    handler = first(run) if thread.number == 0 else None
+    return handler is not None and handler.failure == thread.pending_failure
+
+
+def on_raised(run: Run) -> None:
+    """Takes the first failure out of the queue. From now on, `steps_kept` may drop its handler."""
+    handler = first(run)
+    assert handler is not None, "a handler's failure was raised without being queued"
+    wakeups.remove_first(run, wakeups.UNRAISED)
+    run.threads[0].failed_handler, handler.is_unraised = handler.number, False
+    threads.save(run, handler)
+    if run.plan.drops_history:
+        pruning.on_thread_end(run, handler)
+
+
+def origin_of(at: At) -> ThreadRun | None:
+    """Returns the handler with whose failure this NodeRun has failed, or None."""
+    if not at.thread.HasField("failed_handler") or not at.node_run.failures:
+        return None
+    handler = at.run.thread(at.thread.failed_handler)
+    return handler if handler.status in FAILED and handler.failure == at.node_run.failures[-1] else None
+
+
+def clause_for(clauses: Clauses, step: NodePlan, failure: Failure, *, is_cleanup: bool) -> str | None:
+    """Returns the `except` clause that would have caught a handler's pending failure at a step that has succeeded.
+
+    The step delivers its result, so that the code after it can register a compensation. The failure is then raised at
+    the next step, or at the end of the `try` body if that comes first. A `try` inside clean-up does not get it.
+    Neither does one that `undo` follows before the next step, because the clause would skip that registration.
+    """
+    classes = frozenset(failure.classes)
+    undos = [] if step.kind == "user_task" else list(filter(clauses.registers_undo, clauses.following(step.name)))
+    of_batch = 1 if step.node.external_event.gives_way else 0  # Its innermost clause is not the user's.
+    for edge in clauses.around(step.name)[of_batch:]:
+        is_match = not edge.classes or not classes.isdisjoint(edge.classes)
+        if is_match and (not is_cleanup or edge.sink_node_name in clauses.outside_cleanup):
+            if all(clauses.guards(edge.sink_node_name, each) for each in undos):
+                return edge.sink_node_name
+    return None
+
+
+def may_keep_result(at: At) -> bool:
+    """Returns whether a step that has succeeded may raise the pending failure, and keep its result for a rescue.
+
+    The code after the step must see what the rescued handler assigns. It still has to run now if it could register a
+    compensation, or enter a `try` that reacts to the failure.
+    """
+    handler = first(at.run)
+    if handler is None or not handler.rescuable or handler.status != ERROR or at.plan.kind not in _KEEPING:
+        return False
+    if at.plan.node.shielded or at.plan.node.HasField("shielded_if"):  # Another exception may be on its way.
+        return False
+    clauses, classes = at.run.plan.programs.clauses[at.thread.thread_spec_name], frozenset(handler.failure.classes)
+    nodes = {at.plan.name, *clauses.following(at.plan.name)}
+    return not any(clauses.registers_undo(each) or clauses.reacts(each, classes) for each in nodes)

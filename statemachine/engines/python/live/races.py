@@ -1,0 +1,142 @@
+"""Races between waits: `first` gives the event that arrived first, also if several were there before the waits began.
+
+A wait that has rivals does not take its event at once. It waits for its turn (`turns.py`), and by then the keys of the
+other waits have offered theirs. A key in another partition takes longer, so it is asked to confirm the wait. Messages
+keep their order, so its offer comes before the confirmation.
+
+A handler does not hold a child workflow. But if it holds a thread that has already beaten the child, the child's waits
+take no events until that thread has moved.
+"""
+
+from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.internal_pb2 import CorrelationWait
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
+from konik.api.pb.wf_spec_pb2 import ThreadGroup
+from konik.statemachine import messages, version
+from konik.statemachine.context import Context
+from konik.statemachine.engines.python.live import threads, turns, wakeups
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.events import external_events, remote_waits
+from konik.statemachine.runs.node_type import At, at_node, current_node
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.encoding import milliseconds
+
+_MAY_TAKE_EVENTS = frozenset(("external_event", "start_multiple_threads", "wait_for_child_wf"))
+
+
+def has_rivals(at: At, arrival: bytes) -> bool:
+    """Returns whether something that arrived earlier may still have to move a thread, which could end this wait."""
+    wf_run = at.run.wf_run
+    has_any = bool(wf_run.pending_interrupts) or _race_of(at) is not None
+    if not has_any and wf_run.parent_trigger.HasField("waiting_node_run"):
+        has_any = _was_there(at, arrival) or _beaten_in_parent(at) is not None
+    return has_any and version.ORDERED_TURNS.is_active(at.run.context.txn)
+
+
+def on_member_started(at: At, member: ThreadRun) -> None:
+    """Keeps a branch that takes no events from overtaking an earlier one that already has its event."""
+    if not at.plan.node.start_multiple_threads.group.first or _may_take_events(at.run, member.thread_spec_name):
+        return
+    siblings = at.node_run.start_multiple_threads.child_thread_ids
+    if any(at.run.node_run(at.run.thread(each)).turn for each in siblings):
+        turns.record(current_node(at.run, member), at.run.context.next_arrival())
+
+
+def on_wait_began(at: At) -> None:
+    """Asks a key in another partition to confirm the wait, if another branch may take an event."""
+    run = at.run
+    races = _races_of(at) if remote_waits.is_open(run.context, at.node_run) else []
+    if any(_takers(run, race) > 1 for race in races) and version.ORDERED_TURNS.is_active(run.context.txn):
+        wakeups.add(run, _of(wakeups.UNCONFIRMED, races[-1]), at.thread.number)
+        run.context.send(remote_waits.CONFIRM, external_events.wait_request(at.node_run))
+
+
+@remote_waits.CONFIRM.on_receipt()
+def _on_confirm(context: Context, wait: CorrelationWait) -> None:
+    context.send(_on_confirmed, wait.node_run_id)
+
+
+@messages.on("WaitIsConfirmed", NodeRunId)
+def _on_confirmed(context: Context, id: NodeRunId) -> None:
+    if (at := at_node(context, id)) is not None:
+        settle(at)
+
+
+def settle(at: At) -> None:
+    """Lets the race be decided without a confirmation of this wait."""
+    run = at.run
+    race = _race_of(at) if remote_waits.are_possible(run.context) else None
+    if race is not None and wakeups.contains(run, unconfirmed := _of(wakeups.UNCONFIRMED, race), at.thread.number):
+        wakeups.remove(run, unconfirmed, at.thread.number)
+        if wakeups.first(run, unconfirmed) is None:
+            wakeups.wake_all(run, _of(wakeups.UNDECIDED, race), removes=True)
+
+
+def is_undecided(at: At) -> bool:
+    """Returns whether an earlier rival may exist that cannot take its turn yet. The thread is then woken later."""
+    if (waiting := _beaten_in_parent(at)) is not None:
+        wakeups.add(waiting.run, wakeups.INTERRUPTED, waiting.thread.number)
+        wakeups.add(at.run, wakeups.BEATEN, at.thread.number)
+        return True
+    if not remote_waits.are_possible(at.run.context) or (race := _race_of(at)) is None:
+        return False
+    settle(at)
+    if not _was_there(at, at.node_run.turn) or wakeups.first(at.run, _of(wakeups.UNCONFIRMED, race)) is None:
+        return False
+    wakeups.add(at.run, _of(wakeups.UNDECIDED, race), at.thread.number)
+    return True
+
+
+def _beaten_in_parent(at: At) -> At | None:
+    """Returns the node that waits for this run, if a handler holds a timeout or a rival of it that is already over."""
+    parent = wf_runs.awaiting_parent(at.run)
+    if parent is None or wakeups.first(parent, wakeups.INTERRUPTED) is None or at.plan.node.shielded:
+        return None
+    if (waiting := at_node(parent.context, at.run.wf_run.parent_trigger.waiting_node_run)) is None:
+        return None
+    rivals = [each for race in _races_of(waiting) for each in race.start_multiple_threads.child_thread_ids]
+    thread: ThreadRun | None = waiting.thread
+    while thread is not None:
+        rivals.append(thread.number)
+        thread = parent.parent(thread) if thread.type == CHILD else None
+    held = (parent.thread(each) for each in rivals if wakeups.contains(parent, wakeups.INTERRUPTED, each))
+    return waiting if any(parent.node_run(each).turn for each in held) else None
+
+
+def _was_there(at: At, arrival: bytes) -> bool:
+    return external_events.time_of(arrival) <= milliseconds(at.node_run.arrival_time)
+
+
+def _race_of(at: At) -> NodeRun | None:
+    """Returns the NodeRun of the outermost `first` around the thread, or None."""
+    return next(reversed(_races_of(at)), None)
+
+
+def _races_of(at: At) -> list[NodeRun]:
+    run, thread, races = at.run, at.thread, []
+    while thread.type == CHILD:
+        group = run.node_run(parent := run.thread(thread.parent_thread_id), thread.group_position)
+        if _group(run, group).first:
+            races.append(group)
+        thread = parent
+    return races
+
+
+def _group(run: Run, node_run: NodeRun) -> ThreadGroup:
+    return run.node_plan(node_run).node.start_multiple_threads.group
+
+
+def _may_take_events(run: Run, thread_spec: str) -> bool:
+    return not _MAY_TAKE_EVENTS.isdisjoint(run.plan.threads[thread_spec].kinds)
+
+
+def _takers(run: Run, race: NodeRun) -> int:
+    """Returns how many threads of the race may take events."""
+    branches = _group(run, race).branches
+    counts = race.start_multiple_threads.group.counts or [1] * len(branches)
+    return sum(count for each, count in zip(branches, counts, strict=True) if _may_take_events(run, each))
+
+
+def _of(waits: bytes, race: NodeRun) -> bytes:
+    return threads.group_of(waits, race.id.thread_run_number, race.id.position)

@@ -1,0 +1,28 @@
+"""ACQUIRE: waits for the permits of a `with limit:` block. `blocks.py` keeps and releases them."""
+
+from konik.statemachine.engines.python.live import blocks
+from konik.statemachine.engines.python.live.control import abort
+from konik.statemachine.engines.python.live.steps.step import StepType
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.permits import claims, requests
+
+
+def _arrive(at: At) -> None:
+    requests.require_limits(at.run, at.plan.node.acquire.permits)
+    at.node_run.acquire.limits.extend(sorted({each.limit for each in at.plan.node.acquire.permits}))
+
+
+def _is_granted(at: At) -> bool:
+    """A grant that came before the deadline counts, even if the thread was held meanwhile."""
+    node, waiting = at.plan.node, at.node_run.acquire
+    if abort.due_at(at) is not None or (at.node_run.HasField("cancellation") and not waiting.is_granted):
+        return False
+    waiting.is_granted = blocks.hold(at.run, at.thread, (*node.blocks, node.acquire))
+    return waiting.is_granted
+
+
+def _begin_block(at: At) -> None:
+    claims.set_started(at.run.context, at.run.id_of(at.thread))
+
+
+ACQUIRE = StepType(_arrive, _is_granted, _begin_block)

@@ -1,0 +1,69 @@
+"""The ids that a workflow chooses for its children.
+
+A child's id follows its parent's, so both have one home, and only the parent's own past can collide with it. A run
+uses each id once. A rewind, a restart or a new run with the parent's id begins again, and its child then replaces the
+finished one from before.
+"""
+
+from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
+from konik.api.pb.wf_run_pb2 import CHILD
+from konik.statemachine import limits
+from konik.statemachine.engines.python.live import kept, masks
+from konik.statemachine.engines.python.live.steps.step import value_of
+from konik.statemachine.names import is_name
+from konik.statemachine.runs import failures, termination, wf_runs
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.incidents import compensations
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
+
+
+def make_available(at: At) -> None:
+    """Checks the id of the child that is about to start, and deletes its predecessor. Raises NodeFailed."""
+    run, given = at.run, at.plan.node.run_child_wf.child_id
+    if given.program:
+        masks.require_unmasked(run, "compute the id of a child workflow")
+    own = value_of(at, given).str
+    if len(own) > limits.WF_RUN_ID_CHARACTERS_MAX or not is_name(own):
+        rule = f"up to {limits.WF_RUN_ID_CHARACTERS_MAX} ASCII letters, digits and inner hyphens"
+        raise NodeFailed(failures.technical("VAR_SUB_ERROR", f"a child's id has {rule}, unlike {own[:40]!a}"))
+    id = WfRunId(id=own, parent_wf_run_id=run.wf_run.id)
+    if run.context.load(WF_RUNS, wf_run_key(run.context.tenant, id)) is None:
+        return
+    existing = wf_runs.find(run.context, id)
+    if existing is None:
+        raise _taken(id, "is being deleted. Rescue this run")
+    if (obstacle := _obstacle(run, existing)) is not None:
+        raise _taken(id, obstacle)
+    termination.replace(existing)
+
+
+def _taken(id: WfRunId, obstacle: str) -> NodeFailed:
+    return NodeFailed(failures.technical("CHILD_FAILURE", f"the run {keys.wf_run_text(id)} {obstacle}"))
+
+
+def _obstacle(parent: Run, existing: Run) -> str | None:
+    if not existing.wf_run.HasField("parent_trigger"):
+        return "was started by a client. Choose another id for the child workflow"
+    if _is_own(parent, existing.wf_run.parent_trigger.triggering_node_run, existing):
+        return "is already a child of this run. Choose another id"
+    if existing.wf_run.status not in TERMINAL:
+        return "has not finished. Let it finish or abort it, and then rescue this run"
+    if compensations.is_owed(existing):
+        return "has a failed compensation. Rescue or dismiss that, and then rescue this run"
+    return None
+
+
+def _is_own(run: Run, start: NodeRunId, child: Run) -> bool:
+    """Returns whether the step that has started the child is part of the run's present history."""
+    node_run = run.find_node_run(start.thread_run_number, start.position)
+    if node_run is None or keys.wf_run(run.context.tenant, node_run.run_child_wf.child_wf_run_id) != child.prefix:
+        return False
+    thread, position = run.thread(start.thread_run_number), start.position
+    while thread.type == CHILD:
+        thread, position = run.thread(thread.parent_thread_id), thread.group_position
+    if thread.number:  # A rewind keeps what handlers have done.
+        return thread.number > run.wf_run.earlier_threads
+    return position > run.wf_run.first_position and not kept.is_rewound(run, position)

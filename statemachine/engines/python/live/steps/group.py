@@ -1,0 +1,145 @@
+"""Thread groups: a node starts threads and waits until all of them have ended.
+
+The NodeRun holds only counters, so starting and ending a member costs the same in a group of any size. To abort the
+members, the group sets `stopping` and wakes them; each member then aborts itself.
+"""
+
+from bisect import bisect_right
+from itertools import accumulate
+
+from konik.api.pb.enums_pb2 import COMPLETED, RUNNING
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.node_run_pb2 import GroupRun, NodeRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
+from konik.api.pb.wf_spec_pb2 import StartMultipleThreadsNode
+from konik.statemachine import limits
+from konik.statemachine.engines.python.kernel import task_groups
+from konik.statemachine.engines.python.live import threads, wakeups
+from konik.statemachine.engines.python.live.control import abort
+from konik.statemachine.engines.python.live.steps.step import StepType, optional_int
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.wf_runs import Run
+
+
+def _arrive(at: At) -> None:
+    node, started = at.plan.node.start_multiple_threads, at.node_run.start_multiple_threads
+    started.thread_spec_name = node.thread_spec_name
+    counts = [_count(at, each) for each in node.group.counts]
+    count = sum(counts) if counts else len(node.group.branches) or _count(at, node.group.count)
+    if count > limits.GROUP_THREADS_MAX:
+        raise NodeFailed(failures.limit_exceeded(f"a group exceeded the limit of {limits.GROUP_THREADS_MAX:,} threads"))
+    if node.group.first and count == 0:
+        raise NodeFailed(failures.value_error("there is nothing to wait for"))
+    limit = optional_int(at, node.group.limit, "limit", 1, 2**63 - 1) or count
+    started.group.CopyFrom(GroupRun(count=count, limit=min(limit, count), counts=counts))
+
+
+def _count(at: At, assignment: VariableAssignment) -> int:
+    return optional_int(at, assignment, "the number of threads", 0, 2**63 - 1) or 0
+
+
+def spec_of(node: StartMultipleThreadsNode, group: GroupRun, index: int) -> str:
+    """Returns the name of the ThreadSpec of the group's member with this index."""
+    if group.counts:
+        index = bisect_right(list(accumulate(group.counts)), index)
+    return node.group.branches[index] if node.group.branches else node.thread_spec_name
+
+
+def start_member(at: At) -> ThreadRun | None:
+    """Starts the group's next thread if it may start now."""
+    node, started = at.plan.node.start_multiple_threads, at.node_run.start_multiple_threads
+    group = started.group
+    # Failed members of a group that is not stopping are about to be rescued, so they keep their places.
+    if not _will_start_member(at) or group.started - group.completed >= group.limit:
+        return None
+    spec = spec_of(node, group, group.started)
+    member = threads.start(at.run, spec, CHILD, at.thread, at.node_run.id.position, group.started)
+    group.started += 1
+    if len(started.child_thread_ids) < limits.THREADS_SHOWN_MAX:
+        started.child_thread_ids.append(member.number)
+    at.run.save_node_run(at.node_run)
+    return member
+
+
+def _will_start_member(at: At) -> bool:
+    """In asyncio, every task of a TaskGroup runs up to its first `await` before any can be cancelled."""
+    group = at.node_run.start_multiple_threads.group
+    return group.started < group.count and (
+        not group.stopping or at.plan.node.start_multiple_threads.group.is_task_group
+    )
+
+
+def node_run_of(run: Run, member: ThreadRun) -> NodeRun:
+    """Returns the NodeRun of the member's group."""
+    node_run = run.find_node_run(member.parent_thread_id, member.group_position)
+    if node_run is None:
+        raise AssertionError(f"the group of thread {member.number} has no NodeRun")
+    return node_run
+
+
+def on_member_end(run: Run, member: ThreadRun) -> None:
+    node_run = node_run_of(run, member)
+    group = node_run.start_multiple_threads.group
+    if member.status == COMPLETED:
+        group.completed += 1
+        decides = run.node_plan(node_run).node.start_multiple_threads.group.first
+    else:
+        group.failed += 1
+        group.unrescuable |= not member.rescuable
+        is_collected = task_groups.collects(run.node_plan(node_run), member.failure)
+        group.raised += is_collected
+        decides = is_collected or not group.stopping
+    run.save_node_run(node_run)
+    if decides and not group.HasField("deciding_thread"):
+        group.deciding_thread = member.number
+        _stop(run, node_run)
+
+
+def is_being_rescued(run: Run, member: ThreadRun) -> bool:
+    """Returns whether the group of a failed member is running again and expects the member back."""
+    node_run = node_run_of(run, member)
+    return node_run.status == RUNNING and not node_run.start_multiple_threads.group.stopping
+
+
+def _stop(run: Run, node_run: NodeRun) -> None:
+    group = node_run.start_multiple_threads.group
+    if not group.stopping:
+        group.stopping = True
+        run.save_node_run(node_run)
+        wakeups.wake_all(run, threads.group_of(wakeups.LIVE, node_run.id.thread_run_number, node_run.id.position))
+
+
+def _has_unfinished(at: At) -> bool:
+    group = at.node_run.start_multiple_threads.group
+    return group.started > group.completed + group.failed or _will_start_member(at)
+
+
+def _proceed(at: At) -> bool:
+    group = at.node_run.start_multiple_threads.group
+    if _has_unfinished(at):
+        return False
+    if not group.HasField("deciding_thread"):
+        return group.completed == group.count
+    deciding = at.work = at.run.thread(group.deciding_thread)
+    if deciding.status != COMPLETED:
+        raise NodeFailed(task_groups.raised_at(at.plan, deciding.failure, at.node_run))
+    return True
+
+
+def _winner(at: At) -> VariableValue | None:
+    return None if at.work is None else VariableValue(int=at.work.group_index)
+
+
+def _cancel(at: At) -> bool:
+    group = at.node_run.start_multiple_threads.group
+    if abort.is_new_for_children(at) and group.stopping:
+        group.repeated_stops += 1
+        group.stopping = False  # So that `_stop` wakes the members again.
+    _stop(at.run, at.node_run)
+    return not _has_unfinished(at)
+
+
+GROUP = StepType(_arrive, _proceed, _winner, _cancel, has_children=True)

@@ -1,0 +1,79 @@
+"""Steps without work of their own: ENTRYPOINT, EXIT and THROW_EVENT."""
+
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python.live import blocks, restarts, totals
+from konik.statemachine.engines.python.live.control import abort, discarding
+from konik.statemachine.engines.python.live.steps.step import StepType, value_of
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.nodes.throw_event import THROW_EVENT_NODE
+from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WORKFLOW_EVENTS, external_event_key, workflow_event_key
+from konik.statemachine.values.conform import flag_masked_fields
+from konik.statemachine.values.value import MASK
+
+
+def _begin(at: At) -> bool:
+    if at.thread.number:
+        totals.admit_thread(at.run, at.thread)
+    elif at.run.wf_run.has_earlier_heap:
+        return restarts.delete_earlier_heap(at.run)
+    return not at.node_run.HasField("continuation") or blocks.may_continue(at)
+
+
+def _interrupt_content(at: At) -> VariableValue | None:
+    if not at.thread.HasField("interrupt_trigger_id"):
+        return None
+    context = at.run.context
+    event = context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, at.thread.interrupt_trigger_id))
+    return None if event is None else event.content
+
+
+def _return(at: At) -> None:
+    discarding.check_exit(at)
+    if at.plan.node.exit.HasField("return_content"):
+        content = at.plan.node.exit.return_content
+        output = value_of(at, content)
+        if output.HasField("struct") and version.MASKED_RESULT_FIELDS.is_active(at.run.context.txn):
+            flag_masked_fields(output, at.run.context)
+        at.run.require_capacity(output.ByteSize() + limits.THREAD_MARGIN_BYTES * (at.thread.number != 0))
+        at.thread.output.CopyFrom(output)
+        at.thread.output_masked = at.run.masks(content)
+
+
+def _may_end(at: At) -> bool:
+    """Thread 0 waits at its EXIT for concurrent and rescued handlers. It raises what has become pending meanwhile.
+
+    The handlers may have changed the object that it returns, so it encodes that again.
+    """
+    run, thread = at.run, at.thread
+    if thread.number == 0 and run.wf_run.concurrent_handlers:
+        return False
+    if thread.HasField("pending_failure") and version.HANDLER_FAILURES.is_active(run.context.txn):
+        discarding.check_exit(at)
+        if abort.due_at(at) is not None:
+            return False
+    if thread.number == 0 and (run.wf_run.handlers_failed or run.plan.concurrent_handlers):
+        thread.ClearField("output")
+        _return(at)
+    if run.plan.restarts and at.plan.node.exit.HasField("restart"):
+        at.work = restarts.prepare(at)
+    return True
+
+
+def _throw(at: At) -> None:
+    """Only clients read a workflow event, so masked content is not stored at all."""
+    totals.admit_event(at.run)
+    THROW_EVENT_NODE.arrive(at)
+    context = at.run.context
+    key = workflow_event_key(context.tenant, at.node_run.throw_event.workflow_event_id)
+    event = context.load(WORKFLOW_EVENTS, key)
+    assert event is not None, "the event was just created"
+    if at.run.masks(at.plan.node.throw_event.content):
+        event.content.CopyFrom(MASK)
+        context.save(WORKFLOW_EVENTS, key, event)
+    totals.on_event_published(at.run, event)
+
+
+ENTRYPOINT = StepType(proceed=_begin, output=_interrupt_content)
+EXIT = StepType(_return, _may_end)
+THROW_EVENT = StepType(arrive=_throw)

@@ -1,0 +1,137 @@
+"""TASK: a worker runs a task, and its exception becomes the node's failure."""
+
+from typing import Final
+
+from konik.api.pb.enums_pb2 import (
+    TASK_EXCEPTION,
+    TASK_INPUT_VAR_SUB_ERROR,
+    TASK_OUTPUT_SERDE_ERROR,
+    TASK_SUCCESS,
+    TASK_TIMEOUT,
+)
+from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
+from konik.statemachine.engines.python.live.steps.step import StepType, optional_int
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.tasks import attempts, creation, task_runs
+from konik.statemachine.runs.tasks.task_runs import OPEN, Task
+from konik.statemachine.runs.variables import Scope
+
+_INT32_MAX: Final = 2**31 - 1
+
+_NAMES: Final = {TASK_OUTPUT_SERDE_ERROR: "VAR_MUTATION_ERROR", TASK_INPUT_VAR_SUB_ERROR: "VAR_SUB_ERROR"}
+
+
+def _arrive(at: At) -> None:
+    node, task_run = at.plan.node.task, _new_task_run(at)
+    retries = optional_int(at, node.retries_from, "retries", 0, _INT32_MAX - 1)
+    if retries is not None:
+        task_run.total_attempts, task_run.unlimited_retries = 1 + retries, False
+    timeout = optional_int(at, node.timeout_from, "the task's timeout in seconds", 1, _INT32_MAX)
+    if timeout is not None:
+        task_run.timeout_seconds = timeout
+    creation.create(at.run, task_run, node, Scope(at.run, at.thread))
+    at.node_run.task.task_run_id.CopyFrom(task_run.id)
+
+
+def repeat_or_replace(at: At, earlier: TaskRun) -> None:
+    """Like `repeat`, after an operator has set variables. If they change the inputs, it is a new call."""
+    inputs = creation.inputs(at.run, at.plan.node.task, Scope(at.run, at.thread))
+    if inputs == [each.value for each in earlier.input_variables]:
+        repeat(at, earlier)
+    else:
+        _arrive(at)
+
+
+def repeat(at: At, earlier: TaskRun) -> None:
+    """Starts a rescued task again, as the same call: its TaskRun passes to the new NodeRun, and gets more attempts.
+
+    It therefore keeps its idempotency key and its checkpoints, with any worker. It also keeps its inputs, because
+    evaluating them again would repeat their side effects.
+    """
+    if not version.RESCUED_CALLS.is_active(at.run.context.txn):
+        _repeat_as_new_call(at, earlier)
+        return
+    at.node_run.task.task_run_id.CopyFrom(earlier.id)
+    task = task_of(at)
+    assert task.task_run.status not in OPEN, "a step has failed before its task has ended"
+    task.task_run.source.task_node.node_run_id.CopyFrom(at.node_run.id)
+    task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
+    if task.task_run.status != TASK_SUCCESS:
+        attempts.reopen(task)
+    task.save()
+
+
+def _repeat_as_new_call(at: At, earlier: TaskRun) -> None:
+    task_run = _new_task_run(at)
+    task_run.id.wf_run_id.CopyFrom(earlier.id.wf_run_id)
+    task_run.task_def_id.CopyFrom(earlier.task_def_id)
+    task_run.task_def_revision = earlier.task_def_revision
+    task_run.input_variables.extend(earlier.input_variables)
+    task_run.total_attempts, task_run.timeout_seconds = earlier.total_attempts, earlier.timeout_seconds
+    task_run.unlimited_retries = earlier.unlimited_retries
+    creation.schedule(at.run, task_run)
+    at.node_run.task.task_run_id.CopyFrom(task_run.id)
+
+
+def _new_task_run(at: At) -> TaskRun:
+    assert at.plan.fresh_task is not None
+    task_run = TaskRun()
+    task_run.CopyFrom(at.plan.fresh_task)
+    task_run.id.task_guid = at.run.guid(at.node_run.id)
+    task_run.source.task_node.node_run_id.CopyFrom(at.node_run.id)
+    return task_run
+
+
+def task_of(at: At) -> Task:
+    task = task_runs.find(at.run.context, at.node_run.task.task_run_id)
+    if task is None:
+        raise AssertionError(f"the TASK NodeRun {at.node_run.id.position} has no TaskRun")
+    return task
+
+
+def _proceed(at: At) -> bool:
+    task = at.work = task_of(at)
+    if task.task_run.status == TASK_SUCCESS:
+        return True
+    if task.task_run.status in OPEN or task.task_run.cancelled:
+        return False
+    raise NodeFailed(_failure(at, task))
+
+
+def _failure(at: At, task: Task) -> Failure:
+    status, plan = task.task_run.status, at.run.plan
+    if status == TASK_TIMEOUT:
+        return failures.task_timeout(task.task_def)
+    raised, error = task.attempt.exception, task.attempt.error
+    reported = raised if status == TASK_EXCEPTION else error
+    classes = failures.reported_classes(plan, reported.classes, reported.origins)
+    if status == TASK_EXCEPTION:
+        failure = failures.business(plan, raised.name, raised.message, raised.content, classes)
+    else:
+        text = error.text if error.classes else error.message
+        described = ": ".join(filter(None, (f"Task {task.task_def} failed", *error.classes[:1], text)))
+        failure = failures.technical(_NAMES.get(status, "TASK_FAILURE"), described, classes, text)
+    failures.keep_origins(plan, failure, reported.origins)
+    failure.attributes = reported.attributes
+    if task.task_run.masked or raised.masked:
+        failures.mask(at.run.context.txn, failure)
+    return failure
+
+
+def _output(at: At) -> VariableValue:
+    task: Task = at.work
+    return task.attempt.output
+
+
+def _cancel(at: At) -> bool:
+    task = task_of(at)
+    attempts.cancel(task)
+    return task.task_run.status not in OPEN
+
+
+TASK = StepType(_arrive, _proceed, _output, _cancel)

@@ -1,0 +1,185 @@
+"""Steps that wait for time, an event, a person or a condition."""
+
+from datetime import timedelta
+
+from konik.api.pb.enums_pb2 import TASK_RUNNING
+from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python.live import external_events, node_runs, races, turns, wakeups
+from konik.statemachine.engines.python.live.control import abort
+from konik.statemachine.engines.python.live.evaluation import evaluator
+from konik.statemachine.engines.python.live.steps.step import StepType
+from konik.statemachine.programs.codec import times
+from konik.statemachine.runs import user_tasks
+from konik.statemachine.runs.events import external_events as events
+from konik.statemachine.runs.events import remote_waits
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
+from konik.statemachine.runs.nodes.sleep import SLEEP_NODE
+from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
+from konik.statemachine.runs.tasks import attempts, task_runs
+from konik.statemachine.runs.variables import Scope
+from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.values.errors import EvaluationError
+from konik.statemachine.values.expressions.evaluate import condition
+from konik.statemachine.values.text import json_text
+from konik.statemachine.values.text.json_text import Json
+from konik.statemachine.values.value import MASK
+
+
+def _cutoff_ms(at: At) -> int:
+    """Returns the latest time at which the wait can succeed. A paused thread looks at its node later than that."""
+    if at.node_run.external_event.HasField("closed_at"):
+        return milliseconds(at.node_run.external_event.closed_at)
+    due_ms = node_runs.due_ms(at.node_run)
+    if due_ms is None or remote_waits.is_open(at.run.context, at.node_run):
+        return limits.TIME_MS_MAX
+    if at.node_run.HasField("external_event") and at.node_run.HasField("cancellation") and _is_exact(at):
+        due_ms -= 1  # A timer fires before the commands of its millisecond.
+    return max(due_ms, milliseconds(at.node_run.arrival_time))
+
+
+def _is_exact(at: At) -> bool:
+    """An offer is in time whenever it was accepted."""
+    return not at.node_run.external_event.offered_guid and version.ORDERED_TURNS.is_active(at.run.context.txn)
+
+
+def _is_overruled(at: At) -> bool:
+    """A sleep or a condition has no result to lose, so a pending failure is raised here even if the wait is over."""
+    return abort.due_at(at) is not None
+
+
+def _begin_sleep(at: At) -> None:
+    SLEEP_NODE.arrive(at)
+
+
+def _has_slept(at: At) -> bool:
+    sleep = at.node_run.sleep
+    if _is_overruled(at) or milliseconds(sleep.maturation_time) > min(at.run.now_ms, _cutoff_ms(at)):
+        return False
+    sleep.matured = True
+    return True
+
+
+def _expect_event(at: At) -> None:
+    try:
+        EXTERNAL_EVENT_NODE.arrive(at)
+    finally:
+        at.node_run.external_event.mask_correlation_key |= at.run.masks(at.plan.node.external_event.correlation_key)
+    races.on_wait_began(at)
+
+
+def next_event(at: At) -> events.Unclaimed | None:
+    """Returns the event that the wait would take now. Without one, the next event wakes the thread."""
+    found = events.next_for(at.run, at.node_run, _cutoff_ms(at))
+    if found is None:
+        external_events.wait(at)
+    return found
+
+
+def _claim_event(at: At) -> bool:
+    """The one rule for every way of delivery: a wait takes its earliest event, if no failure and no rival is earlier.
+
+    A thread with a pending failure could not act on the event, so it leaves it to the next wait.
+    """
+    if (_is_overruled(at) and _leaves_events(at)) or (found := next_event(at)) is None:
+        return False
+    if found.arrival > at.turn and not at.node_run.HasField("cancellation") and races.has_rivals(at, found.arrival):
+        turns.record(at, found.arrival)
+        turns.request(at)
+        return False
+    at.work = events.claim(at.run, at.node_run, found)
+    return True
+
+
+def _leaves_events(at: At) -> bool:
+    """Version 2 leaves only queued events."""
+    context, name = at.run.context, at.node_run.external_event.external_event_def_id.name
+    return version.HELD_EVENTS.is_active(context.txn) or bool(events.config_of(context, name).queue_limit)
+
+
+def _event_content(at: At) -> VariableValue:
+    content: VariableValue = at.work.content
+    return content
+
+
+def _cancel_event(at: At) -> bool:
+    """Leaves a later correlated event to other waiters, even if this thread is paused.
+
+    An offered event has arrived in time, so the thread keeps it until the NodeRun ends.
+    """
+    if not at.node_run.external_event.offered_guid:
+        EXTERNAL_EVENT_NODE.ended(at)
+    return True
+
+
+def _open_form(at: At) -> None:
+    USER_TASK_NODE.arrive(at)
+    if at.run.masks(at.plan.node.user_task.notes):
+        form = user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id)
+        if form.HasField("notes"):
+            form.notes = MASK.str
+            user_tasks.save(at.run.context, form)
+
+
+def _is_answered(at: At) -> bool:
+    form = user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id)
+    _drop_reminders(at, form)
+    if form.status == CANCELLED and at.node_run.HasField("cancellation"):
+        return False
+    return USER_TASK_NODE.proceed(at)
+
+
+def _answer(at: At) -> VariableValue:
+    results = at.work.results
+    return json_text.to_value({field: _as_json(results[field]) for field in sorted(results)})
+
+
+def _as_json(result: VariableValue) -> Json:
+    """A timestamp keeps the time zone in which it was entered."""
+    if not result.time_zone:
+        return json_text.from_value(result)
+    try:
+        moment = times.at_zone(
+            timedelta(0, result.utc_timestamp.seconds, result.utc_timestamp.nanos // 1000), result.time_zone
+        )
+    except (ValueError, OverflowError):
+        raise EvaluationError("a timestamp in the form has a malformed time zone") from None
+    return times.clock_text(moment, False)
+
+
+def _cancel_form(at: At) -> bool:
+    has_stopped = USER_TASK_NODE.can_halt(at)
+    _drop_reminders(at, user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id))
+    return has_stopped
+
+
+def _drop_reminders(at: At, form: UserTaskRun) -> None:
+    """Drops the waiting attempts of a closed form's reminders. A running one finishes, since it may have closed it."""
+    context = at.run.context
+    if form.status in user_tasks.OPEN or not version.HELD_ATTEMPTS.is_active(context.txn):
+        return
+    for event in form.events:
+        task = task_runs.find(context, event.task_executed.task_run) if event.HasField("task_executed") else None
+        if task is not None and task.task_run.status != TASK_RUNNING:
+            attempts.cancel(task)
+
+
+def _holds(at: At) -> bool:
+    """Evaluates the condition. If it is false, the thread is woken when a heap key that it has read changes."""
+    if _is_overruled(at):
+        return False
+    with evaluator(at.run, at.thread.number) as programs:
+        read = programs.host.read = {}
+        if condition(at.plan.node.wait_for_condition.condition, Scope(at.run, at.thread)):
+            return True
+    watched = [wakeups.WATCHING_ALL] if len(read) > limits.WATCHED_KEYS_MAX else list(map(wakeups.watching, read))
+    wakeups.watch(at.run, watched, at.thread.number)
+    return False
+
+
+SLEEP = StepType(_begin_sleep, _has_slept)
+EXTERNAL_EVENT = StepType(_expect_event, _claim_event, _event_content, _cancel_event)
+USER_TASK = StepType(_open_form, _is_answered, _answer, _cancel_form)
+CONDITION = StepType(proceed=_holds)

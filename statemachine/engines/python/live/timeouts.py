@@ -1,0 +1,86 @@
+"""Timeouts and deadlines of steps, and other reasons from outside to cancel a NodeRun."""
+
+from operator import attrgetter
+
+from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.internal_pb2 import Timer
+from konik.api.pb.node_run_pb2 import Failure
+from konik.statemachine.context import Context
+from konik.statemachine.engines.python.live import node_runs, wakeups
+from konik.statemachine.engines.python.live.control import abort, deadline
+from konik.statemachine.engines.python.live.steps import STEPS
+from konik.statemachine.engines.python.live.steps.step import value_of
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.events import remote_waits
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.node_type import At, at_node
+from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
+from konik.statemachine.timing import timers
+from konik.statemachine.values.value import is_null
+
+
+def start(at: At) -> None:
+    """Evaluates the node's timeout and deadline, and starts one timer for the earlier one.
+
+    Raises DeadlineReached if the deadline has passed. After a timeout that has passed, the step still starts and can
+    succeed within this log entry, so a timeout of zero polls.
+    """
+    node, node_run = at.plan.node, at.node_run
+    for field in ("deadline", "timeout"):
+        if node.HasField(field) and not is_null(value := value_of(at, getattr(node, field))):
+            if not value.HasField("utc_timestamp"):
+                raise NodeFailed(failures.value_error(f"the {field} must be a datetime or None"))
+            getattr(node_run, field).CopyFrom(value.utc_timestamp)
+        if node_run.HasField("deadline") and milliseconds(node_run.deadline) <= at.run.now_ms:
+            raise NodeFailed(failures.deadline_reached())
+    if (due_ms := node_runs.due_ms(node_run)) is not None:
+        node_runs.start_timer(at, due_ms)
+
+
+def reset(at: At, deadline_ms: int | None, timeout_ms: int | None) -> None:
+    """Gives a waiting node other time limits. One that has passed cancels the node in the next log entry."""
+    if (due_ms := node_runs.due_ms(at.node_run)) is not None:
+        timers.stop(at.run.context, max(due_ms, 0), node_runs.timer_owner(at))
+    for field, time_ms in (("deadline", deadline_ms), ("timeout", timeout_ms)):
+        if time_ms is None:
+            at.node_run.ClearField(field)
+        else:
+            set_timestamp(getattr(at.node_run, field), time_ms)
+    if (due_ms := node_runs.due_ms(at.node_run)) is not None:
+        node_runs.start_timer(at, due_ms)
+
+
+def cancel(at: At, failure: Failure) -> None:
+    """Makes the node fail with `failure` once its work has stopped, unless it is already being cancelled.
+
+    Work outside the run stops at once, even in a pause: a form must not be answered after its timeout.
+    """
+    if at.node_run.status in TERMINAL:
+        return
+    if at.node_run.HasField("cancellation"):
+        if at.node_run.children_aborted:
+            abort.abort_children_again(at)
+            wakeups.wake(at.run, at.thread.number)
+        return
+    at.node_run.cancellation.CopyFrom(failure)
+    at.run.save_node_run(at.node_run)
+    step = STEPS[at.plan.kind]
+    if step.has_children:
+        deadline.watch(at.run)  # They may survive this cancellation, and the node has no further timer.
+    else:
+        step.cancel(at)
+    wakeups.wake(at.run, at.thread.number)
+
+
+@timers.on("node_timeout", wf_run_of=attrgetter("wf_run_id"))
+def _on_timeout(context: Context, id: NodeRunId, created_ms: int) -> None:
+    at = at_node(context, id)
+    if at is None or milliseconds(at.node_run.arrival_time) != created_ms:
+        return
+    due_ms = node_runs.due_ms(at.node_run)
+    if due_ms is None or due_ms > context.now_ms:
+        return
+    if not remote_waits.postpones(context, at.node_run, Timer(node_timeout=id)):
+        is_deadline = at.node_run.HasField("deadline") and milliseconds(at.node_run.deadline) == due_ms
+        cancel(at, failures.deadline_reached() if is_deadline else failures.not_in_time(at.plan.node))

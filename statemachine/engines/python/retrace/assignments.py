@@ -1,0 +1,61 @@
+"""An operator sets variables of a run. Nothing else changes, but a condition that they make true ends its wait."""
+
+from konik.api.pb.enums_pb2 import COMPLETED
+from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.repairs_pb2 import RepairAction
+from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.statemachine import limits
+from konik.statemachine.engines.python.live import kept
+from konik.statemachine.engines.python.live.evaluation import evaluator
+from konik.statemachine.engines.python.live.host import RunHost
+from konik.statemachine.engines.python.retrace import rewinds
+from konik.statemachine.programs.probe import ProbingSession
+from konik.statemachine.programs.session import ProgramFailed
+from konik.statemachine.rejection import failed_precondition, invalid
+from konik.statemachine.runs import repairs
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.values.errors import shortened
+from konik.statemachine.values.value import MASK
+
+
+def assign(run: Run, request: RepairAction.Assign) -> None:
+    """Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
+    values = request.variables
+    declared, names = run.plan.entrypoint.variables, sorted(values)
+    if run.wf_run.status == COMPLETED or rewinds.was_stopped(run):
+        raise failed_precondition(
+            "the run has completed, or was aborted or terminated, so nothing would read the variable"
+        )
+    if run.wf_run.HasField("rewind"):
+        raise failed_precondition("the run is being rewound; set the variable when it has reached its step")
+    if not names:
+        raise invalid("no variable is given")
+    for name in names:
+        if name not in declared:
+            raise invalid(
+                f"the workflow has no variable {shortened(name)}; it has {', '.join(sorted(declared)) or 'none'}"
+            )
+        if values[name].ByteSize() > limits.VALUE_BYTES_MAX:
+            limit = f"the size limit of {limits.VALUE_BYTES_MAX:,} bytes"
+            raise invalid(f"the value for {name} exceeds {limit}. {limits.USE_STORED}")
+        if values[name] == MASK and _is_masked(run, name):
+            raise invalid(f"the value for {name} is the mask that hides its value; leave {name} out to keep it")
+        if name in request.typed and not ProbingSession(run.plan.programs.module, RunHost(run)).has_type(0, name):
+            raise invalid(
+                f"the type of {name} is unknown, so the value would arrive as text or a dict; annotate {name}"
+            )
+    repairs.record(run, run.node_run(run.threads[0]), Repair(kind=Repair.ASSIGNMENT, variables=names))
+    with evaluator(run, 0) as programs:
+        for name in names:
+            try:
+                programs.assign(name, values[name], is_strict=True)
+            except ProgramFailed as error:
+                reason = "" if _is_masked(run, name) else f": {error.failure.text}"
+                raise invalid(f"the value for {name} does not fit its type{reason}") from None
+            kept.keep_repair(run, KeptRepair(name=name, value=values[name]))
+
+
+def _is_masked(run: Run, name: str) -> bool:
+    variable = run.context.load(VARIABLES, run.prefix + variable_part(0, name))
+    return variable is None or variable.masked

@@ -1,0 +1,191 @@
+"""Retraces a run's own version and another one together, and collects where they differ."""
+
+from collections.abc import Iterable
+
+from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.repairs_pb2 import Finding
+from konik.api.pb.retracing_pb2 import KeptRepair, TraceCursor
+from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python.live.control import failure_holds
+from konik.statemachine.engines.python.retrace import alignment, findings, history, matching, outcomes, passes
+from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.passes import Pass
+from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer, Turn
+from konik.statemachine.engines.python.retrace.workspace import Workspace
+from konik.statemachine.plan.compiled import NodePlan, Plan
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage.encoding import milliseconds
+
+_NOTES_MAX = 8
+"""The NodeRuns of code in a row that are looked at. Each one after the first has log lines or a failure."""
+
+
+class VersionComparison(Pass):
+    """A difference that the run's own version has too was accepted by an earlier migration, and is no finding."""
+
+    def __init__(self, run: Run, workspace: Workspace, plan: Plan) -> None:
+        super().__init__(run, workspace, run.plan, plan)
+        self.own, self.new = self.tracers
+
+    def add(self, finding: Finding) -> None:
+        found = self.progress.findings
+        if finding not in found:
+            if len(found) < limits.FINDINGS_MAX:
+                found.append(finding)
+            elif finding.consent:
+                raise Untraceable("the new code differs from its past in too many ways")
+
+    def on_record(self, record: PastStep) -> None:
+        thread = record.thread
+        own, new = self.own.cursor(thread), self.new.cursor(thread)
+        if own is None or new is None:
+            raise passes.as_own(Untraceable(""))
+        if thread.type == INTERRUPT and record.position == 1:
+            self._compare_handlers(thread)
+        if not record.is_a_note:
+            self.compare_times(thread)
+            self._compare_conditions([thread.number], record.ms)
+        begins_cut = not new.HasField("cut") and record.plan.kind == "nop" and _ends_in_error_of_code(record)
+        if begins_cut and not self._catches_handler_failure(record):
+            new.cut.position, new.cut.through = record.position, thread.current_node_position
+        try:
+            before = matching.follow(self.own, record)
+        except Untraceable as error:
+            raise passes.as_own(error) from None
+        if not new.HasField("cut"):
+            self._follow(record, before, own, new)
+        elif not record.is_a_note and not new.cut.assignments:
+            new.cut.assignments.update(self.own.session.assignments)
+        self._compare_conditions(self.new.cursors, record.ms)
+
+    def _catches_handler_failure(self, record: PastStep) -> bool:
+        """Returns whether this record or a later one catches a handler's pending failure. A cut would lose that."""
+        run, thread, unraised = self.run, record.thread, self.progress.unraised
+        if thread.number or not unraised or not version.RETRACED_FAILURES.is_active(run.context.txn):
+            return False
+        rest = (run.node_run(thread, each) for each in range(record.position, thread.current_node_position))
+        return any(
+            history.is_failure_of(run.thread(unraised[0]), raised) for each in rest for raised in each.failures[:1]
+        )
+
+    def _follow(self, record: PastStep, before: Turn, own: TraceCursor, new: TraceCursor) -> None:
+        if own.has_crashed and before.request is not None:
+            self.new.run_to_step(record, new)
+            if not new.has_crashed:
+                done = "compensated" if record.plan.node.compensates else "cleaned up"
+                raise Untraceable(f"it has already {done} after its code failed", findings.place_of(record.plan))
+        after = matching.follow(self.new, record, before.request, may_cut=_can_give_up(record))
+        if after.has_clause != before.has_clause:
+            raise Untraceable("the new code would have caught the failure of a handler elsewhere")
+        accepted = {each.consent for each in before.findings}
+        for finding in after.findings:
+            if finding.consent not in accepted:
+                self.add(finding)
+        if before.request is not None and after.request is not None:
+            self._compare_shields(record, self.own.node(own), self.new.node(new))
+
+    def on_repair(self, repair: KeptRepair) -> None:
+        super().on_repair(repair)
+        self._compare_conditions(self.new.cursors, self.own.host.ms)
+
+    def on_end(self, thread: ThreadRun) -> None:
+        self.compare_times(thread)
+        try:
+            self.own.end(thread)
+        except Untraceable as error:
+            raise passes.as_own(error) from None
+        self.new.end(thread)
+
+    def _standing(self, number: int) -> tuple[TraceCursor, TraceCursor] | None:
+        """Returns the thread's two cursors if they stand at the same step."""
+        own, new = self.own.cursors.get(number), self.new.cursors.get(number)
+        if own is None or new is None or not own.state == new.state == AT_STEP or own.position != new.position:
+            return None
+        return own, new
+
+    def compare_times(self, thread: ThreadRun) -> None:
+        """A step is the same under other time limits, unless one of them has passed before its end."""
+        cursors = self._standing(thread.number)
+        if cursors is None or cursors[0].alarms == cursors[1].alarms:
+            return
+        step, node = history.record(self.run, thread, cursors[0].position).node_run, self.new.node(cursors[1])
+        end_ms = milliseconds(step.end_time) if step.status in TERMINAL else self.run.now_ms
+        own, new = ([each for each in cursor.alarms if each.due_ms <= end_ms] for cursor in cursors)
+        if own != new:
+            self.add(findings.timing(node))
+        elif step.status not in TERMINAL:
+            self.add(findings.change("a timer changes", findings.place_of(node)))
+
+    def _compare_conditions(self, numbers: Iterable[int], ms: int) -> None:
+        """A condition must become true at the same point of the history."""
+        if not self.run.plan.has_conditions:
+            return
+        for number in sorted(numbers):
+            self.run.context.fuel += limits.FUEL_PER_PROGRAM
+            cursors = self._standing(number)
+            if cursors is None or (node := self.new.node(cursors[1])).kind != "wait_for_condition":
+                continue
+            self.own.host.ms = self.new.host.ms = ms
+            held = self.own.holds(number, self.own.node(cursors[0]).node.wait_for_condition.condition)
+            if self.new.holds(number, node.node.wait_for_condition.condition) != held:
+                self.add(findings.timing(node))
+
+    def _compare_handlers(self, thread: ThreadRun) -> None:
+        event = thread.interrupt_trigger_id.external_event_def_id.name
+        if kind_of_handler(self.own.plan, event) != kind_of_handler(self.new.plan, event):
+            raise Untraceable(f"it has handled {event}, for which the new code has another kind of handler")
+
+    def _compare_shields(self, record: PastStep, own: NodePlan, new: NodePlan) -> None:
+        """A cancellation is raised at the first step outside clean-up, so that must be the same one."""
+        is_cancelled = record.thread.aborted or record.pending is not None or outcomes.is_cancellation(record.failure)
+        if is_cancelled and self._is_shielded(self.own, record, own) != self._is_shielded(self.new, record, new):
+            raise Untraceable("the new code would have been cancelled at another step", findings.place_of(new))
+
+    @staticmethod
+    def _is_shielded(tracer: Tracer, record: PastStep, step: NodePlan) -> bool:
+        return step.node.shielded or tracer.holds(record.thread.number, step.node.shielded_if) is True
+
+
+def kind_of_handler(plan: Plan, event: str) -> tuple[bool, bool] | None:
+    found = (each for each in plan.entrypoint.spec.interrupt_defs if each.external_event_def_id.name == event)
+    return next(((each.replies, each.concurrent) for each in found), None)
+
+
+def awaits_repair(last: PastStep) -> bool:
+    """Returns whether the thread stands at an error, and has neither reacted to it nor is about to."""
+    if (
+        last.failure is None
+        or failures.status_of(last.failure) != ERROR
+        or not history.is_present(last.run, last.thread)
+    ):
+        return False
+    return failure_holds.is_held(last) or (
+        last.thread.status == last.run.wf_run.status == ERROR and not last.thread.is_unraised
+    )
+
+
+def is_waiting(last: PastStep) -> bool:
+    """Returns whether the thread stands at a wait that is not over."""
+    node_run = last.node_run
+    is_over = node_run.status in TERMINAL or node_run.HasField("cancellation") or node_run.turn
+    return last.plan.kind in alignment.WAITS and not is_over
+
+
+def _can_give_up(record: PastStep) -> bool:
+    if not record.is_last:
+        return False
+    if record.failure is None:
+        return is_waiting(record)
+    has_children = record.plan.kind in ("start_multiple_threads", "wait_for_child_wf") and outcomes.has_started(record)
+    return not has_children and record.pending is None and awaits_repair(record)
+
+
+def _ends_in_error_of_code(record: PastStep) -> bool:
+    """Returns whether no step follows this NodeRun of code, and the thread's error can be repaired."""
+    run, thread = record.run, record.thread
+    positions = range(record.position + 1, thread.current_node_position + 1)
+    if len(positions) > _NOTES_MAX or any(history.record(run, thread, each).plan.kind != "nop" for each in positions):
+        return False
+    return awaits_repair(history.last_record(run, thread))

@@ -1,0 +1,93 @@
+"""The findings of a migration, in the words of the workflow's author. They quote names, and never values."""
+
+from typing import Final
+
+from konik.api.pb.node_run_pb2 import Failure
+from konik.api.pb.repairs_pb2 import Finding, Verdict
+from konik.statemachine.engines.python.retrace.history import Untraceable
+from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.plan.labels import label
+
+UNCHECKED: Final = "unchecked"
+"""The consent to a handover of values without retracing."""
+
+_DONE: Final = {
+    "task": "called {}",
+    "external_event": "waited for {}",
+    "user_task": "asked for {}",
+    "throw_event": "published {}",
+    "send_event": "sent {}",
+    "run_child_wf": "started {}",
+    "wait_for_child_wf": "waited for a child workflow",
+    "sleep": "slept",
+    "acquire": "waited for the limit {}",
+    "wait_for_condition": "waited for a condition",
+    "start_multiple_threads": "started branches",
+    "exit": "returned",
+}
+
+
+def done(node: NodePlan) -> str:
+    """Returns, for example, "called charge"."""
+    return _DONE.get(node.kind, "failed").format(label(node.node).name)
+
+
+def place_of(node: NodePlan) -> str:
+    return node.places[0] if node.places else ""
+
+
+def _difference(kind: str, node: NodePlan, text: str) -> Finding:
+    return Finding(kind=Verdict.DIFFERS, text=text, place=place_of(node), consent=f"{kind}:{label(node.node).name}")
+
+
+def missing(node: NodePlan) -> Finding:
+    return _difference("skip", node, f"it has not {done(node)}")
+
+
+def extra(node: NodePlan) -> Finding:
+    return _difference("extra", node, f"it has {done(node)}, which the new code would not have")
+
+
+def arguments(node: NodePlan) -> Finding:
+    other = {"exit": "another reply", "external_event": "another key"}.get(node.kind, "other arguments")
+    return _difference("arguments", node, f"it has {done(node)} with {other}")
+
+
+def timing(node: NodePlan) -> Finding:
+    return _difference("timing", node, f"the new code would have timed {label(node.node).name} differently")
+
+
+def rescued(node: NodePlan) -> Finding:
+    return _difference(
+        "rescued", node, f"it has been rescued at {label(node.node).name}, whose failure the new code handles"
+    )
+
+
+def unhandled(event: str) -> Finding:
+    return Finding(kind=Verdict.DIFFERS, text=f"it has not handled {event} yet", consent=f"timing:{event}")
+
+
+def unchecked(reason: Untraceable) -> Finding:
+    return Finding(kind=Verdict.DIFFERS, text=f"{reason.text}, so the move cannot be checked", consent=UNCHECKED)
+
+
+def change(text: str, place: str = "") -> Finding:
+    return Finding(kind=Verdict.RECOMPUTED, text=text, place=place)
+
+
+def restarted() -> Finding:
+    """The old code has computed them, in steps that are no longer retraced."""
+    return change("the arguments of the last restart are not recomputed")
+
+
+def staying(text: str, place: str = "") -> Verdict:
+    return Verdict(kind=Verdict.STAYS, findings=[Finding(kind=Verdict.STAYS, text=text, place=place)])
+
+
+def other_way(asked: NodePlan, taken: NodePlan) -> Untraceable:
+    return Untraceable(f"it has {done(taken)} where the new code would have {done(asked)}", place_of(asked))
+
+
+def error_class(failure: Failure) -> str:
+    """Returns the name under which the workflow's code would catch the failure. `NotInTime` is internal."""
+    return next(("TimeoutError" if each == "NotInTime" else each for each in failure.classes), "an error")

@@ -1,0 +1,119 @@
+"""The variables of a run at one of its steps, computed by the version that has taken that step."""
+
+from konik.api.pb.ids_pb2 import NodeRunId
+from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.repairs_pb2 import StepVariables
+from konik.api.pb.retracing_pb2 import TraceCursor
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import limits
+from konik.statemachine.engines.python.retrace import history, matching, passes
+from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.passes import Pass
+from konik.statemachine.engines.python.retrace.workspace import Workspace
+from konik.statemachine.rejection import failed_precondition, not_found
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.values.value import MASK
+
+
+class _Inspection(Pass):
+    """Follows the history as it was at that step, so a step that was abandoned later shows what it has seen."""
+
+    def __init__(self, run: Run, space: Workspace, step: PastStep) -> None:
+        super().__init__(run, space, step.version, as_of=step.node_run.sequence)
+        self._step, self._tracer, self.found = step, self.tracers[0], self.progress.variables
+        if step.thread.number == 0 and step.position == run.wf_run.first_position and not self.has_reached_step:
+            self._note_before()
+
+    @property
+    def has_reached_step(self) -> bool:
+        return self.found.HasField("wf_spec_id")
+
+    def on_record(self, record: PastStep) -> None:
+        is_own = record.thread.number == self._step.thread.number
+        if is_own and not self.has_reached_step and self._step.position == 0:
+            self._note_before()
+        if is_own and self.has_reached_step and self._is_replaced(record):
+            self.is_over = True
+            return
+        if is_own and self.has_reached_step and not record.is_a_note:
+            self._tracer.run_to_step(record, self._cursor(record.thread))
+            self.is_over = True
+            return
+        matching.follow(self._tracer, record)
+        if is_own and not self.has_reached_step and record.position >= self._step.position and not record.is_a_note:
+            self._note_before()
+
+    def _is_replaced(self, following: PastStep) -> bool:
+        is_rewound = any(each.kind == Repair.REWIND for each in self._step.node_run.repairs)
+        return is_rewound or following.node_run.HasField("continuation")
+
+    def on_end(self, thread: ThreadRun) -> None:
+        if thread.number == self._step.thread.number:
+            self.is_over = True
+        else:
+            super().on_end(thread)
+
+    def _cursor(self, thread: ThreadRun) -> TraceCursor:
+        if (cursor := self._tracer.cursor(thread)) is None:
+            raise Untraceable("")
+        return cursor
+
+    def _values(self) -> dict[str, tuple[VariableValue | None, bool]]:
+        """Returns the variables of the thread and its ancestors, each with whether it is masked."""
+        run, reader, lineage = self.run, self._tracer.reader(), [self._step.thread]
+        while (parent := run.parent(lineage[0])) is not None:
+            lineage.insert(0, parent)
+        found: dict[str, tuple[VariableValue | None, bool]] = {}
+        bytes_left = limits.PAGE_BYTES_MAX // 2
+        for thread in lineage:
+            for name, declared in self._tracer.plan.threads[self._cursor(thread).thread_spec].variables.items():
+                stored = run.context.load(VARIABLES, run.prefix + variable_part(thread.number, name))
+                if declared.var_def.type_def.masked or run.wf_run.masked or (stored is not None and stored.masked):
+                    found[name] = MASK, True
+                    continue
+                value = (
+                    reader.show(thread.number, name) if reader.meter.used < limits.FUEL_PER_RETRACED_STEP_MAX else None
+                )
+                size = 0 if value is None else value.ByteSize()
+                found[name] = value if size <= bytes_left else None, False
+                bytes_left -= size if size <= bytes_left else 0
+        return found
+
+    def _note_before(self) -> None:
+        self.found.wf_spec_id.CopyFrom(self._tracer.plan.spec.id)
+        for name, (value, is_masked) in self._values().items():
+            self.found.variables.add(name=name, before=value, masked=is_masked)
+
+    def conclude(self) -> StepVariables:
+        if not self.has_reached_step:
+            self._note_before()
+        after = self._values()
+        for entry in self.found.variables:
+            value = after[entry.name][0]
+            entry.is_changed = value != (entry.before if entry.HasField("before") else None)
+            if entry.is_changed and value is not None:
+                entry.after.CopyFrom(value)
+        self.found.is_done = True
+        return self.found
+
+
+def variables_at(run: Run, id: NodeRunId, space: Workspace) -> StepVariables:
+    """Does one slice. Raises NOT_FOUND or FAILED_PRECONDITION."""
+    try:
+        if 0 < id.thread_run_number <= run.wf_run.earlier_threads or (
+            id.thread_run_number == 0 and 0 <= id.position < run.wf_run.first_position
+        ):
+            raise Incomplete("it has restarted since that step")
+        thread = run.active_thread(id.thread_run_number)
+        if thread is None and 0 < id.thread_run_number <= run.wf_run.greatest_threadrun_number:
+            raise history.dropped()
+        if thread is None or not 0 <= id.position <= thread.current_node_position:
+            raise not_found(f"the run has no step {id.position} in thread {id.thread_run_number}")
+        inspection = _Inspection(run, space, history.record(run, thread, id.position))
+        return inspection.conclude() if inspection.advance() else StepVariables()
+    except Untraceable as error:
+        raise failed_precondition(
+            f"the run's earlier variables cannot be computed: {passes.as_own(error).text}"
+        ) from None

@@ -1,0 +1,146 @@
+"""Matches the step that a tracer's code asks for with the one that the run has taken."""
+
+from functools import partial
+
+from konik.api.pb.retracing_pb2 import TraceCursor
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python.live import kept
+from konik.statemachine.engines.python.live.steps import task
+from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes, requests
+from konik.statemachine.engines.python.retrace.alignment import Difference
+from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.requests import Request
+from konik.statemachine.engines.python.retrace.tracer import AT_STEP, FAILED, Tracer, Turn
+from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.plan.labels import label
+from konik.statemachine.runs.failures import NodeFailed
+
+
+def follow(tracer: Tracer, record: PastStep, reference: Request | None = None, *, may_cut: bool = False) -> Turn:
+    """Runs the code that leads to the record, and matches the step that it reaches.
+
+    `reference` is what the run's own code asks of that step. With `may_cut`, the thread stands at the record, and
+    can give it up for another step.
+    """
+    turn, cursor = Turn(), tracer.cursor(record.thread)
+    if cursor is None or record.is_a_note:
+        return turn
+    tracer.run_to_step(record, cursor, turn)
+    if record.is_abandoned or record.plan.kind in ("nop", "entrypoint"):
+        return turn
+    for _ in range(limits.STEPS_SKIPPED_MAX):
+        if _match(tracer, record, cursor, reference, turn, may_cut=may_cut):
+            if record.plan.kind == "wait_for_child_wf" and tracer.reacts_to_rescued_child(record):
+                turn.findings.append(findings.rescued(tracer.node(cursor)))
+            return turn
+    raise findings.other_way(tracer.node(cursor), record.plan)
+
+
+def _match(
+    tracer: Tracer, record: PastStep, cursor: TraceCursor, reference: Request | None, turn: Turn, *, may_cut: bool
+) -> bool:
+    """Compares the step that the code has reached with the record. Returns False if it has skipped that step."""
+    node = tracer.node(cursor)
+    if may_cut and record.failure is not None and not _arguments_worked(record):
+        cursor.cut.position = cursor.cut.through = record.position
+        return True
+    if cursor.state == FAILED:
+        if record.plan.kind == "exit" and record.thread.number == 0 and reference is not None:
+            raise Untraceable("it has reached its end")
+        error = findings.error_class(cursor.failure)
+        raise Untraceable(f"the new code would have failed with {error}", cursor.failure.place)
+    request = _request(tracer, record, node)
+    difference = None
+    if not _is_same(tracer, record, node, request, reference):
+        difference = alignment.explain(tracer.plan, node, record)
+        if may_cut and (difference in (Difference.ARGUMENTS, Difference.EXTRA) or record.failure is not None):
+            if outcomes.has_started(record):
+                is_same_step = label(node.node) == label(record.plan.node)
+                turn.findings.append(findings.arguments(node) if is_same_step else findings.extra(record.plan))
+            cursor.cut.position = cursor.cut.through = record.position
+            return True
+        if difference is None or request.failure is not None or not _may_differ(record, difference, request, reference):
+            raise findings.other_way(node, record.plan)
+    if difference is Difference.MISSING:
+        turn.findings.append(findings.missing(node))
+        tracer.host.load_output, cursor.node = partial(_refuse_output, node), node.edges[0].sink
+        tracer.advance(record.thread, cursor)
+        return False
+    if difference is Difference.EXTRA:
+        turn.findings.append(findings.extra(record.plan))
+        return True
+    if difference is Difference.ARGUMENTS:
+        turn.findings.append(findings.arguments(node))
+    cursor.state, cursor.position, turn.request = AT_STEP, record.position, request
+    cursor.ClearField("failure")
+    if request.failure is not None:
+        cursor.failure.CopyFrom(request.failure)
+    del cursor.alarms[:]
+    cursor.alarms.extend(request.alarms)
+    return True
+
+
+def _request(tracer: Tracer, record: PastStep, node: NodePlan) -> Request:
+    programs = tracer.evaluator(record.thread.number)
+    if names := record.node_run.recomputed_from:
+        try:
+            if (preamble := kept.preamble(tracer.plan, record.thread, node, names)) is not None:
+                programs.run_preamble(preamble)
+        except NodeFailed as error:
+            return Request(list(error.failure.classes[:1]), [], error.failure)
+    request = requests.of(node, programs, record.ms, is_refused=_was_refused(record))
+    if node.kind == "exit" and record.thread.number == 0 and request.failure is None:
+        request.arguments.clear()  # The result is computed again if the run continues.
+    if node.kind == "exit" and record.thread.aborted:
+        stacks = tracer.plan.programs.clauses[tracer.cursors[record.thread.number].thread_spec].unwinding
+        request.arguments.append(any(tracer.session.is_true(each.only_if, record.thread.number) for each in stacks))
+    return request
+
+
+def _is_same(tracer: Tracer, record: PastStep, node: NodePlan, request: Request, reference: Request | None) -> bool:
+    if record.node_run.wf_spec_id == tracer.plan.spec.id:
+        return node.name == record.plan.name and (request.failure is None) == (_arguments_worked(record))
+    if _was_refused(record) and "exit" not in (node.kind, record.plan.kind):
+        return node.node.shielded == record.plan.node.shielded
+    if label(node.node) != label(record.plan.node):
+        return False
+    if reference is not None and request.arguments == reference.arguments:
+        return True
+    if record.node_run.task.HasField("task_run_id"):
+        return request.arguments == [each.value for each in task.task_of(record).task_run.input_variables]
+    return reference is None
+
+
+def _was_refused(record: PastStep) -> bool:
+    """Returns whether a pending failure or a deadline has kept the step from starting."""
+    failure = record.failure
+    if failure is None or outcomes.has_started(record):
+        return False
+    is_of_handler = record.pending is not None and history.is_failure_of(record.run.thread(record.pending), failure)
+    return is_of_handler or outcomes.is_cancellation(failure)
+
+
+def _arguments_worked(record: PastStep) -> bool:
+    failure = record.failure
+    if failure is None or outcomes.has_started(record) or _was_refused(record) or failure.failure_name != "VAR_ERROR":
+        return True
+    # An EXIT waits for concurrent handlers, so it can raise a failure that was not pending when it began.
+    run, thread = record.run, record.thread
+    if record.plan.kind != "exit" or not version.RETRACED_FAILURES.is_active(run.context.txn):
+        return False
+    return thread.HasField("failed_handler") and history.is_failure_of(run.thread(thread.failed_handler), failure)
+
+
+def _may_differ(record: PastStep, difference: Difference, request: Request, reference: Request | None) -> bool:
+    """A consent cannot give a group other branches, or a cancelled branch compensations that it has not run."""
+    if difference is not Difference.ARGUMENTS or reference is None:
+        return True
+    if record.plan.kind == "start_multiple_threads":
+        return request.arguments[:2] == reference.arguments[:2]
+    return record.plan.kind != "exit" or not record.thread.aborted or request.arguments[-1] == reference.arguments[-1]
+
+
+def _refuse_output(skipped: NodePlan) -> VariableValue:
+    text = f"it has not {findings.done(skipped)}, whose result the new code needs"
+    raise Untraceable(text, findings.place_of(skipped))

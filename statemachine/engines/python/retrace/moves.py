@@ -1,0 +1,330 @@
+"""Judges what another version would make of a run, and moves the run if that is right or accepted.
+
+A move to the run's own version runs its failed code again.
+"""
+
+from konik.api.pb.enums_pb2 import ERROR, RUNNING
+from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, Verdict
+from konik.api.pb.retracing_pb2 import TraceCursor
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python.live import handover, inputs, migration, rescue, wakeups
+from konik.statemachine.engines.python.live.control import deadline
+from konik.statemachine.engines.python.live.host import RunHost
+from konik.statemachine.engines.python.retrace import (
+    comparison,
+    findings,
+    history,
+    passes,
+    requests,
+    switch,
+    workspace,
+)
+from konik.statemachine.engines.python.retrace.comparison import VersionComparison
+from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.scratch_host import ScratchHost
+from konik.statemachine.engines.python.retrace.tracer import AT_STEP, BEFORE_STEP, FAILED
+from konik.statemachine.engines.python.retrace.workspace import ScratchHeap, Workspace
+from konik.statemachine.plan.compiled import Plan, ThreadPlan
+from konik.statemachine.programs.probe import ProbingSession
+from konik.statemachine.programs.session import Session
+from konik.statemachine.rejection import Rejection, failed_precondition, invalid
+from konik.statemachine.runs import failures, repairs
+from konik.statemachine.runs.events import external_events
+from konik.statemachine.runs.wf_runs import FAILED as HAS_FAILED
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+
+_BUSY = "it has not finished handling a failure; try again"
+
+
+def migrate(run: Run, plan: Plan, request: RepairAction.Migrate, fuel: int = 0) -> RepairResult:
+    """Does one slice of the move."""
+    if (refusal := _refusal(run, plan, request)) is not None:
+        return RepairResult(is_done=True, verdict=refusal)
+    # A cancelled move leaves its workspace, and after a deletion other code can get the version's numbers.
+    code = plan.spec.fingerprint.encode() if version.JOB_QUEUES.is_active(run.context.txn) else b""
+    space = workspace.for_command(run, request, code)
+    if _is_outdated(run, space):
+        workspace.discard(run)
+        space.clear()
+    result, compared = _judge(run, plan, request, space, fuel)
+    if not result.is_done:
+        space.store(run)
+        return result
+    if result.verdict.moves and compared is None:
+        handover.hand_over(run, plan, is_dry=False)
+    elif result.verdict.moves and compared is not None:
+        _move(compared)
+    workspace.discard(run)
+    return result
+
+
+def preview(run: Run, plan: Plan, request: RepairAction.Migrate, space: Workspace) -> RepairResult:
+    """Does one slice of the judgement, and changes nothing but the workspace."""
+    if (refusal := _refusal(run, plan, request)) is not None:
+        return RepairResult(is_done=True, verdict=refusal)
+    if _is_outdated(run, space):
+        space.clear()
+    return _judge(run, plan, request, space, 0)[0]
+
+
+def retry(run: Run) -> None:
+    """Runs the code again whose failure is held. Raises FAILED_PRECONDITION."""
+    request = RepairAction.Migrate(wf_spec_id=run.wf_run.wf_spec_id)
+    result = migrate(run, run.plan, request, limits.FUEL_PER_RETRACED_STEP_MAX)
+    if not result.is_done:
+        raise failed_precondition(
+            "the run's history is too long for a rescue; `konik incidents migrate` retries its code in slices"
+        )
+    if not result.verdict.moves:
+        finding = result.verdict.findings[-1]
+        raise failed_precondition(f"the run's code cannot be retried: {finding.text} {finding.place}".rstrip())
+
+
+def _refusal(run: Run, plan: Plan, request: RepairAction.Migrate) -> Verdict | None:
+    status = run.wf_run.status
+    if plan.spec.id.name != run.wf_run.wf_spec_id.name:
+        raise invalid("a run can only move to another version of its own workflow")
+    if not (plan.semantics.can_be_retraced and run.plan.semantics.can_be_retraced):
+        return findings.staying("only one of the two versions is a @workflow function")
+    if status in TERMINAL and not (status == ERROR and request.failed):
+        return findings.staying("it has failed" if status == ERROR else "it has ended")
+    if run.migration is not None:
+        return findings.staying("it has a migration plan")
+    if run.wf_run.HasField("rewind"):
+        return findings.staying("it has not finished a rewind; try again")
+    return None
+
+
+def _is_outdated(run: Run, space: Workspace) -> bool:
+    """A thread has moved on from what an earlier slice has decided to abandon."""
+    cursors = space.progress.traces[1].cursors if space.progress.traces else {}
+    cut = ((run.active_thread(number), each.cut) for number, each in cursors.items() if each.HasField("cut"))
+    return any(thread is None or thread.current_node_position != each.through for thread, each in cut)
+
+
+def _judge(
+    run: Run, plan: Plan, request: RepairAction.Migrate, space: Workspace, fuel: int
+) -> tuple[RepairResult, VersionComparison | None]:
+    """The comparison is None if the run cannot be retraced."""
+    compared = None
+    try:
+        if not space.progress.traces:
+            _check_inputs(run, plan)
+        compared = VersionComparison(run, space, plan)
+        if not compared.advance(fuel):
+            return compared.unfinished(), compared
+        _conclude(compared)
+        has_restart_arguments = run.wf_run.restarts and plan.programs.module.definitions.inputs
+        found = [*([findings.restarted()] if has_restart_arguments else ()), *space.progress.findings]
+        verdict = Verdict(kind=max((each.kind for each in found), default=Verdict.SAME), findings=found)
+    except Incomplete as reason:
+        verdict, compared = _unchecked(run, plan, reason), None
+    except Untraceable as reason:
+        verdict = findings.staying(reason.text, reason.place)
+    verdict.moves = all(
+        each.kind == Verdict.RECOMPUTED or (each.kind == Verdict.DIFFERS and each.consent in request.accept)
+        for each in verdict.findings
+    )
+    return RepairResult(is_done=True, steps=space.progress.steps, verdict=verdict), compared
+
+
+def _unchecked(run: Run, plan: Plan, reason: Incomplete) -> Verdict:
+    if run.wf_run.status in TERMINAL or plan.spec.id == run.wf_run.wf_spec_id:
+        return findings.staying(reason.text, reason.place)
+    try:
+        handover.hand_over(run, plan, is_dry=True)
+    except Rejection as refusal:
+        return findings.staying(f"{reason.text}, and {refusal.message}")
+    return Verdict(kind=Verdict.DIFFERS, findings=[findings.unchecked(reason)])
+
+
+def _check_inputs(run: Run, plan: Plan) -> None:
+    """An input must mean the same to the new code, even if that has not read it yet."""
+    if ProbingSession(run.plan.programs.module, RunHost(run)).heap_bytes > limits.HEAP_BYTES_RETRACED_MAX:
+        raise Incomplete(f"it has held more than {limits.HEAP_BYTES_RETRACED_MAX:,} bytes of values")
+    module, old = plan.programs.module, run.plan.programs.module
+    host = ScratchHost(run, plan, ScratchHeap(1), {})
+    before, after = Session(old, ScratchHost(run, run.plan, ScratchHeap(0), {})), Session(module, host)
+    for name in sorted(module.definitions.inputs):
+        host.variable(0, name)
+        _require_mask(name, run.plan.entrypoint, plan.entrypoint)
+        before.meter.refill()
+        after.meter.refill()
+        if name in old.definitions.inputs and (
+            problem := inputs.problem(before, after, name, module.definitions.classes)
+        ):
+            raise Untraceable(f"the input `{name}` {problem}")
+    run.context.fuel += before.meter.used + after.meter.used
+
+
+def _require_mask(name: str, before: ThreadPlan, after: ThreadPlan) -> None:
+    """The compiler decides what is masked, so new code without the mask would pass the value on in the clear."""
+    if name in before.types and before.types[name].masked and not after.types[name].masked:
+        raise Untraceable(f"`{name}` is masked, and the new code would show it")
+
+
+# The end of the history
+
+
+def _conclude(compared: VersionComparison) -> None:
+    """Checks the run's own trace, takes the new one to the present, and adds the findings about that."""
+    run, present = compared.run, compared.present()
+    passes.check(compared.own, present)
+    lasts = [history.last_record(run, thread) for thread in present]
+    for last in lasts:
+        _check_place(compared, last)
+        compared.compare_times(last.thread)
+    if run.wf_run.status == ERROR and not any(compared.new.cursors[each.number].HasField("cut") for each in present):
+        _catch(compared, lasts)
+    continuing = [last for last in lasts if compared.new.cursors[last.thread.number].HasField("cut")]
+    for last in continuing:
+        _continue(compared, last)
+    if continuing and run.wf_run.status == ERROR:
+        _check_revival(compared, lasts)
+    elif run.wf_run.status == ERROR:
+        _check_ending(compared, lasts)
+    if not continuing and compared.new.plan.spec.id == run.wf_run.wf_spec_id:
+        raise Untraceable("it has this version already")
+    _compare_interrupts(compared)
+    _compare_values(compared, present)
+
+
+def _check_place(compared: VersionComparison, last: PastStep) -> None:
+    cursor = compared.new.cursor(last.thread)
+    assert cursor is not None, "a present thread is not in the trace"
+    if cursor.HasField("cut"):
+        if not comparison.awaits_repair(last) and not (comparison.is_waiting(last) and not migration.is_answered(last)):
+            raise Untraceable("it has just finished a step that the new code does not have; try again")
+    elif last.plan.kind == "nop":
+        if last.thread.status in TERMINAL and cursor.state != FAILED:
+            raise Untraceable("it has failed where the new code would not have")
+        if last.thread.status not in TERMINAL and not _fails_alike(compared, last):
+            raise Untraceable(_BUSY)
+    elif not last.node_run.HasField("continuation") and (cursor.state, cursor.position) != (AT_STEP, last.position):
+        raise Untraceable(findings.extra(last.plan).text, findings.place_of(last.plan))
+
+
+def _fails_alike(compared: VersionComparison, last: PastStep) -> bool:
+    """Returns whether a program of the new code raises the failure at which a live thread stands."""
+    cursor, recorded = compared.new.cursors[last.thread.number], last.node_run.failures
+    if cursor.state != FAILED or compared.new.node(cursor).kind != "nop" or len(recorded) != 1:
+        return False
+    return (cursor.failure.classes, cursor.failure.text) == (recorded[0].classes, recorded[0].text)
+
+
+def _catch(compared: VersionComparison, lasts: list[PastStep]) -> None:
+    """Finds the innermost thread whose error the new code catches. Its `except` clause is to run now."""
+    for last in reversed(lasts):
+        cursor = compared.new.cursors[last.thread.number]
+        if cursor.state == AT_STEP and last.thread.status == ERROR and compared.new.raise_if_caught(last, cursor):
+            cursor.cut.position = cursor.cut.through = last.position + 1
+            return
+
+
+def _continue(compared: VersionComparison, last: PastStep) -> None:
+    """Runs what replaces the thread's failed code, at the present time. Requires that it gets to a step."""
+    run, new = compared.run, compared.new
+    cursor = new.cursors[last.thread.number]
+    if last.plan.kind == "nop" or cursor.cut.position > last.position:
+        first = history.record(run, last.thread, min(cursor.cut.position, last.position))
+        first.ms = run.now_ms
+        new.run_again(first, cursor)
+    failure = cursor.failure if cursor.state == FAILED else None
+    if cursor.state == BEFORE_STEP:
+        failure = requests.of(new.node(cursor), new.evaluator(last.thread.number), run.now_ms).failure
+    if failure is not None and failures.status_of(failure) == ERROR:
+        error = findings.error_class(failure)
+        is_own = new.plan.spec.id == run.wf_run.wf_spec_id
+        raise Untraceable(
+            f"the code fails again with {error}" if is_own else f"the new code fails with {error}", failure.place
+        )
+    if last.failure is not None:
+        compared.add(findings.change("the new code gets past the failure", last.failure.place))
+
+
+def _check_revival(compared: VersionComparison, lasts: list[PastStep]) -> None:
+    """A failed run continues like a rescued one, so nothing may have reacted to its failure."""
+    run, cursors, waiting = compared.run, compared.new.cursors, set[int]()
+    for last in reversed(lasts):
+        thread = last.thread
+        if cursors[thread.number].HasField("cut") or (thread.number in waiting and last.plan.kind != "nop"):
+            waiting.add(thread.parent_thread_id)
+        elif thread.status in HAS_FAILED and not thread.rescuable and not _is_inside_caught(compared, thread):
+            raise Untraceable("it has already cleaned up after its failure", last.thread.failure.place)
+    if (obstacle := rescue.obstacle_in_parents(run)) is not None:
+        raise Untraceable(obstacle)
+
+
+def _check_ending(compared: VersionComparison, lasts: list[PastStep]) -> None:
+    """A run that stays failed takes no further step, so the new code must not owe one."""
+    for last in lasts:
+        if compared.new.would_clean_up(last) and not compared.own.would_clean_up(last):
+            raise Untraceable("it has failed where the new code would have cleaned up", findings.place_of(last.plan))
+
+
+def _is_inside_caught(compared: VersionComparison, thread: ThreadRun) -> bool:
+    """The members of a group stay failed if their parent continues after that group."""
+    parent = compared.run.parent(thread)
+    return parent is not None and (
+        compared.new.cursors[parent.number].HasField("cut") or _is_inside_caught(compared, parent)
+    )
+
+
+def _compare_interrupts(compared: VersionComparison) -> None:
+    run, plan = compared.run, compared.new.plan
+    for pending in run.wf_run.pending_interrupts:
+        event = pending.external_event_id.external_event_def_id.name
+        if comparison.kind_of_handler(plan, event) is None:
+            raise Untraceable(f"it has received {event}, for which the new code has no handler")
+    for event in sorted(plan.entrypoint.interrupts.keys() - run.plan.entrypoint.interrupts.keys()):
+        if external_events.has_unaddressed(run, event):
+            compared.add(findings.unhandled(event))
+
+
+def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> None:
+    own, new = compared.own.reader(), compared.new.reader()
+    for thread in present:
+        number = thread.number
+        before = compared.own.plan.threads[compared.own.cursors[number].thread_spec]
+        after = compared.new.plan.threads[compared.new.cursors[number].thread_spec]
+        continues = compared.new.cursors[number].HasField("cut")  # Its code assigns what the failed code never reached.
+        for name in filter(before.variables.__contains__, after.variables):
+            if (old := own.show(number, name)) is not None:
+                _require_mask(name, before, after)
+            if old != new.show(number, name) and not (old is None and continues):
+                compared.add(findings.change(f"`{name}` changes", compared.new.trace.assigned.get(name, "")))
+            passes.require_fuel(new)
+        if compared.own.compensations(own, number) != compared.new.compensations(new, number):
+            compared.add(findings.change("the pending compensations change"))
+    compared.run.context.fuel += own.meter.used + new.meter.used
+
+
+# The switch
+
+
+def _move(compared: VersionComparison) -> None:
+    run, new, present = compared.run, compared.new, compared.present()
+    cursors: dict[int, TraceCursor] = {each.number: new.cursors[each.number] for each in present}
+    lasts = [history.last_record(run, thread) for thread in present]
+    is_retry = new.plan.spec.id == run.wf_run.wf_spec_id
+    repair = Repair(kind=Repair.RESCUE) if is_retry else Repair(kind=Repair.MIGRATION, wf_spec_id=new.plan.spec.id)
+    repairs.record(run, lasts[0].node_run, repair)
+    for last in lasts:
+        if cursors[last.thread.number].HasField("cut"):
+            switch.abandon(last, cursors[last.thread.number].cut)
+    switch.install(new, present)
+    for last in lasts:
+        if not cursors[last.thread.number].HasField("cut"):
+            switch.carry_over(last, new, compared.own.cursors[last.thread.number])
+    continuing = [thread for thread in present if cursors[thread.number].HasField("cut")]
+    for thread in continuing:
+        switch.continue_thread(run, thread, cursors[thread.number])
+    if continuing and run.wf_run.status == ERROR:
+        rescue.resume(run, continuing)
+    for thread in present:
+        if thread.status == RUNNING:  # A paused thread is woken when it resumes, in the order that it has had so far.
+            wakeups.wake(run, thread.number)
+    if run.wf_run.status not in TERMINAL and (len(present) > 1 or run.threads[0].halt_reasons):
+        deadline.watch(run)

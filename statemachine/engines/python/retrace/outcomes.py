@@ -1,0 +1,134 @@
+"""What the programs of a run have read: its inputs, and how each of its steps has ended."""
+
+from konik.api.pb.enums_pb2 import COMPLETED
+from konik.api.pb.node_run_pb2 import Failure, Repair
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
+from konik.statemachine.engines.python.live import kept
+from konik.statemachine.engines.python.live.steps import STEPS, child_wf, task
+from konik.statemachine.engines.python.retrace import history
+from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.programs.storage.cells import name_key
+from konik.statemachine.runs import failures, user_tasks
+from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import KEPT_VALUES, VARIABLES, child_result_part, first_input_part, variable_part
+
+_EXPIRED = "it has received an event that has since expired"
+
+
+def first_input(run: Run, plan: Plan, name: str) -> VariableValue:
+    """Returns what a run of `plan` that was started like this one would have got for a parameter."""
+    if name not in _first_version(run).programs.module.definitions.inputs:
+        if (declared := plan.entrypoint.variables[name]).required:
+            raise Untraceable(f"the new parameter `{name}` has no default")
+        return declared.var_def.default_value
+    load = run.context.load
+    found = load(KEPT_VALUES, run.prefix + first_input_part(name)) or load(
+        VARIABLES, run.prefix + variable_part(0, name)
+    )
+    if found is None:
+        raise _lost(name)
+    return found.value
+
+
+def require_first_inputs(run: Run) -> None:
+    """Raises Incomplete if a run of an earlier release may have overwritten an input."""
+    if version.RETRACEABLE_HISTORY.is_in(run.wf_run.machine_version):
+        return
+    overwritten = set(kept.assigned_since(run, 0))
+    for id in (*run.wf_run.old_wf_spec_versions, run.wf_run.wf_spec_id):
+        plan = history.version_of(run, id)
+        overwritten |= plan.programs.conditions.assigned | set(plan.entrypoint.indexed_documents)
+    for name in sorted(overwritten & _first_version(run).programs.module.definitions.inputs):
+        if run.context.txn.get(run.prefix + keys.PART_HEAP + name_key(0, name)) is not None:
+            raise _lost(name)
+
+
+def _lost(name: str) -> Incomplete:
+    return Incomplete(f"an earlier release has started it, and has not kept the first value of `{name}`")
+
+
+def _first_version(run: Run) -> Plan:
+    return history.record(run, run.threads[0], run.wf_run.first_position).version
+
+
+def output(step: PastStep) -> VariableValue:
+    """Returns the output of a step that has succeeded."""
+    found: VariableValue | None = None
+    match step.plan.kind:
+        case "task":
+            found = task.task_of(step).attempt.output
+        case "external_event":
+            if (found := EXTERNAL_EVENT_NODE.output(step)) is None:
+                raise Incomplete(_EXPIRED)
+        case "entrypoint" if step.thread.HasField("interrupt_trigger_id"):
+            if (found := STEPS["entrypoint"].output(step)) is None:
+                raise Incomplete(_EXPIRED)
+        case "user_task":
+            step.work = user_tasks.require(step.run.context, step.node_run.user_task.user_task_run_id)
+            found = STEPS["user_task"].output(step)
+        case "start_multiple_threads" if (group := step.node_run.start_multiple_threads.group).deciding_thread:
+            found = VariableValue(int=step.run.thread(group.deciding_thread).group_index)
+        case "run_child_wf":
+            found = STEPS["run_child_wf"].output(step)
+        case "wait_for_child_wf":
+            found = _child_result(step)
+    return found or VariableValue()
+
+
+def _child_result(step: PastStep) -> VariableValue:
+    stored = step.run.context.load(KEPT_VALUES, step.run.prefix + child_result_part(step.thread.number, step.position))
+    if stored is not None:
+        return stored.value
+    child = child_wf.child_of(step)
+    if child is None or child.wf_run.status != COMPLETED:
+        raise Incomplete("it has waited for a child workflow whose result was deleted")
+    return child.threads[0].output
+
+
+def failure(step: PastStep, plan: Plan) -> Failure:
+    """Returns the failure of a step, with the names that `plan` has for its classes."""
+    recorded = step.node_run.failures[-1]
+    if step.node_run.wf_spec_id == plan.spec.id:
+        named = Failure()
+        named.CopyFrom(recorded)
+    else:
+        named = failures.of_child(plan, step.version, recorded)
+    named.was_properly_handled = False
+    return named
+
+
+def was_skipped(step: PastStep) -> bool:
+    """Returns whether an uncaught failure was skipped, and not retried. Release 0.2.0 has not recorded which."""
+    kinds = [each.kind for each in step.node_run.repairs if each.kind in (Repair.RESCUE, Repair.SKIP)]
+    if kinds:
+        return kinds[-1] == Repair.SKIP
+    return history.record(step.run, step.thread, step.position + 1).plan.name != step.plan.name
+
+
+def is_cancellation(failure: Failure | None) -> bool:
+    return failure is not None and not {"Aborted", "DeadlineReached", failures.REWOUND}.isdisjoint(failure.classes)
+
+
+def has_started(step: PastStep) -> bool:
+    """Returns whether the step has had any effect. A cancellation or its own arguments can keep it from starting."""
+    if not step.node_run.failures:
+        return True
+    if step.plan.kind in ("exit", "nop"):
+        return False
+    work = getattr(step.node_run, step.plan.kind)
+    match step.plan.kind:
+        case "start_multiple_threads":
+            return bool(work.HasField("group"))
+        case "run_child_wf":
+            return bool(work.HasField("child_wf_run_id"))
+        case "external_event":
+            return bool(work.HasField("correlation_key")) or not step.plan.node.external_event.HasField(
+                "correlation_key"
+            )
+        case "wait_for_condition":
+            return True
+    return bool(work.ByteSize())

@@ -1,0 +1,315 @@
+"""Continues a run from an earlier step of thread 0, with the heap that it had there.
+
+What handlers and operators have changed since is retraced on top of that heap, so no event is lost. If the present step
+cannot stop at once, or compensations are owed, the finished trace waits in the run's workspace. The step is cancelled,
+and the thread unwinds the compensations that it has registered since. The switch after that cannot fail.
+"""
+
+from hashlib import blake2b
+
+from konik.api.pb.enums_pb2 import COMPLETED, HALTED, TASK_RUNNING
+from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.repairs_pb2 import RepairAction, RepairResult
+from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import limits
+from konik.statemachine.engines.python.live import kept, threads, timeouts, transitions, wakeups
+from konik.statemachine.engines.python.live.control import (
+    abort,
+    deadline,
+    failure_holds,
+    handler_failures,
+    interrupts,
+    pause,
+)
+from konik.statemachine.engines.python.live.evaluation import evaluator
+from konik.statemachine.engines.python.live.host import RunHost
+from konik.statemachine.engines.python.live.steps import task
+from konik.statemachine.engines.python.retrace import (
+    alignment,
+    findings,
+    history,
+    matching,
+    passes,
+    requests,
+    switch,
+    workspace,
+)
+from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.passes import Pass
+from konik.statemachine.engines.python.retrace.tracer import BEFORE_STEP, Tracer
+from konik.statemachine.engines.python.retrace.workspace import Workspace
+from konik.statemachine.plan.labels import label
+from konik.statemachine.programs.probe import ProbingSession
+from konik.statemachine.rejection import Rejection, failed_precondition, invalid
+from konik.statemachine.runs import failures, repairs, wf_runs
+from konik.statemachine.runs.incidents import membership, steps
+from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.tasks.task_runs import OPEN
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.values.errors import shortened
+
+
+class _Rewinding(Pass):
+    """The second tracer stops before the step at `progress.target`, and after that follows only handlers."""
+
+    def __init__(self, run: Run, space: Workspace) -> None:
+        super().__init__(run, space, run.plan, run.plan)
+        self.own, self.earlier = self.tracers
+
+    def on_record(self, record: PastStep) -> None:
+        try:
+            before = matching.follow(self.own, record)
+        except Untraceable as error:
+            raise passes.as_own(error) from None
+        main = self.earlier.cursor(self.run.threads[0])
+        assert main is not None
+        if record.thread.number == 0 and record.position == self.progress.target and not record.is_abandoned:
+            record.is_abandoned, main.cut.position = True, record.position
+        elif record.thread.number == 0 and main.HasField("cut"):
+            return
+        try:
+            matching.follow(self.earlier, record, before.request)
+        except Untraceable as error:
+            raise Untraceable("a handler that has run since would have taken other steps", error.place) from None
+        if record.thread.number == 0 and main.HasField("cut"):
+            main.cut.digests.update(self._digests())
+
+    def _digests(self) -> dict[str, bytes]:
+        if not self.run.plan.entrypoint.interrupts:
+            return {}
+        reader, found = self.earlier.reader(), {}
+        for name in self.run.plan.entrypoint.variables:
+            shown = reader.show(0, name) or VariableValue()
+            found[name] = blake2b(shown.SerializeToString(deterministic=True), digest_size=16).digest()
+            passes.require_fuel(reader)
+        self.run.context.fuel += reader.meter.used
+        return found
+
+    def conclude(self) -> None:
+        """Checks that the step can start again, and notes the variables from which its arguments must be recomputed."""
+        passes.check(self.own, self.present())
+        main = self.earlier.cursors.get(0)
+        if main is None or not main.HasField("cut") or main.state != BEFORE_STEP:
+            raise Untraceable("that step was abandoned by an earlier repair, or is not in its present version")
+        step, now_ms = self.earlier.node(main), self.run.now_ms
+        alarms = requests.of(step, self.earlier.evaluator(0), now_ms, is_refused=True).alarms
+        if any(each.due_ms <= now_ms for each in alarms):
+            raise Untraceable("the time limit around that step has passed", findings.place_of(step))
+        main.cut.changed.extend(name for name, digest in self._digests().items() if digest != main.cut.digests[name])
+        self.earlier.session.skip_draws()
+
+
+def rewind(run: Run, request: RepairAction.Rewind, fuel: int) -> RepairResult:
+    """Does one slice. Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
+    _check_run(run)
+    space = workspace.for_command(run, request)
+    space.progress.target = space.progress.target or _target(run, request)
+    try:
+        rewinding = _Rewinding(run, space)
+        if not rewinding.advance(fuel):
+            space.store(run)
+            return rewinding.unfinished()
+        rewinding.conclude()
+        kept_count, owed = _compensations(rewinding)
+    except Untraceable as reason:
+        raise _refusal(f"{reason.text} {reason.place}".rstrip()) from None
+    if owed and not request.compensate:
+        raise _refusal(f"it owes {owed}; rewind with `compensate` to undo that first")
+    _begin(rewinding, kept_count, has_owed=bool(owed))
+    return RepairResult(is_done=True, steps=space.progress.steps)
+
+
+def _refusal(reason: str) -> Rejection:
+    return failed_precondition(f"the run cannot be rewound: {reason}")
+
+
+def _check_run(run: Run) -> None:
+    wf_run, main = run.wf_run, run.threads[0]
+    has_ended = wf_run.status in TERMINAL
+    obstacles = {
+        "it has completed": wf_run.status == COMPLETED,
+        "it was aborted or terminated": was_stopped(run),
+        "it has failed as the child of another run; rewind the parent": has_ended and wf_runs.awaiting_parent(run),
+        "it is already being rewound": wf_run.HasField("rewind"),
+        "it has a migration plan": run.migration is not None,
+        "it is being aborted": not has_ended and (abort.is_pending(main) or main.aborted and _is_cleaning_up(run)),
+        "a handler is running; try again when it has finished": interrupts.handlers(run),
+        "a handler has failed, and the workflow has not raised that yet": handler_failures.first(run),
+    }
+    if reason := next((reason for reason, applies in obstacles.items() if applies), None):
+        raise _refusal(reason)
+
+
+def was_stopped(run: Run) -> bool:
+    """Returns whether the run has ended on request. No repair overrules that."""
+    return not {"Aborted", "Terminated"}.isdisjoint(run.wf_run.failure.classes)
+
+
+def _is_cleaning_up(run: Run) -> bool:
+    return abort.is_cleanup(history.last_record(run, run.threads[0]))
+
+
+def _target(run: Run, request: RepairAction.Rewind) -> int:
+    """Returns the position of the step. That of a child workflow is where the child is started."""
+    main = run.threads[0]
+    try:
+        if request.HasField("step"):
+            found = _latest(run, request.step)
+        elif 0 < request.position <= run.wf_run.first_position:
+            raise Untraceable("it has restarted since that step")
+        elif 0 < request.position <= main.current_node_position:
+            found = history.record(run, main, request.position)
+        else:
+            raise invalid(f"the run has no step {request.position}; its last one is {main.current_node_position}")
+    except Untraceable as reason:
+        raise _refusal(reason.text) from None
+    if not _is_step(found):
+        raise invalid(f"position {found.position} is no step that the workflow's code has asked for")
+    return found.position - (found.plan.kind == "wait_for_child_wf")
+
+
+def _is_step(record: PastStep) -> bool:
+    return record.plan.kind not in ("nop", "entrypoint", "exit") and not record.plan.node.compensates
+
+
+def _latest(run: Run, name: str) -> PastStep:
+    main, seen = run.threads[0], set[str]()
+    position = main.current_node_position
+    for _ in range(limits.STEPS_SEARCHED_MAX):
+        if position <= run.wf_run.first_position:
+            known = ", ".join(sorted(seen)) or "none"
+            raise invalid(
+                f"the run has taken no step {shortened(name)} outside branches and handlers; it has taken {known}"
+            )
+        found = history.record(run, main, position)
+        run.context.fuel += limits.FUEL_PER_WAKEUP
+        if _is_step(found):
+            step = steps.describe(run.context, found.node_run)
+            if name in (step.name, step.label, label(found.plan.node).name):
+                return found
+            seen.add(step.name or label(found.plan.node).name)
+        position = min(position, found.node_run.continuation.replaces_from or position) - 1
+    raise invalid(f"{shortened(name)} is not among the last {limits.STEPS_SEARCHED_MAX:,} steps; give its position")
+
+
+def _compensations(rewinding: _Rewinding) -> tuple[int, str]:
+    """Returns how many entries of thread 0's stack stay, and describes what must be undone."""
+    run, own, earlier = rewinding.run, rewinding.own, rewinding.earlier
+    reader, earlier_reader = own.reader(), earlier.reader()
+    now, then = own.compensations(reader, 0), earlier.compensations(earlier_reader, 0)
+    if now[: len(then)] != then:
+        raise Untraceable(
+            "compensations that must stay pending at that step have run, or a handler has added some since"
+        )
+    owed = now[len(then) :]
+    for thread in rewinding.present()[1:]:
+        owed += own.compensations(reader, thread.number)
+    run.context.fuel += reader.meter.used + earlier_reader.meter.used
+    described = [f"the compensation {name}" for name in dict.fromkeys(each[0].str for each in owed if each and each[0])]
+    lasts = (history.last_record(run, thread) for thread in rewinding.present())
+    if any(each.plan.kind == "wait_for_child_wf" and each.node_run.status not in TERMINAL for each in lasts):
+        described.append("the work of a running child workflow")
+    return len(then), " and ".join(described[: limits.FINDINGS_MAX])
+
+
+def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
+    run, main = rewinding.run, rewinding.run.threads[0]
+    last = history.last_record(run, main)
+    repairs.record(run, last.node_run, Repair(kind=Repair.REWIND, position=rewinding.progress.target))
+    for thread in rewinding.present():
+        since = 0 if thread.number else rewinding.progress.target
+        membership.dismiss_child(run.context, steps.origin_of(run.context, run.wf_run, thread, since))
+    if run.wf_run.status in TERMINAL:
+        threads.reopen(run, main)
+        run.wf_run.ClearField("aborted_handlers")
+    wakeups.wake(run, 0)
+    if not has_owed and _stops_at_once(last):
+        _switch(rewinding.earlier)
+        workspace.discard(run)
+        return
+    rewinding.workspace.store(run)
+    live = ProbingSession(run.plan.programs.module, RunHost(run))
+    for edge in run.plan.programs.clauses[main.thread_spec_name].unwinding:
+        live.drop_items(0, edge.only_if, kept_count)
+    live.commit()
+    run.wf_run.rewind.SetInParent()
+    main.pending_failure.CopyFrom(failures.rewound())
+    if failure_holds.is_held(last):
+        failure_holds.lift(last)
+    elif not last.plan.node.compensates:
+        timeouts.cancel(last, main.pending_failure)
+
+
+def _stops_at_once(last: PastStep) -> bool:
+    """A task that has started may succeed. The code after it must then run, because it can register a compensation."""
+    if last.failure is not None:
+        return not last.plan.node.compensates or last.thread.status in TERMINAL
+    if last.plan.kind == "task":
+        task_run = task.task_of(last).task_run
+        return task_run.status in OPEN and task_run.status != TASK_RUNNING and not last.plan.node.compensates
+    return last.plan.kind in alignment.WAITS or last.plan.kind == "entrypoint"
+
+
+def takes_over(at: At) -> bool:
+    """Call it at each failure of thread 0 during a rewind. Returns False if the failure takes its usual way."""
+    run = at.run
+    if at.plan.node.compensates:
+        run.wf_run.rewind.has_failed_compensation = True
+        run.save()
+        return False
+    if failure_holds.is_held(at):
+        failure_holds.lift(at)
+    with evaluator(run, 0) as programs:
+        edges = run.plan.programs.clauses[at.thread.thread_spec_name].unwinding
+        sink = next((edge.sink_node_name for edge in edges if programs.is_true(edge.only_if)), None)
+    if sink is not None:
+        transitions.catch(at, sink)
+        return True
+    space = workspace.stored(run)
+    assert space is not None, "a rewind has lost its trace"
+    _switch(Tracer(run, run.plan, space.progress.traces[1], space.heaps[1]))
+    workspace.discard(run)
+    return True
+
+
+def _switch(earlier: Tracer) -> None:
+    run = earlier.run
+    main, cursor = run.threads[0], earlier.cursors[0]
+    last = history.last_record(run, main)
+    switch.abandon(last, cursor.cut)
+    if last.failure is not None and failures.REWOUND in last.failure.classes:
+        _hide_cancellation(last)
+    kept.keep_repair(run, KeptRepair(abandoned_from=cursor.cut.position, abandoned_through=last.position))
+    switch.install(earlier, [main])
+    switch.continue_thread(run, main, cursor)
+    _end_rewind(run, main)
+
+
+def _hide_cancellation(last: PastStep) -> None:
+    """The step has not failed: it was given up."""
+    last.node_run.status = HALTED
+    last.node_run.ClearField("failures")
+    last.node_run.ClearField("error_message")
+    last.run.save_node_run(last.node_run)
+
+
+def _end_rewind(run: Run, main: ThreadRun) -> None:
+    """Raises an abort that has arrived meanwhile, and lets the queued handlers start.
+
+    After a failed compensation the run pauses, because it would repeat an effect that has not been undone.
+    """
+    pending = run.wf_run.rewind
+    if pending.has_failed_compensation:
+        pause.pause(run, main)
+    reason, by_parent = (pending.abort_reason if pending.HasField("abort_reason") else None), pending.is_abort_by_parent
+    run.wf_run.ClearField("rewind")
+    for field in ("pending_failure", "aborted", "aborted_by_parent", "aborted_again", "is_unwinding"):
+        main.ClearField(field)
+    run.save()
+    if reason is not None:
+        abort.abort_run(run, reason, by_parent=by_parent)
+    if main.halt_reasons:
+        deadline.watch(run)
+    wakeups.wake(run, 0)

@@ -1,0 +1,142 @@
+"""Makes a finished trace the state of its run, within one transaction."""
+
+from collections.abc import Iterable
+
+from konik.api.pb.enums_pb2 import HALTED
+from konik.api.pb.node_run_pb2 import Continuation
+from konik.api.pb.retracing_pb2 import TraceCursor
+from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine.engines.python.live import (
+    blocks,
+    kept,
+    migration,
+    mirror,
+    node_runs,
+    threads,
+    timeouts,
+    transitions,
+)
+from konik.statemachine.engines.python.live.control import failure_holds, handler_failures
+from konik.statemachine.engines.python.live.steps import STEPS
+from konik.statemachine.engines.python.retrace import history, outcomes, workspace
+from konik.statemachine.engines.python.retrace.history import PastStep
+from konik.statemachine.engines.python.retrace.requests import Alarm
+from konik.statemachine.engines.python.retrace.tracer import AT_STEP, FAILED, Tracer
+from konik.statemachine.runs import indexed_inputs, user_tasks
+from konik.statemachine.runs.events import external_events
+from konik.statemachine.runs.nodes import sleep
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import set_timestamp
+from konik.statemachine.storage.tables import VARIABLES, variable_part
+
+
+def abandon(last: PastStep, cut: TraceCursor.Cut) -> None:
+    """Stops the thread's step, and marks the end of its history as abandoned. The step's work must stop at once."""
+    run = last.run
+    if failure_holds.is_held(last):
+        failure_holds.lift(last)
+    if last.node_run.status not in TERMINAL:
+        STEPS[last.plan.kind].cancel(last)
+        node_runs.end(last, HALTED)
+    if cut.position > last.position:  # Nothing is abandoned, because the new code has caught the failure.
+        last.node_run.failures[-1].was_properly_handled = True
+        run.save_node_run(last.node_run)
+    else:
+        _mark(history.record(run, last.thread, cut.position), cut)
+
+
+def _mark(first: PastStep, cut: TraceCursor.Cut) -> None:
+    marker = first.node_run.abandoned
+    marker.resumes_at, marker.sequence = first.thread.current_node_position + 1, kept.next_sequence(first.run)
+    marker.assignments.update(cut.assignments)
+    set_timestamp(marker.time, first.run.now_ms)
+    first.run.save_node_run(first.node_run)
+
+
+def continue_thread(run: Run, thread: ThreadRun, cursor: TraceCursor) -> None:
+    """Gives a thread whose step was abandoned the NodeRun from which it continues, once it may move."""
+    cut, is_caught = cursor.cut, cursor.cut.position > thread.current_node_position
+    first = None if is_caught else history.record(run, thread, cut.position)
+    computed_at = kept.next_sequence(run) if first is None or first.plan.kind == "nop" else first.node_run.sequence
+    continuation = Continuation(replaces_from=cut.position, computed_at=computed_at, changed=cut.changed)
+    _aim(continuation, cursor)
+    transitions.postpone(run, thread, continuation)
+    blocks.on_moved(run, run.node_run(thread).id)
+    if is_caught:
+        _mark(history.last_record(run, thread), cut)
+
+
+def _aim(continuation: Continuation, cursor: TraceCursor) -> None:
+    continuation.node_name = cursor.node
+    continuation.ClearField("failure")
+    if cursor.state == FAILED:
+        continuation.failure.CopyFrom(cursor.failure)
+
+
+def carry_over(last: PastStep, new: Tracer, own: TraceCursor) -> None:
+    """Gives a thread's current NodeRun the new version. Its work continues, and its timers keep their start."""
+    cursor, node_run = new.cursors[last.thread.number], last.node_run
+    node, entrypoint = new.node(cursor), new.plan.threads[cursor.thread_spec].entrypoint
+    if (
+        node_run.failures
+        and last.plan.kind in ("task", "wait_for_child_wf")
+        and handler_failures.origin_of(last) is None
+    ):
+        node_run.failures[-1].classes[:] = outcomes.failure(last, new.plan).classes
+    if node_run.HasField("continuation"):
+        _aim(node_run.continuation, cursor)
+    is_there = cursor.state == AT_STEP or last.plan.kind == node.kind == "nop"
+    migration.relabel(last.run, node_run, cursor.thread_spec, node.name if is_there else entrypoint)
+    if node_run.status not in TERMINAL and cursor.state == AT_STEP and own.alarms != cursor.alarms:
+        _set_alarms(last, own.alarms, cursor.alarms)
+    last.run.save_node_run(node_run)
+
+
+def _set_alarms(step: PastStep, old: Iterable[TraceCursor.Alarm], new: Iterable[TraceCursor.Alarm]) -> None:
+    due = {each.kind: each.due_ms for each in new}
+    if not step.node_run.HasField("cancellation"):
+        timeouts.reset(step, due.get(Alarm.DEADLINE), due.get(Alarm.TIMEOUT))
+    if Alarm.END_OF_SLEEP in due:
+        sleep.schedule(step, max(due[Alarm.END_OF_SLEEP], 0))
+    if step.plan.kind == "user_task":
+        old_ms, new_ms = (
+            {each.action: each.due_ms for each in side if each.kind == Alarm.REMINDER} for side in (old, new)
+        )
+        user_tasks.move_reminders(step, old_ms, new_ms)
+
+
+def install(new: Tracer, present: list[ThreadRun]) -> None:
+    """Replaces the heap, and gives the run, its threads and their Variables the tracer's version."""
+    run, plan, old = new.run, new.plan, new.run.plan
+    new.commit()
+    workspace.write_part(run, keys.PART_HEAP, new.heap.cells())
+    inputs = {name: outcomes.first_input(run, plan, name) for name in sorted(plan.programs.module.definitions.inputs)}
+    for name in sorted(old.programs.module.definitions.inputs - inputs.keys()):
+        if (variable := run.context.load(VARIABLES, run.prefix + variable_part(0, name))) is not None:
+            kept.keep_first_input(run, variable)
+    for thread in present:
+        spec = plan.threads[new.cursors[thread.number].thread_spec]
+        for name in run.thread_plan(thread).variables:
+            if name not in spec.variables:
+                run.context.remove(VARIABLES, run.prefix + variable_part(thread.number, name))
+        thread.wf_spec_id.CopyFrom(plan.spec.id)
+        thread.thread_spec_name = spec.name
+        threads.save(run, thread)
+    if plan.spec.id != run.wf_run.wf_spec_id:
+        _change_version(new)
+    for thread in present:
+        migration.move_variables(run, thread)
+    for thread in present:
+        mirror.rebuild(run, thread, inputs, new.trace.assigned)
+    indexed_inputs.update(run)
+
+
+def _change_version(new: Tracer) -> None:
+    wf_run, handlers = new.run.wf_run, new.plan.entrypoint.interrupts
+    for pending in wf_run.pending_interrupts:
+        pending.handler_spec_name = handlers[pending.external_event_id.external_event_def_id.name]
+    wf_run.old_wf_spec_versions.append(wf_run.wf_spec_id)
+    wf_run.wf_spec_id.CopyFrom(new.plan.spec.id)
+    new.run.changed_versions()
+    wf_run.has_stored_interrupts = external_events.next_interrupt(new.run) is not None

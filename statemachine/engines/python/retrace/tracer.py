@@ -1,0 +1,367 @@
+"""Runs the programs of one version over the records of a history. It mirrors `transitions.py`, and writes no state."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from functools import partial
+
+from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.node_run_pb2 import Failure, FailureHold, Repair
+from konik.api.pb.repairs_pb2 import Finding
+from konik.api.pb.retracing_pb2 import KeptRepair, Trace, TraceCursor
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python.kernel import task_groups
+from konik.statemachine.engines.python.live import kept
+from konik.statemachine.engines.python.live.control import failure_holds, handler_failures
+from konik.statemachine.engines.python.live.evaluation import Evaluator
+from konik.statemachine.engines.python.live.steps import group
+from konik.statemachine.engines.python.retrace import findings, history, outcomes, requests
+from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.requests import Request
+from konik.statemachine.engines.python.retrace.scratch_host import ScratchHost
+from konik.statemachine.engines.python.retrace.workspace import ScratchHeap
+from konik.statemachine.plan.compiled import NodePlan, Plan
+from konik.statemachine.programs.probe import ProbingSession
+from konik.statemachine.programs.session import ProgramFailed
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage.encoding import milliseconds
+
+AT_STEP, BEFORE_STEP, FAILED = TraceCursor.AT_STEP, TraceCursor.BEFORE_STEP, TraceCursor.FAILED
+
+
+@dataclass(slots=True)
+class Turn:
+    """The result of matching one record."""
+
+    request: Request | None = None
+    """Set if the thread now stands at the record's step."""
+    findings: list[Finding] = field(default_factory=list)
+    has_clause: bool = False
+    """An `except` clause was ready for the pending failure of a handler."""
+
+
+class Tracer:
+    """One version, its scratch heap, and a cursor for each thread. Its methods raise Untraceable.
+
+    The heap is committed only between slices. Programs cannot tell, except that they need less fuel.
+    """
+
+    def __init__(self, run: Run, plan: Plan, trace: Trace, heap: ScratchHeap) -> None:
+        self.run, self.plan, self.trace, self.heap = run, plan, trace, heap
+        self.cursors = trace.cursors
+        self.host = ScratchHost(run, plan, heap, self.cursors)
+        self.session = ProbingSession(plan.programs.module, self.host, plan.entrypoint.variables)
+        self._charged = 0
+
+    def node(self, cursor: TraceCursor) -> NodePlan:
+        return self.plan.threads[cursor.thread_spec].nodes[cursor.node]
+
+    def evaluator(self, thread: int) -> Evaluator:
+        self.session.meter.refill()
+        return Evaluator(self.run, thread, (self.plan.programs, self.host, self.session))
+
+    def charge(self) -> None:
+        self.run.context.fuel += self.session.meter.used - self._charged
+        self._charged = self.session.meter.used
+
+    def commit(self) -> None:
+        self.session.commit()
+        self.trace.assigned.update(self.session.places)
+        self.charge()
+        if self.session.heap_bytes > limits.HEAP_BYTES_RETRACED_MAX:
+            raise history.Incomplete(f"it has held more than {limits.HEAP_BYTES_RETRACED_MAX:,} bytes of values")
+
+    def reader(self) -> ProbingSession:
+        """Returns a session for looking at the heap, which cannot change it. The caller charges its fuel."""
+        self.commit()
+        return ProbingSession(self.plan.programs.module, self.host)
+
+    def compensations(self, reader: ProbingSession, thread: int) -> list[list[VariableValue | None]]:
+        """Returns the thread's stack. An entry has the task's key, two options, and the arguments."""
+        edges = self.plan.programs.clauses[self.cursors[thread].thread_spec].unwinding
+        return [entry for edge in edges for entry in reader.show_rows(thread, edge.only_if)]
+
+    # Threads
+
+    def cursor(self, thread: ThreadRun) -> TraceCursor | None:
+        """Returns the thread's cursor, which begins at its ENTRYPOINT. None if this trace has left out its group."""
+        if thread.number not in self.cursors:
+            if (spec := self._spec_of(thread)) is None:
+                return None
+            cursor = self.cursors[thread.number]
+            cursor.thread_spec, cursor.node = spec, self.plan.threads[spec].entrypoint
+            cursor.position = 0 if thread.number else self.run.wf_run.first_position
+        return self.cursors[thread.number]
+
+    def _spec_of(self, thread: ThreadRun) -> str | None:
+        if thread.number == 0:
+            return self.plan.entrypoint.name
+        if thread.type == CHILD:
+            parent = self.cursors.get(thread.parent_thread_id)
+            if parent is None or (parent.state, parent.position) != (AT_STEP, thread.group_position):
+                return None
+            members = group.node_run_of(self.run, thread).start_multiple_threads.group
+            return group.spec_of(self.node(parent).node.start_multiple_threads, members, thread.group_index)
+        event = thread.interrupt_trigger_id.external_event_def_id.name
+        if event not in self.plan.entrypoint.interrupts:
+            raise Untraceable(f"it has handled {event}, for which the new code has no handler")
+        return self.plan.entrypoint.interrupts[event]
+
+    def end(self, thread: ThreadRun) -> None:
+        """Requires that the code ends where the thread has, and keeps its failure for the parent."""
+        if (cursor := self.cursors.get(thread.number)) is None:
+            return
+        if thread.HasField("failure"):
+            last = history.last_record(self.run, thread)
+            if cursor.state == AT_STEP and last.failure is not None:
+                self._fail(cursor, self._failure_of(last, cursor, None))
+            self._leave_hold(thread, cursor, None)
+            self.advance(thread, cursor)
+            if cursor.state != FAILED:
+                reaction = self.node(cursor)
+                raise Untraceable(
+                    f"the new code would have {findings.done(reaction)} after a branch had failed or was cancelled",
+                    findings.place_of(reaction),
+                )
+            if thread.type != CHILD or _has_decided(self.run, thread):
+                self.trace.failures[thread.number].CopyFrom(cursor.failure)
+        if not thread.rescuable:
+            self.session.forget(thread.number, self.plan.threads[cursor.thread_spec].spec.temporaries)
+        del self.cursors[thread.number]
+
+    def apply(self, repair: KeptRepair) -> None:
+        if not repair.name:
+            self.session.skip_draws()
+            return
+        self.cursor(self.run.threads[0])
+        self.commit()  # The value that a variable holds can decide its type.
+        if repair.name not in self.plan.entrypoint.variables:
+            raise Untraceable(f"the new code lacks `{repair.name}`, which an operator has set")
+        try:
+            self.session.meter.refill()
+            self.session.assign(0, repair.name, repair.value, is_strict=True)
+        except ProgramFailed:
+            raise Untraceable(
+                f"an operator has set `{repair.name}` to a value that does not fit the new type"
+            ) from None
+
+    # Records
+
+    def run_to_step(self, record: PastStep, cursor: TraceCursor, turn: Turn | None = None) -> None:
+        """Leaves the previous step, and runs the code up to the next one, or to the error that the record holds."""
+        marker = record.node_run.abandoned
+        self._begin_turn(record, marker.assignments if record.is_abandoned else {}, marker.sequence)
+        self._leave_hold(record.thread, cursor, record.raiser)
+        is_ahead = self._is_ahead(record, cursor)
+        clause = self._leave(record, cursor, turn or Turn()) if cursor.state == AT_STEP else None
+        is_final = record.is_last and record.thread.status in TERMINAL and not record.node_run.HasField("hold")
+        stops = record.plan.kind == "nop" and not is_final and not record.is_abandoned
+        if not (stops and is_ahead):
+            self.advance(record.thread, cursor, stops_at_crash=stops, clause=clause)
+        if stops:
+            cursor.position = record.position
+
+    def _is_ahead(self, record: PastStep, cursor: TraceCursor) -> bool:
+        """Returns whether the code has already reached or passed the record's failure.
+
+        A caught failure has a record if its program has logged, but the trace continues to the next uncaught one.
+        """
+        if cursor.state != FAILED or not cursor.position or record.failure is None:
+            return False
+        if not version.RETRACED_FAILURES.is_active(self.run.context.txn):
+            return False
+        if record.raiser is None and not _is_caught(history.record(self.run, record.thread, cursor.position)):
+            return False
+        return _is_caught(record) or cursor.failure.classes == record.node_run.failures[0].classes
+
+    def run_again(self, failed: PastStep, cursor: TraceCursor) -> None:
+        """Runs the code that replaces the end of a history, at the time of `failed`, up to a step or an error."""
+        self._begin_turn(failed, cursor.cut.assignments, 2**64)
+        if cursor.state == FAILED and version.RETRACED_FAILURES.is_active(self.run.context.txn):
+            if not self.catches(cursor, cursor.failure):
+                return  # The code has reached its error from a record before the cut.
+        if cursor.state == AT_STEP:
+            self._leave(failed, cursor, Turn())
+        self.advance(failed.thread, cursor, stops_at_crash=True)
+
+    def raise_if_caught(self, step: PastStep, cursor: TraceCursor) -> bool:
+        """Fails the cursor at the step where its thread has ended, if this version catches that failure."""
+        if is_caught := self.catches(cursor, failure := outcomes.failure(step, self.plan)):
+            self._fail(cursor, failure)
+        return is_caught
+
+    def _begin_turn(self, record: PastStep, assignments: Mapping[str, int], repaired_at: int) -> None:
+        """Variables that were set while the record's code had failed keep their values when it runs again."""
+        self.host.ms, self.host.failure, self.host.load_output = record.ms, None, lambda: None
+        self.session.count_again()
+        for name in kept.assigned_since(self.run, record.node_run.sequence, repaired_at) if assignments else ():
+            if name in assignments and name in self.plan.entrypoint.variables:
+                self.session.pin(name, assignments[name])
+
+    def _leave_hold(self, thread: ThreadRun, cursor: TraceCursor, raiser: int | None) -> None:
+        """A cancellation or the failure of a handler can take the place of an error that the code was holding."""
+        if cursor.state == FAILED and cursor.position and self.run.node_run(thread, cursor.position).HasField("hold"):
+            held, cursor.position = history.record(self.run, thread, cursor.position), 0
+            if held.plan.kind == "nop" and len(held.node_run.failures) > 1:
+                self._fail(cursor, self._failure_of(held, cursor, raiser))
+
+    def _leave(self, record: PastStep, cursor: TraceCursor, turn: Turn) -> tuple[str, int] | None:
+        """Moves the cursor to what follows its step. Returns the clause that is to catch a handler's failure."""
+        step, node = history.record(self.run, record.thread, cursor.position), self.node(cursor)
+        self.host.has_result = node.kind in ("task", "wait_for_child_wf")
+        cursor.state = BEFORE_STEP
+        clause = None
+        if record.pending is not None and (step.failure is None or node.node.external_event.gives_way):
+            clause = self._clause(record.pending, node, cursor)
+        turn.has_clause = clause is not None
+        if step.failure is None:
+            self.host.load_output, cursor.node = partial(outcomes.output, step), node.edges[0].sink
+            return clause
+        failure = self._failure_of(step, cursor, record.raiser)
+        if step.failure.was_properly_handled:
+            self._fail(cursor, failure)
+            return clause
+        if self._reacts(step, failure, record.ms):
+            turn.findings.append(findings.rescued(node))
+        if outcomes.was_skipped(step):
+            if node.kind == "run_child_wf" and not node.node.run_child_wf.detached:
+                node = self.plan.threads[cursor.thread_spec].nodes[node.edges[0].sink]
+            cursor.node = node.edges[0].sink
+        return None
+
+    def _clause(self, handler: int, step: NodePlan, cursor: TraceCursor) -> tuple[str, int] | None:
+        if handler not in self.trace.failures:
+            return None
+        is_cleanup = step.node.shielded or self.holds(0, step.node.shielded_if) is True
+        clauses = self.plan.programs.clauses[cursor.thread_spec]
+        found = handler_failures.clause_for(clauses, step, self.trace.failures[handler], is_cleanup=is_cleanup)
+        return None if found is None else (found, handler)
+
+    def _failure_of(self, step: PastStep, cursor: TraceCursor, raiser: int | None) -> Failure:
+        """A failure that the code has raised must be this version's, whose heap has the exception."""
+        deciding, found = step.node_run.start_multiple_threads.group.deciding_thread, Failure()
+        if deciding and len(step.node_run.failures) == 1 and self.run.thread(deciding).HasField("failure"):
+            raiser = raiser or deciding
+        if cursor.HasField("failure") and len(step.node_run.failures) == 1:
+            found.CopyFrom(cursor.failure)
+        elif raiser is not None and raiser in self.trace.failures:
+            raised = self.trace.failures[raiser]
+            found.CopyFrom(task_groups.raised_at(step.plan, raised, step.node_run) if raiser == deciding else raised)
+            del self.trace.failures[raiser]
+        else:
+            found = outcomes.failure(step, self.plan)
+        return found
+
+    def _fail(self, cursor: TraceCursor, failure: Failure) -> None:
+        cursor.state = FAILED
+        cursor.failure.CopyFrom(failure)
+
+    def _reacts(self, step: PastStep, failure: Failure, rescued_ms: int) -> bool:
+        """Returns whether this version would have run code instead of waiting for the rescue, in this thread or above.
+
+        A group that has failed with the error shows no failure after the rescue, so its thread is asked here.
+        """
+        is_error = failures.status_of(failure) == ERROR
+        is_held = is_error and self._would_hold(step, rescued_ms)
+        thread: ThreadRun | None = step.thread
+        while thread is not None:
+            cursor = self.cursors[thread.number]
+            if self.catches(cursor, failure) if is_held else self._sink(thread.number, cursor, failure) is not None:
+                return True
+            is_member, thread = thread.type == CHILD, self.run.parent(thread) if is_error else None
+            if is_member and thread is not None:
+                failure = task_groups.raised_at(self.node(self.cursors[thread.number]), failure)
+        return False
+
+    def reacts_to_rescued_child(self, wait: PastStep) -> bool:
+        """Like `_reacts`, for a wait that was rescued with its child workflow. It has not kept the child's error."""
+        is_rescued = any(each.kind == Repair.RESCUE for each in wait.node_run.repairs)
+        return is_rescued and self._reacts(wait, failures.technical("TASK_FAILURE", ""), limits.TIME_MS_MAX)
+
+    def _would_hold(self, step: PastStep, rescued_ms: int) -> bool:
+        """Returns whether this version would have held the step's error until its rescue. A pause can delay that."""
+        outcome = step.node_run.hold.outcome
+        if outcome in (FailureHold.RETRIED, FailureHold.SKIPPED) and step.version.hold_ms <= self.plan.hold_ms:
+            return True
+        return outcome != FailureHold.RELEASED and rescued_ms < milliseconds(step.node_run.end_time) + self.plan.hold_ms
+
+    def would_clean_up(self, step: PastStep) -> bool:
+        """Returns whether this version has code for the failure of the step at which the thread stands."""
+        cursor = self.cursors[step.thread.number]
+        if cursor.state != AT_STEP or step.failure is None:
+            return False
+        return self._sink(step.thread.number, cursor, outcomes.failure(step, self.plan)) is not None
+
+    def catches(self, cursor: TraceCursor, failure: Failure) -> bool:
+        """Returns whether an `except` clause of the thread is around its node, and matches the failure."""
+        return failure_holds.is_caught(self.plan, cursor.thread_spec, cursor.node, failure)
+
+    def holds(self, thread: int, condition: VariableAssignment) -> bool | None:
+        """Returns None if the condition raises."""
+        try:
+            return requests.value(condition, self.evaluator(thread)).bool
+        except NodeFailed:
+            return None
+
+    def _sink(self, thread: int, cursor: TraceCursor, failure: Failure) -> str | None:
+        edges = list(self.node(cursor).node.failure_edges)
+        if thread == 0 and failures.REWOUND in failure.classes and not self.node(cursor).node.compensates:
+            edges = self.plan.programs.clauses[cursor.thread_spec].unwinding
+        for edge in edges:
+            is_match = not edge.classes or not set(failure.classes).isdisjoint(edge.classes)
+            if is_match and (not edge.only_if or self.session.is_true(edge.only_if, thread)):
+                return edge.sink_node_name
+        return None
+
+    def advance(
+        self,
+        thread: ThreadRun,
+        cursor: TraceCursor,
+        *,
+        stops_at_crash: bool = False,
+        clause: tuple[str, int] | None = None,
+    ) -> None:
+        """Runs programs and follows failure edges, up to a step or a failure that ends the thread."""
+        nodes, clauses = self.plan.threads[cursor.thread_spec].nodes, self.plan.programs.clauses[cursor.thread_spec]
+        programs, fuel_max = self.evaluator(thread.number), self.session.meter.used + limits.FUEL_PER_RETRACED_STEP_MAX
+        while self.session.meter.used < fuel_max:
+            if cursor.state == FAILED:
+                if (sink := self._sink(thread.number, cursor, cursor.failure)) is None:
+                    return
+                clause = clause if nodes[cursor.node].node.external_event.gives_way else None
+                programs = self._catch(thread, cursor, sink, cursor.failure)
+            elif clause is not None and not clauses.guards(clause[0], cursor.node):
+                programs, clause = self._catch(thread, cursor, clause[0], self.trace.failures[clause[1]]), None
+            if (node := nodes[cursor.node]).kind != "nop":
+                return
+            try:
+                cursor.node = programs.run(node, keeps_compensations=thread.aborted)
+            except NodeFailed as error:
+                failures.shorten(error.failure)
+                self._fail(cursor, error.failure)
+                if not self.catches(cursor, error.failure):
+                    cursor.has_crashed |= error.failure.failure_name == "VAR_ERROR"
+                    if stops_at_crash:
+                        return
+        raise Untraceable("the code between two steps needs too much fuel", findings.place_of(self.node(cursor)))
+
+    def _catch(self, thread: ThreadRun, cursor: TraceCursor, sink: str, failure: Failure) -> Evaluator:
+        self.host.failure, self.host.load_output = Failure(), lambda: None
+        self.host.failure.CopyFrom(failure)
+        cursor.node, cursor.state = sink, BEFORE_STEP
+        cursor.ClearField("failure")
+        self.session.meter.overdraw(limits.FUEL_PER_WAKEUP)
+        return self.evaluator(thread.number)
+
+
+def _is_caught(record: PastStep) -> bool:
+    spec, raised = record.node_run.thread_spec_name, record.node_run.failures
+    return bool(raised) and failure_holds.is_caught(record.version, spec, record.plan.name, raised[0])
+
+
+def _has_decided(run: Run, member: ThreadRun) -> bool:
+    return group.node_run_of(run, member).start_multiple_threads.group.deciding_thread == member.number
