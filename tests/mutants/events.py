@@ -21,7 +21,7 @@ MUTANTS = (
     ),
     Mutant(
         "an interrupt waits for the start of its run",
-        "konik.statemachine.engines.python.live.scheduler",
+        "konik.statemachine.engines.python.scheduler",
         "interrupts.on_start(run)",
         "pass",
         SCRIPT + "[early-interrupt]",
@@ -63,7 +63,7 @@ MUTANTS = (
     ),
     Mutant(
         "a stuck run is an incident",
-        "konik.statemachine.engines.python.live.scheduler",
+        "konik.statemachine.engines.python.scheduler",
         "stalls.watch(run)",
         "pass",
         SCRIPT + "[stuck]",

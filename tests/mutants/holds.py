@@ -29,7 +29,7 @@ MUTANTS = (
     ),
     Mutant(
         "holds: an abort ends a hold in clean-up",
-        f"{ENGINE}.scheduler",
+        "konik.statemachine.engines.python.scheduler",
         "failure_holds.release_if_aborted(at)",
         "pass",
         TEST + "an_abort_releases_a_failure_that_is_held_in_clean_up[True]",

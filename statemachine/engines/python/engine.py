@@ -13,7 +13,8 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.engines.python.live import inputs, migration, mirror, rescue, scheduler, timeouts
+from konik.statemachine.engines.python import scheduler
+from konik.statemachine.engines.python.live import inputs, migration, mirror, rescue, timeouts
 from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.retrace import assignments, inspection, moves, rewinds, workspace

@@ -1,1 +1,1 @@
-"""Live runs: starts, changes and ends their steps, and stores the history. Start reading at `scheduler.py`."""
+"""Live runs: starts, changes and ends their steps, and stores the history."""

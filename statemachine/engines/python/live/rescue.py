@@ -14,6 +14,7 @@ from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.node_run_pb2 import FailureHold, Repair
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import version
+from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import continuations, pruning, threads, transitions, wakeups
 from konik.statemachine.engines.python.live.control import abort, deadline, failure_holds, handler_failures, interrupts
 from konik.statemachine.engines.python.live.steps import child_wf, group
@@ -297,9 +298,8 @@ def _reopen_thread(run: Run, thread: ThreadRun) -> None:
 
 
 def _skip(at: At) -> None:
-    """Continues as if the step had returned None. A child workflow that did not start is not waited for."""
-    if at.plan.kind == "run_child_wf" and not at.plan.node.run_child_wf.detached:
-        at.plan = at.run.thread_plan(at.thread).nodes[at.plan.edges[0].sink]
+    """Continues as if the step had returned None."""
+    at.plan = flow.after_skip(at.run.thread_plan(at.thread).nodes, at.plan)
     transitions.leave(at, None)
 
 

@@ -1,12 +1,13 @@
 """Takes a thread from one step to the next: through a session of programs, or along a failure edge."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import partial
 
 from konik.api.pb.node_run_pb2 import Continuation, Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
+from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import (
     backlog,
     blocks,
@@ -46,7 +47,7 @@ def leave(at: At, output: VariableValue | None) -> None:
 
 def _clause_for_pending(at: At) -> str | None:
     clauses = at.run.plan.programs.clauses[at.thread.thread_spec_name]
-    return handler_failures.clause_for(clauses, at.plan, at.thread.pending_failure, is_cleanup=abort.is_cleanup(at))
+    return flow.clause_for(clauses, at.plan, at.thread.pending_failure, is_cleanup=abort.is_cleanup(at))
 
 
 def recover(at: At) -> bool:
@@ -86,7 +87,7 @@ def catch(at: At, sink: str) -> None:
     if at.thread.number == 0 and at.run.wf_run.aborted_handlers:
         at.run.wf_run.ClearField("aborted_handlers")
         at.run.save()
-    ends_batch = at.plan.node.external_event.gives_way and handler_failures.is_pending(at.run, at.thread)
+    ends_batch = flow.gives_way(at.plan) and handler_failures.is_pending(at.run, at.thread)
     _continue_at(at.run, at.thread, sink, None, caught, _clause_for_pending(at) if ends_batch else None)
 
 
@@ -105,17 +106,14 @@ def fail(at: At, failure: Failure) -> None:
 
 
 def _failure_sink(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> str | None:
-    classes = frozenset(failure.classes)
     run.context.fuel += limits.FUEL_PER_PROGRAM * len(node.node.failure_edges)
-    matching = [edge for edge in node.node.failure_edges if not edge.classes or not classes.isdisjoint(edge.classes)]
+    matching = flow.matching(node.node.failure_edges, failure)
     if not matching or not matching[0].only_if:
         return matching[0].sink_node_name if matching else None
     if thread.number == 0 and run.wf_run.concurrent_handlers:
         return None  # They can still register compensations. The scheduler stops them, and then asks again.
     with evaluator(run, thread.number) as programs:
-        return next(
-            (edge.sink_node_name for edge in matching if not edge.only_if or programs.is_true(edge.only_if)), None
-        )
+        return flow.sink(matching, programs.is_true)
 
 
 def _continue_at(
@@ -192,7 +190,7 @@ def _session(
         return node, None
     guards = None if clause is None else partial(run.plan.programs.clauses[thread.thread_spec_name].guards, clause)
     is_discarded = thread.aborted and discarding.is_discarded(run, thread)
-    work = partial(_run_programs, run.thread_plan(thread).nodes, node, guards, is_discarded)
+    work = partial(flow.advance, run.thread_plan(thread).nodes, node, guards, is_discarded)
     given = run.plan.programs, thread.thread_spec_name, node.name, clause, is_discarded, run.wf_run.masked
     node, failure, logger = slices.compute(run, thread.number, programs, work, given)
     if failure is None and logger is not None:
@@ -200,26 +198,6 @@ def _session(
         programs.move_logs_to(at.node_run)
         node_runs.complete(at)
     return node, failure
-
-
-def _run_programs(
-    nodes: Mapping[str, NodePlan],
-    node: NodePlan,
-    guards: Callable[[str], bool] | None,
-    is_discarded: bool,
-    programs: Evaluator,
-) -> tuple[NodePlan, Failure | None, NodePlan | None]:
-    """The part of `_session` that does not use the transaction. It also returns the first node that has logged."""
-    logger = None
-    while node.kind == "nop" and (guards is None or guards(node.name)):
-        try:
-            following = nodes[programs.run(node, is_discarded)]
-        except NodeFailed as error:
-            return node, error.failure, logger
-        if logger is None and programs.logs:
-            logger = node
-        node = following
-    return node, None, logger
 
 
 def enter(run: Run, thread: ThreadRun, node: NodePlan) -> At:

@@ -5,12 +5,13 @@ from functools import partial
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
+from konik.statemachine.engines.python.kernel import requests
+from konik.statemachine.engines.python.kernel.requests import Request
 from konik.statemachine.engines.python.live import kept
 from konik.statemachine.engines.python.live.steps import task
-from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes, requests
+from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes
 from konik.statemachine.engines.python.retrace.alignment import Difference
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
-from konik.statemachine.engines.python.retrace.requests import Request
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, FAILED, Tracer, Turn
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.labels import label

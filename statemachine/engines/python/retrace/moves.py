@@ -9,18 +9,11 @@ from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, Verdict
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
+from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live import handover, inputs, migration, rescue, wakeups
 from konik.statemachine.engines.python.live.control import deadline
 from konik.statemachine.engines.python.live.host import RunHost
-from konik.statemachine.engines.python.retrace import (
-    comparison,
-    findings,
-    history,
-    passes,
-    requests,
-    switch,
-    workspace,
-)
+from konik.statemachine.engines.python.retrace import comparison, findings, history, passes, switch, workspace
 from konik.statemachine.engines.python.retrace.comparison import VersionComparison
 from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.scratch_host import ScratchHost

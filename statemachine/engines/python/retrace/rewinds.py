@@ -14,6 +14,7 @@ from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
+from konik.statemachine.engines.python.kernel import flow, requests
 from konik.statemachine.engines.python.live import kept, threads, timeouts, transitions, wakeups
 from konik.statemachine.engines.python.live.control import (
     abort,
@@ -26,16 +27,7 @@ from konik.statemachine.engines.python.live.control import (
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.engines.python.live.steps import task
-from konik.statemachine.engines.python.retrace import (
-    alignment,
-    findings,
-    history,
-    matching,
-    passes,
-    requests,
-    switch,
-    workspace,
-)
+from konik.statemachine.engines.python.retrace import alignment, findings, history, matching, passes, switch, workspace
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.passes import Pass
 from konik.statemachine.engines.python.retrace.tracer import BEFORE_STEP, Tracer
@@ -262,8 +254,7 @@ def takes_over(at: At) -> bool:
     if failure_holds.is_held(at):
         failure_holds.lift(at)
     with evaluator(run, 0) as programs:
-        edges = run.plan.programs.clauses[at.thread.thread_spec_name].unwinding
-        sink = next((edge.sink_node_name for edge in edges if programs.is_true(edge.only_if)), None)
+        sink = flow.sink(run.plan.programs.clauses[at.thread.thread_spec_name].unwinding, programs.is_true)
     if sink is not None:
         transitions.catch(at, sink)
         return True

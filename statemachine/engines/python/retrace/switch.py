@@ -6,6 +6,7 @@ from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.node_run_pb2 import Continuation
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine.engines.python.kernel.requests import Alarm
 from konik.statemachine.engines.python.live import (
     blocks,
     kept,
@@ -20,7 +21,6 @@ from konik.statemachine.engines.python.live.control import failure_holds, handle
 from konik.statemachine.engines.python.live.steps import STEPS
 from konik.statemachine.engines.python.retrace import history, outcomes, workspace
 from konik.statemachine.engines.python.retrace.history import PastStep
-from konik.statemachine.engines.python.retrace.requests import Alarm
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, FAILED, Tracer
 from konik.statemachine.runs import indexed_inputs, user_tasks
 from konik.statemachine.runs.events import external_events

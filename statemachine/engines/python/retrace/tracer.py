@@ -1,4 +1,4 @@
-"""Runs the programs of one version over the records of a history. It mirrors `transitions.py`, and writes no state."""
+"""Feeds the outcomes of a history's steps to the kernel, with the code of one version. It writes no state."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -12,14 +12,13 @@ from konik.api.pb.retracing_pb2 import KeptRepair, Trace, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.kernel import task_groups
+from konik.statemachine.engines.python.kernel import flow, requests, task_groups
+from konik.statemachine.engines.python.kernel.requests import Request
 from konik.statemachine.engines.python.live import kept
-from konik.statemachine.engines.python.live.control import failure_holds, handler_failures
 from konik.statemachine.engines.python.live.evaluation import Evaluator
 from konik.statemachine.engines.python.live.steps import group
-from konik.statemachine.engines.python.retrace import findings, history, outcomes, requests
+from konik.statemachine.engines.python.retrace import findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
-from konik.statemachine.engines.python.retrace.requests import Request
 from konik.statemachine.engines.python.retrace.scratch_host import ScratchHost
 from konik.statemachine.engines.python.retrace.workspace import ScratchHeap
 from konik.statemachine.plan.compiled import NodePlan, Plan
@@ -215,7 +214,7 @@ class Tracer:
         self.host.has_result = node.kind in ("task", "wait_for_child_wf")
         cursor.state = BEFORE_STEP
         clause = None
-        if record.pending is not None and (step.failure is None or node.node.external_event.gives_way):
+        if record.pending is not None and (step.failure is None or flow.gives_way(node)):
             clause = self._clause(record.pending, node, cursor)
         turn.has_clause = clause is not None
         if step.failure is None:
@@ -228,9 +227,7 @@ class Tracer:
         if self._reacts(step, failure, record.ms):
             turn.findings.append(findings.rescued(node))
         if outcomes.was_skipped(step):
-            if node.kind == "run_child_wf" and not node.node.run_child_wf.detached:
-                node = self.plan.threads[cursor.thread_spec].nodes[node.edges[0].sink]
-            cursor.node = node.edges[0].sink
+            cursor.node = flow.after_skip(self.plan.threads[cursor.thread_spec].nodes, node).edges[0].sink
         return None
 
     def _clause(self, handler: int, step: NodePlan, cursor: TraceCursor) -> tuple[str, int] | None:
@@ -238,7 +235,7 @@ class Tracer:
             return None
         is_cleanup = step.node.shielded or self.holds(0, step.node.shielded_if) is True
         clauses = self.plan.programs.clauses[cursor.thread_spec]
-        found = handler_failures.clause_for(clauses, step, self.trace.failures[handler], is_cleanup=is_cleanup)
+        found = flow.clause_for(clauses, step, self.trace.failures[handler], is_cleanup=is_cleanup)
         return None if found is None else (found, handler)
 
     def _failure_of(self, step: PastStep, cursor: TraceCursor, raiser: int | None) -> Failure:
@@ -298,7 +295,7 @@ class Tracer:
 
     def catches(self, cursor: TraceCursor, failure: Failure) -> bool:
         """Returns whether an `except` clause of the thread is around its node, and matches the failure."""
-        return failure_holds.is_caught(self.plan, cursor.thread_spec, cursor.node, failure)
+        return flow.is_caught(self.plan, cursor.thread_spec, cursor.node, failure)
 
     def holds(self, thread: int, condition: VariableAssignment) -> bool | None:
         """Returns None if the condition raises."""
@@ -311,11 +308,7 @@ class Tracer:
         edges = list(self.node(cursor).node.failure_edges)
         if thread == 0 and failures.REWOUND in failure.classes and not self.node(cursor).node.compensates:
             edges = self.plan.programs.clauses[cursor.thread_spec].unwinding
-        for edge in edges:
-            is_match = not edge.classes or not set(failure.classes).isdisjoint(edge.classes)
-            if is_match and (not edge.only_if or self.session.is_true(edge.only_if, thread)):
-                return edge.sink_node_name
-        return None
+        return flow.sink(flow.matching(edges, failure), partial(self.session.is_true, thread=thread))
 
     def advance(
         self,
@@ -327,24 +320,30 @@ class Tracer:
     ) -> None:
         """Runs programs and follows failure edges, up to a step or a failure that ends the thread."""
         nodes, clauses = self.plan.threads[cursor.thread_spec].nodes, self.plan.programs.clauses[cursor.thread_spec]
-        programs, fuel_max = self.evaluator(thread.number), self.session.meter.used + limits.FUEL_PER_RETRACED_STEP_MAX
-        while self.session.meter.used < fuel_max:
+        programs, meter = self.evaluator(thread.number), self.session.meter
+        fuel_max = meter.used + limits.FUEL_PER_RETRACED_STEP_MAX
+
+        def may_run(used: int, name: str) -> bool:
+            """The loop below has already admitted the first program."""
+            return meter.used == used or (meter.used < fuel_max and (clause is None or clauses.guards(clause[0], name)))
+
+        while meter.used < fuel_max:
             if cursor.state == FAILED:
                 if (sink := self._sink(thread.number, cursor, cursor.failure)) is None:
                     return
-                clause = clause if nodes[cursor.node].node.external_event.gives_way else None
+                clause = clause if flow.gives_way(nodes[cursor.node]) else None
                 programs = self._catch(thread, cursor, sink, cursor.failure)
             elif clause is not None and not clauses.guards(clause[0], cursor.node):
                 programs, clause = self._catch(thread, cursor, clause[0], self.trace.failures[clause[1]]), None
             if (node := nodes[cursor.node]).kind != "nop":
                 return
-            try:
-                cursor.node = programs.run(node, keeps_compensations=thread.aborted)
-            except NodeFailed as error:
-                failures.shorten(error.failure)
-                self._fail(cursor, error.failure)
-                if not self.catches(cursor, error.failure):
-                    cursor.has_crashed |= error.failure.failure_name == "VAR_ERROR"
+            node, failure, _ = flow.advance(nodes, node, partial(may_run, meter.used), thread.aborted, programs)
+            cursor.node = node.name
+            if failure is not None:
+                failures.shorten(failure)
+                self._fail(cursor, failure)
+                if not self.catches(cursor, failure):
+                    cursor.has_crashed |= failure.failure_name == "VAR_ERROR"
                     if stops_at_crash:
                         return
         raise Untraceable("the code between two steps needs too much fuel", findings.place_of(self.node(cursor)))
@@ -360,7 +359,7 @@ class Tracer:
 
 def _is_caught(record: PastStep) -> bool:
     spec, raised = record.node_run.thread_spec_name, record.node_run.failures
-    return bool(raised) and failure_holds.is_caught(record.version, spec, record.plan.name, raised[0])
+    return bool(raised) and flow.is_caught(record.version, spec, record.plan.name, raised[0])
 
 
 def _has_decided(run: Run, member: ThreadRun) -> bool:

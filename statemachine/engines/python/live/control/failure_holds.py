@@ -20,10 +20,10 @@ from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.kernel import task_groups
+from konik.statemachine.engines.python.kernel import flow, task_groups
 from konik.statemachine.engines.python.live import node_runs, threads, turns, wakeups
 from konik.statemachine.engines.python.live.control import abort, deadline, handler_failures, interrupts
-from konik.statemachine.plan.compiled import PYTHON, NodePlan, Plan
+from konik.statemachine.plan.compiled import PYTHON, NodePlan
 from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.incidents import holds, steps
 from konik.statemachine.runs.node_type import At, at_node, current_node
@@ -47,13 +47,6 @@ def is_of_code(at: At) -> bool:
     return is_raised_here and _source(at) is None
 
 
-def is_caught(plan: Plan, thread_spec: str, node: str, failure: Failure) -> bool:
-    """Returns whether an `except` clause of the node's own thread would catch the failure, perhaps after `finally`."""
-    classes = frozenset(failure.classes)
-    edges = plan.programs.clauses[thread_spec].around(node)
-    return any(not edge.classes or not classes.isdisjoint(edge.classes) for edge in edges)
-
-
 # Which failures are held
 
 
@@ -69,11 +62,11 @@ def is_wanted(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> 
 
 
 def will_be_caught(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> bool:
-    """Like `is_caught`, but follows the failure up through groups, handlers and awaited child workflows.
+    """Like `flow.is_caught`, but follows the failure up through groups, handlers and awaited child workflows.
 
     The failure of a handler is raised where thread 0 stands. That of a request is its reply.
     """
-    if is_caught(run.plan_of(thread), thread.thread_spec_name, node.name, failure):
+    if flow.is_caught(run.plan_of(thread), thread.thread_spec_name, node.name, failure):
         return True
     for above in _above(run, thread):
         if thread.type == INTERRUPT and interrupts.replies(run, thread):
@@ -83,7 +76,7 @@ def will_be_caught(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure
         elif thread.type == CHILD:
             failure = task_groups.raised_at(above.plan, failure)
         run, thread = above.run, above.thread
-        if is_caught(run.plan_of(thread), thread.thread_spec_name, above.plan.name, failure):
+        if flow.is_caught(run.plan_of(thread), thread.thread_spec_name, above.plan.name, failure):
             return True
     return False
 
@@ -188,7 +181,7 @@ def lift_if_caught(at: At) -> None:
     """Lifts the hold if the run has migrated to code that catches the failure, in the thread or around its group."""
     run, thread, failure = at.run, at.thread, at.node_run.failures[-1]
     node = at.plan.name
-    while not is_caught(run.plan_of(thread), thread.thread_spec_name, node, failure):
+    while not flow.is_caught(run.plan_of(thread), thread.thread_spec_name, node, failure):
         if thread.type != CHILD:
             return
         thread = run.thread(thread.parent_thread_id)
@@ -256,7 +249,7 @@ def _raises_deadline(at: At) -> bool:
         return milliseconds(at.node_run.deadline) <= at.run.now_ms
     if at.plan.kind != "nop" or at.thread.number or not _is_overdue(at.run):
         return False
-    return is_caught(at.run.plan, at.thread.thread_spec_name, at.plan.name, failures.deadline_reached())
+    return flow.is_caught(at.run.plan, at.thread.thread_spec_name, at.plan.name, failures.deadline_reached())
 
 
 def _will_be_aborted(at: At) -> bool:

@@ -7,12 +7,9 @@ set only when it is raised, so neither an abort nor a failure of thread 0 that i
 from typing import Final
 
 from konik.api.pb.enums_pb2 import ERROR
-from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import version
 from konik.statemachine.engines.python.live import pruning, threads, wakeups
-from konik.statemachine.plan.clauses import Clauses
-from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
@@ -71,24 +68,6 @@ def origin_of(at: At) -> ThreadRun | None:
         return None
     handler = at.run.thread(at.thread.failed_handler)
     return handler if handler.status in FAILED and handler.failure == at.node_run.failures[-1] else None
-
-
-def clause_for(clauses: Clauses, step: NodePlan, failure: Failure, *, is_cleanup: bool) -> str | None:
-    """Returns the `except` clause that would have caught a handler's pending failure at a step that has succeeded.
-
-    The step delivers its result, so that the code after it can register a compensation. The failure is then raised at
-    the next step, or at the end of the `try` body if that comes first. A `try` inside clean-up does not get it.
-    Neither does one that `undo` follows before the next step, because the clause would skip that registration.
-    """
-    classes = frozenset(failure.classes)
-    undos = [] if step.kind == "user_task" else list(filter(clauses.registers_undo, clauses.following(step.name)))
-    of_batch = 1 if step.node.external_event.gives_way else 0  # Its innermost clause is not the user's.
-    for edge in clauses.around(step.name)[of_batch:]:
-        is_match = not edge.classes or not classes.isdisjoint(edge.classes)
-        if is_match and (not is_cleanup or edge.sink_node_name in clauses.outside_cleanup):
-            if all(clauses.guards(edge.sink_node_name, each) for each in undos):
-                return edge.sink_node_name
-    return None
 
 
 def may_keep_result(at: At) -> bool:

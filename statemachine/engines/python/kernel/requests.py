@@ -11,7 +11,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
-from konik.statemachine.engines.python.live.evaluation import Evaluator
+from konik.statemachine.engines.python.kernel.flow import Interpreter
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.storage.encoding import milliseconds
@@ -26,7 +26,7 @@ class Request(NamedTuple):
     """What evaluating the arguments has raised."""
 
 
-def of(node: NodePlan, programs: Evaluator, ms: int, *, is_refused: bool = False) -> Request:
+def of(node: NodePlan, programs: Interpreter, ms: int, *, is_refused: bool = False) -> Request:
     """Evaluates what the engine evaluates when a thread arrives. A step that `is_refused` gets only its deadline."""
     request = Request([], [])
     try:
@@ -39,16 +39,18 @@ def of(node: NodePlan, programs: Evaluator, ms: int, *, is_refused: bool = False
     return request
 
 
-def value(assignment: VariableAssignment, programs: Evaluator) -> VariableValue:
+def value(assignment: VariableAssignment, programs: Interpreter) -> VariableValue:
     return programs.evaluate(assignment) if assignment.program else assignment.literal_value
 
 
-def _add_limit(request: Request, kind: TraceCursor.Alarm.Kind, limit: VariableAssignment, programs: Evaluator) -> None:
+def _add_limit(
+    request: Request, kind: TraceCursor.Alarm.Kind, limit: VariableAssignment, programs: Interpreter
+) -> None:
     if (time := value(limit, programs)).HasField("utc_timestamp"):
         request.alarms.append(Alarm(kind=kind, due_ms=milliseconds(time.utc_timestamp)))
 
 
-def _add_work(request: Request, plan: NodePlan, programs: Evaluator, ms: int) -> None:
+def _add_work(request: Request, plan: NodePlan, programs: Interpreter, ms: int) -> None:
     node, arguments = plan.node, request.arguments
     match plan.kind:
         case "task":
@@ -81,12 +83,12 @@ def _add_work(request: Request, plan: NodePlan, programs: Evaluator, ms: int) ->
             _add_form(request, node, programs, ms)
 
 
-def _call(task: TaskNode, programs: Evaluator) -> list[VariableValue]:
+def _call(task: TaskNode, programs: Interpreter) -> list[VariableValue]:
     given = [task.dynamic_task, *task.variables] if task.HasField("dynamic_task") else task.variables
     return [value(each, programs) for each in given]
 
 
-def _add_sleep(request: Request, node: Node, programs: Evaluator, ms: int) -> None:
+def _add_sleep(request: Request, node: Node, programs: Interpreter, ms: int) -> None:
     if node.sleep.HasField("raw_seconds"):
         due_ms = ms + value(node.sleep.raw_seconds, programs).int * 1000
     elif (time := value(node.sleep.timestamp, programs)).HasField("utc_timestamp"):
@@ -97,7 +99,7 @@ def _add_sleep(request: Request, node: Node, programs: Evaluator, ms: int) -> No
     request.alarms.append(Alarm(kind=Alarm.END_OF_SLEEP, due_ms=min(due_ms, 2**62)))
 
 
-def _add_form(request: Request, node: Node, programs: Evaluator, ms: int) -> None:
+def _add_form(request: Request, node: Node, programs: Interpreter, ms: int) -> None:
     form = node.user_task
     request.arguments.extend(value(each, programs) for each in (form.user_id, form.user_group, form.notes))
     for number, action in enumerate(form.actions):

@@ -1,0 +1,91 @@
+"""Where a thread's code goes next.
+
+The outcome of a node selects the next one: its edge after a success, `sink` after a failure, and `after_skip` after an
+operator's skip. `advance` runs the programs from there, up to a step (`requests.py`) or a further failure. The thread
+ends at its EXIT step, or with a failure that has no sink.
+"""
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Protocol
+
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.node_run_pb2 import Failure, LogLine
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import FailureEdge
+from konik.statemachine.plan.clauses import Clauses
+from konik.statemachine.plan.compiled import NodePlan, Plan
+from konik.statemachine.runs.failures import NodeFailed
+
+
+class Interpreter(Protocol):
+    """Runs one thread's programs, in the run's heap or in a scratch heap. It raises their failures as NodeFailed."""
+
+    logs: list[LogLine]
+
+    def run(self, node: NodePlan, keeps_compensations: bool) -> str: ...
+
+    def evaluate(self, assignment: VariableAssignment) -> VariableValue: ...
+
+
+def advance(
+    nodes: Mapping[str, NodePlan],
+    node: NodePlan,
+    may_run: Callable[[str], bool] | None,
+    keeps_compensations: bool,
+    programs: Interpreter,
+) -> tuple[NodePlan, Failure | None, NodePlan | None]:
+    """Runs programs up to a step, a failure, or a program that `may_run` refuses.
+
+    Returns the node at which they have stopped, its failure if it has failed, and the first node that has logged.
+    """
+    logger = None
+    while node.kind == "nop" and (may_run is None or may_run(node.name)):
+        try:
+            following = nodes[programs.run(node, keeps_compensations)]
+        except NodeFailed as error:
+            return node, error.failure, logger
+        if logger is None and programs.logs:
+            logger = node
+        node = following
+    return node, None, logger
+
+
+def after_skip(nodes: Mapping[str, NodePlan], step: NodePlan) -> NodePlan:
+    """Returns the step whose edge the thread takes. A child workflow that did not start is not waited for."""
+    return nodes[step.edges[0].sink] if step.kind == "run_child_wf" and not step.node.run_child_wf.detached else step
+
+
+def matching(edges: Iterable[FailureEdge], failure: Failure) -> list[FailureEdge]:
+    classes = frozenset(failure.classes)
+    return [edge for edge in edges if not edge.classes or not classes.isdisjoint(edge.classes)]
+
+
+def sink(edges: Iterable[FailureEdge], is_true: Callable[[str], bool]) -> str | None:
+    """Returns the program that gets a failure, given its `matching` edges. `is_true` tests a name of the thread."""
+    return next((edge.sink_node_name for edge in edges if not edge.only_if or is_true(edge.only_if)), None)
+
+
+def is_caught(plan: Plan, thread_spec: str, node: str, failure: Failure) -> bool:
+    """Returns whether an `except` clause of the node's own thread would catch the failure, perhaps after `finally`."""
+    return bool(matching(plan.programs.clauses[thread_spec].around(node), failure))
+
+
+def gives_way(step: NodePlan) -> bool:
+    """Returns whether the step's failure only ends a batch of events, so that `clause_for` applies after it too."""
+    return step.node.external_event.gives_way
+
+
+def clause_for(clauses: Clauses, step: NodePlan, failure: Failure, *, is_cleanup: bool) -> str | None:
+    """Returns the `except` clause that would have caught a handler's pending failure at a step that has succeeded.
+
+    The step delivers its result, so that the code after it can register a compensation. The failure is then raised at
+    the next step, or at the end of the `try` body if that comes first. A `try` inside clean-up does not get it.
+    Neither does one that `undo` follows before the next step, because the clause would skip that registration.
+    """
+    undos = [] if step.kind == "user_task" else list(filter(clauses.registers_undo, clauses.following(step.name)))
+    of_batch = 1 if gives_way(step) else 0  # Its innermost clause is not the user's.
+    for edge in matching(clauses.around(step.name)[of_batch:], failure):
+        if not is_cleanup or edge.sink_node_name in clauses.outside_cleanup:
+            if all(clauses.guards(edge.sink_node_name, each) for each in undos):
+                return edge.sink_node_name
+    return None
