@@ -15,7 +15,7 @@ from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.user_task_pb2 import CancelUserTaskRunRequest, CompleteUserTaskRunRequest
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live import scheduler
+from konik.statemachine.engines.python import scheduler
 from konik.statemachine.rejection import Code
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.user_tasks import OPEN
