@@ -114,6 +114,7 @@ def test_a_compensated_run_begins_with_its_original_cause_and_says_why_it_has_no
     expect(page.get_by_role("region", name="Step")).to_contain_text("2.5 * days")
 
 
+@pytest.mark.thorough
 def test_a_run_that_has_failed_in_a_branch_is_rescued(page: Page) -> None:
     page.goto(f"/#/runs/{begin(page, 'close-day', invoices={'jsonArr': '[7]'})}")
     expect(page.get_by_role("heading", level=1)).to_contain_text("error")
@@ -314,6 +315,7 @@ def test_the_last_hour_is_a_picture(page: Page) -> None:
     expect(page.get_by_role("img", name=said)).to_be_visible()
 
 
+@pytest.mark.thorough
 def test_nothing_is_followed_while_nobody_looks(page: Page) -> None:
     """All tabs of a browser share few connections to a node."""
     look = "is => { Object.defineProperty(document, 'hidden', {get: () => is, configurable: true});"

@@ -37,6 +37,7 @@ def told(chance: Random, steps: int) -> Story:
     return story
 
 
+@pytest.mark.thorough
 @stories
 @given(CHANCE, STEPS)
 def test_after_every_entry_the_state_is_sound(chance: Random, steps: int) -> None:

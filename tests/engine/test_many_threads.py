@@ -23,6 +23,7 @@ def shop(cluster: Cluster) -> Cluster:
     return cluster
 
 
+@pytest.mark.thorough
 def test_a_thousand_children_take_turns(shop: Cluster) -> None:
     def workflow(thread: WorkflowThread) -> None:
         items = thread.declare_json_arr("items")

@@ -69,6 +69,7 @@ UNTYPED = 'Stub file not found for "littlehorse'
 """The client of others, which a quickstart uses, says nothing about its types."""
 
 
+@pytest.mark.thorough
 def test_users_may_check_their_programs_strictly(tmp_path: Path) -> None:
     (tmp_path / "right.py").write_text(RIGHT)
     (tmp_path / "wrong.py").write_text(WRONG)

@@ -54,9 +54,13 @@ def assert_cheap(selected):
     assert not expensive
 
 
-def test_every_method_has_an_example_and_every_command_accepts_its_examples():
+def test_every_method_has_an_example():
+    assert sorted({method for method, _ in world()[1]}) == PUBLIC
+
+
+@pytest.mark.thorough
+def test_every_command_accepts_its_examples():
     cluster, examples = world()
-    assert sorted({method for method, _ in examples}) == PUBLIC
     for method, example in examples:
         if METHODS[method].kind is Kind.COMMAND:
             cost = measure(cluster, with_consequences(method, example.SerializeToString()))

@@ -32,6 +32,8 @@ from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster, eventually
 from tests.samples import sample
 
+pytestmark = pytest.mark.thorough
+
 KONIK = (sys.executable, "-m", "konik.sdk.cli")
 DOCUMENT = Path(__file__).parents[2] / "deploy" / "README.md"
 EXAMPLES = {
@@ -116,7 +118,6 @@ def test_a_backup_of_any_node_holds_what_any_other_has_acknowledged_before(
     assert knows(backup, tmp_path / "restored", id)
 
 
-@pytest.mark.thorough
 def test_a_node_that_is_gone_is_passed_over(cluster: Cluster, tmp_path: Path) -> None:
     lost, other = cluster.followers()
     lost.kill()
@@ -163,7 +164,6 @@ def restored(backup: Path, directory: Path) -> Cluster:
     return cluster
 
 
-@pytest.mark.thorough
 def test_a_cluster_made_from_a_backup_goes_on_where_it_was(cluster: Cluster, tmp_path: Path) -> None:
     backup = tmp_path / "backup"
     with PublishedClient(cluster.followers()[0].client) as client, asks_for_a_task(client) as tasks:
@@ -197,7 +197,6 @@ async def reports() -> None:
     """A task that is done at once."""
 
 
-@pytest.mark.thorough
 def test_nodes_of_the_old_cluster_do_not_meet_those_of_the_new_one(cluster: Cluster, tmp_path: Path) -> None:
     backup = tmp_path / "backup"
     done("backup", backup, "--server", cluster.addresses[0])
@@ -206,7 +205,6 @@ def test_nodes_of_the_old_cluster_do_not_meet_those_of_the_new_one(cluster: Clus
     assert not node.data.exists()
 
 
-@pytest.mark.thorough
 def test_what_is_there_is_not_written_over(cluster: Cluster, tmp_path: Path) -> None:
     backup = tmp_path / "backup"
     backup.write_text("of another day")

@@ -26,6 +26,8 @@ from tests.processes.server_processes import (
     status_of,
 )
 
+pytestmark = pytest.mark.thorough
+
 REFUSED = 1
 
 
@@ -64,7 +66,6 @@ def test_an_empty_directory_is_refused(tmp_path: Path) -> None:
         assert "start the node with `konik server --bootstrap`" in refusal(node)
 
 
-@pytest.mark.thorough
 def test_a_node_does_not_run_without_its_assertions(alone: Cluster, node: Node) -> None:
     node.terminate()
     python, *rest = SERVER
@@ -81,7 +82,6 @@ def test_another_nodes_directory_is_refused(tmp_path: Path) -> None:
         assert "belongs to node 'node-1', this is node 'node-2'" in refusal(second)
 
 
-@pytest.mark.thorough
 def test_another_clusters_directory_is_refused(alone: Cluster, node: Node) -> None:
     node.terminate()
     alone.configure(cluster_id="another")
@@ -105,7 +105,6 @@ def kill_once_met(cluster: Cluster, node: Node, others: list[Node]) -> None:
         node.kill()
 
 
-@pytest.mark.thorough
 def test_a_node_that_was_bootstrapped_twice_is_refused_by_its_peers(tmp_path: Path) -> None:
     with Cluster(tmp_path) as cluster:
         cluster.bootstrap()
@@ -176,7 +175,6 @@ def dev(tmp_path: Path) -> Iterator[Dev]:
         dev.stop()
 
 
-@pytest.mark.thorough
 def test_a_development_cluster_keeps_its_data(dev: Dev) -> None:
     with PublishedClient(dev.addresses[0]) as client:
         client.deploy("kept", waits_for_go)
@@ -187,7 +185,6 @@ def test_a_development_cluster_keeps_its_data(dev: Dev) -> None:
         assert client.stub.GetWfRun(run.id) == run
 
 
-@pytest.mark.thorough
 def test_a_development_cluster_starts_killed_nodes_again(dev: Dev) -> None:
     before = dev.pids()
     psutil.Process(before[1]).kill()
@@ -198,7 +195,6 @@ def test_a_development_cluster_starts_killed_nodes_again(dev: Dev) -> None:
     assert dev.pids()[::2] == before[::2]
 
 
-@pytest.mark.thorough
 def test_a_development_cluster_makes_a_directory_anew_whose_making_was_cut_short(tmp_path: Path) -> None:
     dev = Dev(tmp_path)
     for name in ("node-1", "node-2", "node-3"):
@@ -209,7 +205,6 @@ def test_a_development_cluster_makes_a_directory_anew_whose_making_was_cut_short
     assert dev.stop() == 0
 
 
-@pytest.mark.thorough
 def test_a_development_cluster_ends_with_all_its_nodes(dev: Dev) -> None:
     pids = dev.pids()
     assert dev.stop() == 0

@@ -9,6 +9,8 @@ from tests.processes.callers import GO, Callers, waits_for_go
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster, Node, eventually
 
+pytestmark = pytest.mark.thorough
+
 FLAG = "--bootstrap-or-join"
 SECONDS_MAX = 30.0
 
@@ -44,7 +46,6 @@ def test_nodes_without_data_make_one_cluster_and_start_on_it_again(cluster: Clus
         together(cluster)
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize("lost", ("node-1", pytest.param("node-3", marks=pytest.mark.thorough)))
 def test_a_node_that_has_lost_its_disk_comes_back_by_itself(cluster: Cluster, lost: str) -> None:
     with cluster:
@@ -64,7 +65,6 @@ def test_a_node_that_has_lost_its_disk_comes_back_by_itself(cluster: Cluster, lo
             assert callers.failures == [] and callers.lost(client) == set()
 
 
-@pytest.mark.thorough
 def test_the_first_node_founds_no_second_cluster_while_another_one_may_have_data(cluster: Cluster) -> None:
     with cluster:
         start(cluster.nodes)
@@ -82,7 +82,6 @@ def test_the_first_node_founds_no_second_cluster_while_another_one_may_have_data
         assert {status.leader for status in cluster.statuses()} == {""}, "one of three is no majority"
 
 
-@pytest.mark.thorough
 def test_a_node_that_once_founded_alone_does_not_do_it_again_beside_those_that_came_later(tmp_path: Path) -> None:
     with Cluster(tmp_path, later=2, admit_nodes=True) as cluster:
         start(cluster.nodes)

@@ -15,6 +15,8 @@ from tests.linearisability.ledger import Entries, Ledger
 from tests.processes.ledger_clients import EVENT, LEDGERS, LedgerClient
 from tests.processes.server_processes import Cluster, Node, eventually
 
+pytestmark = pytest.mark.thorough
+
 CLIENTS = 6
 CALLS_APART = 200
 """The number of calls that are answered between two failures."""
@@ -116,7 +118,6 @@ def test_what_clients_see_while_leaders_fail_is_linearisable(
         assert verdict.outcome is Outcome.LINEARISABLE, str(verdict)
 
 
-@pytest.mark.thorough
 def test_the_checker_notices_stale_reads(cluster: Cluster) -> None:
     for attempt in range(ATTEMPTS_MAX):
         shared = SharedLedgers(cluster, f"stale-{attempt}")

@@ -9,6 +9,8 @@ from tests.releases.compatibility import breaking_changes
 from tests.releases.history import SINCE_0_3
 from tests.releases.record_api import HERE, extras
 
+pytestmark = pytest.mark.thorough
+
 
 @pytest.mark.parametrize("parts", ["tables envelopes outbox", pytest.param("agents", marks=pytest.mark.thorough)])
 def test_the_extras_of_each_release_are_still_offered(parts):

@@ -64,14 +64,14 @@ def test_konik_server_migrates_a_single_node_of_format_0(tmp_path):
 
 
 @contextmanager
-def sagas(commit, cluster):
+def sagas(commit, cluster, is_light=False):
     """Runs a client and a worker of the release. Yields a function that waits for more finished runs."""
     finished, errors = cluster.directory / "finished", cluster.directory / "errors"
-    command = [release(commit).python, PROGRAMS / "load.py", ",".join(cluster.addresses)]
+    command = [release(commit).python, PROGRAMS / "load.py", ",".join(cluster.addresses), str(int(is_light))]
 
     def wait_for_more():
-        goal = finished.read_text().count("\n") + 20
-        eventually(lambda: finished.read_text().count("\n") >= goal, "20 more sagas", SECONDS_MAX, errors.read_text)
+        goal = finished.read_text().count("\n") + (4 if is_light else 20)
+        eventually(lambda: finished.read_text().count("\n") >= goal, "more sagas", SECONDS_MAX, errors.read_text)
 
     with finished.open("w") as out, errors.open("w") as err:
         program = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=out, stderr=err)
@@ -105,7 +105,7 @@ def test_three_nodes_of_a_release_are_upgraded_one_at_a_time_under_load(commit, 
         start(cluster, "--bootstrap")
         deploy(cluster)
         batches = []
-        with sagas(commit, cluster) as wait_for_more_sagas:
+        with sagas(commit, cluster, is_light=runs == QUICK_RUNS) as wait_for_more_sagas:
             for node in cluster.nodes:
                 wait_for_more_sagas()
                 assert versions() == [version] * 3 * partitions
@@ -115,6 +115,8 @@ def test_three_nodes_of_a_release_are_upgraded_one_at_a_time_under_load(commit, 
                     node.terminate()
                     for _ in range(10 * partitions):  # The log is cut meanwhile, so the node needs a snapshot.
                         callers.wait_for_more(runs)
+                    if runs == QUICK_RUNS:
+                        callers.stop()  # They would use both cores while the node starts. The sagas continue.
                     node.start(command=SERVER)
                     cluster.whole(SECONDS_MAX)
                     wait_for_more_sagas()

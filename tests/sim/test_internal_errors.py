@@ -12,6 +12,7 @@ SECONDS = 6.0
 
 
 @pytest.mark.seeds(thorough=8)
+@pytest.mark.thorough
 def test_no_guarantee_is_broken_by_an_internal_error(seed: int, tmp_path: Path) -> None:
     run(seed, SECONDS, tmp_path, kind=InternalErrors)
 

@@ -94,6 +94,7 @@ async def rolling_deploy(cluster, folder, name, loops, count, disturb=lambda: No
             assert {attempt.task_worker_id for each in listed.results for attempt in each.attempts} <= {"new", ""}
 
 
+@pytest.mark.thorough
 def test_a_rolling_deploy_of_a_task_a_dataclass_and_a_child_fails_no_run(cluster, tmp_path):
     asyncio.run(rolling_deploy(cluster, tmp_path, "rolling", loops=3, count=6))
 

@@ -1,4 +1,4 @@
-"""Runs sagas until its standard input closes. It runs under a release: `load.py ADDRESSES`.
+"""Runs sagas until its standard input closes. It runs under a release: `load.py ADDRESSES PAUSE_SECONDS`.
 
 Prints a line for each finished run, and exits with an error at the first failed call or wrong result.
 """
@@ -56,6 +56,7 @@ async def call(client, numbers, stopped):
         else:
             assert result == f"{name}-flight {name}-hotel {name}-car", (name, result)
         print(name, flush=True)
+        await asyncio.sleep(float(sys.argv[2]))
 
 
 async def main(addresses):

@@ -31,6 +31,7 @@ def test_nothing_is_lost_or_applied_twice_while_partitions_split(seed: int, tmp_
 
 
 @pytest.mark.seeds(thorough=range(2, 100, 3))
+@pytest.mark.thorough
 def test_nothing_is_lost_or_applied_twice_while_replicas_move(seed: int, tmp_path: Path) -> None:
     run(seed, SECONDS, tmp_path, kind=Moving)
 

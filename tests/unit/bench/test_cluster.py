@@ -16,6 +16,8 @@ from konik.bench.cluster import ClusterNotWhole, attached, run_measurement, star
 from konik.bench.report import Report
 from konik.sdk import Unavailable
 
+pytestmark = pytest.mark.thorough
+
 
 @pytest.mark.asyncio
 async def test_a_cluster_is_whole_when_all_members_follow_one_leader(cluster: Any) -> None:

@@ -204,6 +204,7 @@ def test_an_option_that_is_given_twice(said: Any, path: tuple[str, ...], option:
 
 
 @pytest.mark.parametrize(("path", "option"), with_options(*ANY_TEXT))
+@pytest.mark.thorough
 def test_a_value_that_nobody_can_mean(said: Any, path: tuple[str, ...], option: str) -> None:
     value = WRONG.get(option, "many")
     code, line = said(*path, *without(needed(COMMANDS[path]), option), option, value)
