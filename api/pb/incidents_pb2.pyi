@@ -229,16 +229,18 @@ class ResolveIncidentRequest(_message.Message):
     def __init__(self, wf_spec_name: _Optional[str] = ..., id: _Optional[str] = ..., action: _Optional[_Union[ResolveIncidentRequest.Action, str]] = ..., reason: _Optional[str] = ..., totals: _Optional[_Union[IncidentTotals, _Mapping]] = ..., repair: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ...) -> None: ...
 
 class IncidentTotals(_message.Message):
-    __slots__ = ("state", "wf_runs", "rescuable", "is_failed_compensation")
+    __slots__ = ("state", "wf_runs", "rescuable", "is_failed_compensation", "last_joined_ms")
     STATE_FIELD_NUMBER: _ClassVar[int]
     WF_RUNS_FIELD_NUMBER: _ClassVar[int]
     RESCUABLE_FIELD_NUMBER: _ClassVar[int]
     IS_FAILED_COMPENSATION_FIELD_NUMBER: _ClassVar[int]
+    LAST_JOINED_MS_FIELD_NUMBER: _ClassVar[int]
     state: Incident.State
     wf_runs: int
     rescuable: int
     is_failed_compensation: bool
-    def __init__(self, state: _Optional[_Union[Incident.State, str]] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., is_failed_compensation: bool = ...) -> None: ...
+    last_joined_ms: int
+    def __init__(self, state: _Optional[_Union[Incident.State, str]] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., is_failed_compensation: bool = ..., last_joined_ms: _Optional[int] = ...) -> None: ...
 
 class IncidentResolution(_message.Message):
     __slots__ = ("request", "total", "reached", "succeeded", "refused", "skipped", "refusals", "state")

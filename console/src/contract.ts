@@ -777,6 +777,7 @@ export interface IncidentTotals {
   wfRuns?: string;
   rescuable?: string;
   isFailedCompensation?: boolean;
+  lastJoinedMs?: string;
 }
 
 export interface IndexedInput {

@@ -2,7 +2,7 @@
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import BulkJobId
-from konik.api.pb.incidents_pb2 import Incident, IncidentTotals, ResolveIncidentRequest
+from konik.api.pb.incidents_pb2 import Incident, IncidentRun, IncidentTotals, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import BulkRepair
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR, RUN
 from konik.statemachine import limits, version
@@ -13,6 +13,8 @@ from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import bulk_migration
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import BULK_REPAIRS, INCIDENTS, bulk_repair_key
 from konik.statemachine.topology import routing, slots
 
@@ -30,7 +32,14 @@ def _own_totals(reader: Reader, request: ResolveIncidentRequest) -> IncidentTota
         wf_runs=incident.wf_runs,
         rescuable=incident.rescuable,
         is_failed_compensation=incident.step.is_failed_compensation,
+        last_joined_ms=_last_joined_ms(reader, request) if version.JOB_QUEUES.is_active(reader.txn) else 0,
     )
+
+
+def _last_joined_ms(reader: Reader, request: ResolveIncidentRequest) -> int:
+    prefix = records.wf_runs_prefix(reader.tenant, request.wf_spec_name, request.id)
+    last = next(reader.scan_back(prefix, keys.after(prefix)), None)
+    return 0 if last is None else milliseconds(IncidentRun.FromString(last[1]).time)
 
 
 @command("ResolveIncident", ResolveIncidentRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", since=version.INCIDENTS)
@@ -58,6 +67,8 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
     stored = job.incident_resolution.request
     stored.wf_spec_name, stored.id, stored.action = request.wf_spec_name, request.id, request.action
     stored.reason = cut(request.reason, limits.INCIDENT_ERROR_BYTES_MAX)
+    if incident.last_joined_ms > context.now_ms:
+        stored.totals.last_joined_ms = min(incident.last_joined_ms, limits.TIME_MS_MAX)
     job.incident_resolution.total, job.incident_resolution.state = incident.wf_runs, incident.state
     if is_repair:
         repair = _repair(context, request, incident)

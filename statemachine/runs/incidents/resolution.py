@@ -31,7 +31,8 @@ def entries(context: Context, job: BulkJob, begin: bytes) -> Iterator[tuple[byte
     """
     request = job.incident_resolution.request
     prefix = records.wf_runs_prefix(context.tenant, request.wf_spec_name, request.id)
-    return context.scan(max(prefix, begin), prefix + keys.long(milliseconds(job.created_at) + 1))
+    until_ms = max(milliseconds(job.created_at), request.totals.last_joined_ms)  # The partitions' times differ.
+    return context.scan(max(prefix, begin), prefix + keys.long(until_ms + 1))
 
 
 def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:

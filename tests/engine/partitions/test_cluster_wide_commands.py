@@ -101,6 +101,13 @@ def test_an_incident_is_resolved_in_every_partition(cluster):
     assert all(partition.poll("work") for partition in cluster.partitions)
 
 
+def test_an_incident_is_resolved_in_a_partition_whose_time_is_ahead(cluster):
+    ahead = other_than_the_jobs(cluster)
+    cluster.partitions[ahead].wait(7_200)
+    job = call(cluster, "ResolveIncident", fail_in(cluster, ahead), BulkJob)
+    assert finish(cluster, job).incident_resolution.succeeded == 1
+
+
 def test_a_repeated_resolution_gets_its_first_job_although_the_incident_has_gone(cluster):
     request, client_id = fail_in(cluster, other_than_the_jobs(cluster)), ClientId("c", cluster.partitions[0].now_ms)
     job = call(cluster, "ResolveIncident", request, BulkJob, client_id)
