@@ -16,7 +16,15 @@ from konik.api.pb.bulk_job_pb2 import (
 )
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, LHStatus
 from konik.api.pb.ids_pb2 import BulkJobId, WfRunId
-from konik.api.pb.internal_pb2 import BulkBatch, BulkBatchResult, BulkDeletion, BulkRepair, BulkWork, IncidentOutcome
+from konik.api.pb.internal_pb2 import (
+    BulkBatch,
+    BulkBatchResult,
+    BulkDeletion,
+    BulkRepair,
+    BulkWork,
+    IncidentOutcome,
+    Timer,
+)
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_METADATA
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
@@ -26,7 +34,7 @@ from konik.statemachine.partitions import outbox
 from konik.statemachine.queries.shared.pagination import created
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.runs import bulk_migration, deletion
+from konik.statemachine.runs import bulk_migration, deletion, deliveries
 from konik.statemachine.runs.incidents import bulk_repair, resolution
 from konik.statemachine.runs.jobs import progress, queue
 from konik.statemachine.security.subject import wf_spec_of_job
@@ -98,10 +106,14 @@ def _on_batch_due(context: Context, work: BulkWork, created_ms: int) -> None:
     job = _require(context, work.id)
     assert job.status == BULK_JOB_RUNNING, "a batch belongs to a job that is not running"
     repair = context.load(BULK_REPAIRS, bulk_repair_key(context.tenant, job.id)) if progress.is_repair(job) else None
-    if bulk_migration.is_superseded(context, repair or job.bulk_migration):
+    operation = repair or job.bulk_migration
+    if bulk_migration.is_superseded(context, operation):
         progress.end(
             context, job, "a deploy or a rollback has changed the workflow's current version", is_cancelled=True
         )
+    elif operation.HasField("latest") and deliveries.is_suspended(context):
+        # A survivor may have missed a rollback. It has all definitions when partition 0 has reported its review.
+        batches.retry(context, work.place, Timer(bulk_work=work), failures=1)
     elif queue.take_turn(context, job, work):
         _start_batch(context, job, work, repair)
 

@@ -54,7 +54,7 @@ def answer(context: Context, result: BulkBatchResult) -> None:
 
 
 def on_batch_done(context: Context, result: BulkBatchResult) -> None:
-    """Records the batch, and schedules the next one. What an obsolete batch has done is still counted."""
+    """Records the batch, and schedules the next one. What an obsolete batch has changed is still counted."""
     work, job = result.work, find(context, result.work.id)
     if result.HasField("failure"):
         on_batch_failed(context, work, result.failure)
@@ -64,9 +64,11 @@ def on_batch_done(context: Context, result: BulkBatchResult) -> None:
             job.incident_resolution.reached += result.reached
         if result.HasField("outcome"):
             _count(job.incident_resolution, result.outcome)
+        is_current = not queue.is_obsolete(context, work)
         for line in result.judged.lines:
-            migration_reports.count(job.bulk_migration.report, line.samples[0], line.verdict)
-        if not queue.is_obsolete(context, work):
+            if is_current or line.verdict.moves:
+                migration_reports.count(job.bulk_migration.report, line.samples[0], line.verdict)
+        if is_current:
             _continue(context, job, result)
 
 

@@ -111,6 +111,9 @@ def _on_restart(context: Context, request: Empty) -> None:
         if job.HasField("incident_resolution"):  # It must not wait for outcomes that were lost.
             counts = job.incident_resolution
             counts.reached = counts.succeeded + counts.refused + counts.skipped
+        lines = job.bulk_migration.report.lines
+        for line in [each for each in lines if not each.verdict.moves]:  # These WfRuns are judged again.
+            lines.remove(line)
         context.save(BULK_JOBS, key, job)
         add(context, job)
 

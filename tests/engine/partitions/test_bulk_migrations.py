@@ -21,6 +21,7 @@ from konik.sdk import Event, task, to_value, workflow
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.statemachine.runs import bulk_migration, migration_reports
+from konik.statemachine.topology import slots
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Refused
 from tests.engine.partitions.harness import Partitioned
@@ -161,6 +162,31 @@ def test_a_job_moves_every_run_although_a_recovery_has_lost_some_of_its_batches(
     finish_review(cluster)
     assert job_of(cluster, job.id).status == BULK_JOB_COMPLETED
     assert [revision(cluster, number) for number in range(RUNS)] == [int(number % 4 > 0) for number in range(RUNS)]
+
+
+@pytest.mark.parametrize("lost", range(3))
+def test_the_runs_that_stay_are_counted_once_after_a_recovery(cluster, lost):
+    job, survivor = migrate(cluster), Survivor(cluster.partitions[lost])
+    for _ in range(RUNS - 1):
+        cluster.wait(PAUSE_SECONDS)
+    survivor.recover()
+    finish_review(cluster)
+    assert counted(job_of(cluster, job.id).bulk_migration.report)[Verdict.DIFFERS] == EXPECTED[Verdict.DIFFERS]
+
+
+@pytest.mark.parametrize("batches_before", [9, 10, 11])
+def test_a_survivor_that_has_missed_a_later_deploy_moves_no_run(cluster, batches_before):
+    job, home = migrate(cluster), cluster.routing.owner(slots.of_bulk_jobs("default"))
+    for _ in range(batches_before):
+        cluster.wait(PAUSE_SECONDS)
+    survivor = Survivor(cluster.partitions[home])
+    deploy(cluster, later_buy)
+    before = [revision(cluster, number) for number in range(RUNS)]
+    survivor.recover()
+    cluster.wait(PAUSE_SECONDS, down=[0])
+    finish_review(cluster)
+    assert job_of(cluster, job.id).is_cancelled
+    assert [revision(cluster, number) for number in range(RUNS)] == before
 
 
 def test_a_batch_that_fails_in_another_partition_is_tried_again(cluster):
