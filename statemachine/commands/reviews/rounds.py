@@ -54,6 +54,7 @@ def _update(context: Context, news: Review) -> None:
         context.txn.delete(deliveries.REVIEWING_KEY)
         if deliveries.is_suspended(context):
             context.txn.delete(deliveries.SUSPENDED_KEY)
+            context.txn.put(deliveries.RESUMING_KEY, scope.SerializeToString(deterministic=True))
             batches.send(context, _on_resuming, ReviewCursor(scope=scope))
 
 
@@ -78,6 +79,8 @@ def _on_comparing(context: Context, cursor: ReviewCursor) -> None:
 def _on_resuming(context: Context, cursor: ReviewCursor) -> None:
     if (following := sweep.run_batch(context, sweep.RESUMING, cursor)) is not None:
         batches.send(context, _on_resuming, following, limits.SEEKING_PAUSE_MS)
+    elif context.txn.get(deliveries.RESUMING_KEY) == cursor.scope.SerializeToString(deterministic=True):
+        context.txn.delete(deliveries.RESUMING_KEY)
 
 
 def _stored(context: Context) -> Review:

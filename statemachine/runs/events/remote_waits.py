@@ -3,6 +3,8 @@
 When such a wait runs out of time, its event may be on its way, or the key may not have heard of the wait yet. Timing
 out at once would lose that event, and a timeout of zero would never find one. So the WfRun asks the key to close the
 wait, and the timer fires again after the answer. Messages keep their order, so any event has arrived by then.
+
+After a recovery, the partition's own keys withhold their events for a while, so their waits are closed in the same way.
 """
 
 from typing import Final
@@ -33,14 +35,20 @@ def are_possible(context: Context) -> bool:
 
 
 def is_open(context: Context, node_run: NodeRun) -> bool:
-    """Whether the NodeRun waits for a key in another partition, which may still send it an event."""
+    """Whether the NodeRun waits for a key that may still send it an event after its time has run out."""
     waiting = node_run.external_event
     if context.routing is routing.SINGLE or not waiting.HasField("correlation_key"):
         return False
     if waiting.HasField("closed_at") or node_run.HasField("cancellation"):
         return False
     id = CorrelatedEventId(key=waiting.correlation_key, external_event_def_id=waiting.external_event_def_id)
-    return not routing.owns(context.txn, slots.of_correlation(context.tenant, id))
+    return not routing.owns(context.txn, slots.of_correlation(context.tenant, id)) or _is_withheld(context, node_run)
+
+
+def _is_withheld(context: Context, node_run: NodeRun) -> bool:
+    """A closing that has begun during a review can outlast it."""
+    signs = deliveries.SUSPENDED_KEY, deliveries.RESUMING_KEY, record_key(context, deliveries.CLOSING, node_run.id)
+    return deliveries.are_recorded(context) and any(context.txn.get(key) is not None for key in signs)
 
 
 def postpones(context: Context, node_run: NodeRun, timer: Timer) -> bool:
@@ -62,10 +70,14 @@ def record_key(context: Context, kind: bytes, id: NodeRunId) -> bytes:
 
 @CLOSED.on_receipt()
 def _on_closed(context: Context, answer: WaitClosed) -> None:
+    _close(context, answer)
+    if deliveries.are_recorded(context):
+        context.txn.delete(record_key(context, deliveries.CLOSING, answer.node_run_id))
+
+
+def _close(context: Context, answer: WaitClosed) -> None:
     """The timer fires in a later entry, after the thread has looked at an event that came just before."""
     id = answer.node_run_id
-    if deliveries.are_recorded(context):
-        context.txn.delete(record_key(context, deliveries.CLOSING, id))
     run = wf_runs.find(context, id.wf_run_id)
     node_run = None if run is None else run.find_node_run(id.thread_run_number, id.position)
     if run is None or node_run is None or node_run.status in wf_runs.TERMINAL:

@@ -11,6 +11,7 @@ from konik.api.pb.schedules_pb2 import OVERLAP_SKIP, ScheduleOptions, ScheduleSt
 from konik.sdk import sleep, workflow
 from konik.statemachine import limits
 from konik.statemachine.partitions import outbox
+from konik.statemachine.runs import deliveries
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import schedule_state_key
 from tests.engine.partitions import routed
@@ -300,6 +301,23 @@ def test_a_wait_does_not_time_out_while_a_suspended_key_has_its_event():
     site.cluster.wait(20, down=[0])
     site.recover()
     assert site.result(id) == 7
+
+
+@consumed
+@pytest.mark.parametrize("name", ["timed", "built-timed"])
+@pytest.mark.parametrize(("has_event", "is_resuming"), [(True, False), (True, True), (False, False)])
+def test_a_wait_beside_its_suspended_key_times_out_only_without_an_event(config, name, has_event, is_resuming):
+    site = Site(config)
+    id = site.start(name, KEYS)
+    site.lag(KEYS).recover()
+    if has_event:
+        site.send(7)
+    while is_resuming and site.keys.view.get(deliveries.SUSPENDED_KEY):
+        site.cluster.wait(0.01)
+    site.cluster.wait(20, down=[0])
+    site.recover()
+    assert site.status(id) == ("COMPLETED" if has_event else "ERROR")
+    assert site.keys.view.get(deliveries.RESUMING_KEY) is None
 
 
 def test_a_race_is_decided_although_a_confirmation_was_lost():
