@@ -21,7 +21,7 @@ MUTANTS = (
     ),
     Mutant(
         "an interrupt waits for the start of its run",
-        "konik.statemachine.engines.python.scheduler",
+        "konik.statemachine.engines.python.live.states",
         "interrupts.on_start(run)",
         "pass",
         SCRIPT + "[early-interrupt]",

@@ -1,15 +1,17 @@
 """Moves the threads of a run.
 
-Anything that concerns a thread wakes it. A woken thread reads its situation from the state (ended run, stopping group,
-pause, interrupt), and then passes nodes until it waits, ends or runs out of fuel. Only woken threads are looked at.
+Anything that concerns a thread is stored first, and then wakes it. A woken thread reads its state (`live/states.py`),
+and `_TABLE` has the action for each state. The thread always stands at a stored NodeRun, so its turn can end after any
+action, and a later wake-up resumes it from the stored run alone. Only woken threads are looked at.
 """
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
+from typing import Final, TypeAlias
 
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
+from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live import (
     backlog,
@@ -24,6 +26,7 @@ from konik.statemachine.engines.python.live import (
     restarts,
     slices,
     stalls,
+    states,
     threads,
     transitions,
 )
@@ -33,10 +36,10 @@ from konik.statemachine.engines.python.live.control import (
     discarding,
     failure_holds,
     interrupts,
-    pause,
     termination,
 )
 from konik.statemachine.engines.python.live.evaluation import evaluator
+from konik.statemachine.engines.python.live.states import State, Turn
 from konik.statemachine.engines.python.live.steps import STEPS, group
 from konik.statemachine.engines.python.retrace import rewinds
 from konik.statemachine.runs import failures, node_type
@@ -44,6 +47,9 @@ from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
+
+Next: TypeAlias = State | list[int]
+"""The result of an action: the thread's next state, or at the end of its turn the threads to move next, in order."""
 
 
 def on_event(run: Run, event: ExternalEvent) -> None:
@@ -74,118 +80,167 @@ def wake(run: Run, number: int) -> None:
 
 def _turn(run: Run, number: int) -> list[int]:
     """Gives one thread its turn. Returns the threads to move next, in order."""
-    thread = run.thread(number)
-    if run.wf_run.status in TERMINAL:
-        if thread.status not in TERMINAL:
-            termination.end_thread(run, thread, run.wf_run.failure)
+    turn = Turn(run, run.thread(number))
+    return _run_from(states.of_woken(turn), turn)
+
+
+def _run_from(found: Next, turn: Turn) -> list[int]:
+    while not isinstance(found, list):
+        found = _TABLE[found](turn)
+    return found
+
+
+def _on_run_ended(turn: Turn) -> Next:
+    if turn.thread.status not in TERMINAL:
+        termination.end_thread(turn.run, turn.thread, turn.run.wf_run.failure)
+    return []
+
+
+def _on_finished(turn: Turn) -> Next:
+    run, thread = turn.run, turn.thread
+    if thread.status not in FAILED or thread.type != CHILD or not group.is_being_rescued(run, thread):
         return []
-    if thread.status in TERMINAL:
-        if thread.status not in FAILED or thread.type != CHILD or not group.is_being_rescued(run, thread):
-            return []
-        rescue.revive(run, thread)
-    if thread.type == CHILD:
-        abort.follow_group(run, thread, group.node_run_of(run, thread))
-    is_paused = pause.refresh(run, thread)
-    if thread.current_node_position == run.wf_run.first_position and thread.number == 0 and not is_paused:
-        interrupts.on_start(run)
-        if run.wf_run.pending_interrupts:  # Handlers need the variables that the code before the first step assigns.
-            return [*_move(run, thread), 0]
-    if run.wf_run.pending_interrupts and thread.number == 0 and not is_paused and not interrupts.holding(run):
-        if transitions.is_between_steps(node_type.current_node(run, thread)):
-            return [*_move(run, thread), 0]
-    handlers = interrupts.start_handlers(run) if thread.number == 0 and not is_paused else []
-    if handlers:
-        deadline.on_handler_start(run)
-    elif is_paused and thread.number == 0:
-        deadline.watch(run)
-    if is_paused or interrupts.hold_back(run, thread):
-        holds.on_held(at := node_type.current_node(run, thread))
-        if is_paused:
-            return handlers
-        holds.pass_abort_on(at)
-        if not abort.is_held_up(at):
-            return handlers
-        # A handler that starts after an abort runs until it waits. It is then aborted, like the earlier ones.
-        return [*handlers, 0] if handlers else _stop_handlers(run, interrupts.holding(run), "the run was aborted")
-    return [*handlers, 0] if handlers else _move(run, thread)
+    rescue.revive(run, thread)
+    return states.of_live(turn)
 
 
-def _move(run: Run, thread: ThreadRun) -> list[int]:
-    """Takes a thread that may run from step to step. Returns the threads to move next, in order.
+def _on_paused(turn: Turn) -> Next:
+    if turn.thread.number == 0:
+        deadline.watch(turn.run)
+    holds.on_held(node_type.current_node(turn.run, turn.thread))
+    return []
 
-    The thread always stands at a stored NodeRun, so the loop can stop after any round, and a later wake-up resumes it
-    from the state alone. Each round finds that NodeRun in one of three states:
 
-    * Failed. The thread holds the failure, or repeats the step after a hold. Otherwise a failure edge leads to the next
-      NodeRun, or else the thread ends with the failure.
-    * Succeeded. It is completed, and the programs after it lead to the next NodeRun. At EXIT the thread ends
-      or restarts.
-    * Waiting. The thread stops here. A group first starts one member, and asks for another turn after that member's,
-      so that members start in order and each pays for its own fuel.
+def _on_computing(turn: Turn) -> Next:
+    """Runs the code, and asks for another turn in which the handlers start."""
+    return [*_run_from(states.of_unheld(turn), turn), 0]
 
-    If `_outcome` fails the NodeRun, no branch is taken, and the next round finds it failed. A task that has just been
-    scheduled cannot have finished, so the thread stops there without looking. Without fuel, the thread returns itself,
-    and `wake` puts it into the backlog.
-    """
-    at = node_type.current_node(run, thread)
-    if at.node_run.turn and not holds.may_move(at):
+
+def _on_interrupt_queued(turn: Turn) -> Next:
+    if not (handlers := interrupts.start_handlers(turn.run)):
+        return states.of_unpaused(turn)
+    deadline.on_handler_start(turn.run)
+    if interrupts.hold_back(turn.run, turn.thread) and _waits_for_handlers(turn):
+        return handlers
+    # A handler that starts after an abort runs until it waits. It is then aborted, like the earlier ones.
+    return [*handlers, 0]
+
+
+def _on_interrupted(turn: Turn) -> Next:
+    if _waits_for_handlers(turn):
         return []
-    if run.migration is not None:
-        if (target := migration.leave_wait(at)) is not None:
-            transitions.arrive(run, thread, target.node, preamble=target.carryover.preamble, waited_ms=target.waited_ms)
-        at, turn = node_type.current_node(run, thread), at.turn
-        at.turn = turn
-    while True:
-        if at.node_run.failures:
-            if thread.number == 0 and run.wf_run.HasField("rewind") and rewinds.takes_over(at):
-                if not run.wf_run.HasField("rewind"):
-                    return [0]
-            elif not rescue.continue_after_hold(at):
-                if _holds_failure(at):
-                    return []
-                if not transitions.recover(at):
-                    return _end(at)
-        elif (output := _outcome(at)) is not None:
-            node_runs.complete(at)
-            if at.plan.kind == "exit":
-                return _end(at) if at.work is None else _restart(at)
-            if at.plan.kind == "entrypoint" and at.node_run.HasField("continuation"):
-                continuations.follow(at)
-            else:
-                transitions.leave(at, output)
-        elif not at.node_run.failures:
-            member = group.start_member(at) if at.plan.kind == "start_multiple_threads" else None
-            if member is None:
-                return []
-            races.on_member_started(at, member)
-            return [member.number, thread.number]
-        at = node_type.current_node(run, thread)
-        if at.plan.kind == "task" and not at.node_run.failures:
+    return _stop_handlers(turn.run, interrupts.holding(turn.run), "the run was aborted")
+
+
+def _waits_for_handlers(turn: Turn) -> bool:
+    """Records what has arrived for the thread. Returns False if it has an abort that the handlers must not delay."""
+    holds.on_held(at := node_type.current_node(turn.run, turn.thread))
+    holds.pass_abort_on(at)
+    return not abort.is_held_up(at)
+
+
+def _on_in_line(turn: Turn) -> Next:
+    return states.of_movable(turn.at) if holds.may_move(turn.at) else []
+
+
+def _on_migrating(turn: Turn) -> Next:
+    run, thread, left = turn.run, turn.thread, turn.at
+    if (target := migration.leave_wait(left)) is not None:
+        transitions.arrive(run, thread, target.node, preamble=target.carryover.preamble, waited_ms=target.waited_ms)
+    turn.at = node_type.current_node(run, thread)
+    turn.at.turn = left.turn
+    return states.of_node(turn.at)
+
+
+def _on_at_step(turn: Turn) -> Next:
+    """A group starts one member in each turn, so that members start in order and each pays for its own fuel."""
+    at = turn.at
+    if (output := _outcome(at)) is not None:
+        node_runs.complete(at)
+        if at.plan.kind == "exit":
+            return _end(at) if at.work is None else _restart(at)
+        if at.plan.kind == "entrypoint" and at.node_run.HasField("continuation"):
+            continuations.follow(at)
+        else:
+            transitions.leave(at, output)
+    elif not at.node_run.failures:
+        member = group.start_member(at) if at.plan.kind == "start_multiple_threads" else None
+        if member is None:
             return []
-        # A pause or an abort reaches a child workflow through the node that waits for it, so the thread must get there.
-        if at.plan.kind == "run_child_wf" or discarding.is_committed(at):
-            continue
-        if not (backlog.may_catch(run.context) if at.plan.kind == "nop" else slices.may_move(run, thread.number)):
-            if transitions.is_between_steps(at):
-                backlog.defer_first(run, thread.number)
-            return [thread.number]
+        races.on_member_started(at, member)
+        return [member.number, at.thread.number]
+    return _continue(turn)
 
 
-def _holds_failure(at: At) -> bool:
-    """Returns whether the thread stays at its failed NodeRun. Starts the hold, or ends it for a pending failure."""
+def _on_rewinding(turn: Turn) -> Next:
+    if not rewinds.takes_over(turn.at):
+        return State.FAILED
+    return _continue(turn) if turn.run.wf_run.HasField("rewind") else [0]
+
+
+def _on_failed(turn: Turn) -> Next:
+    return _continue(turn) if rescue.continue_after_hold(turn.at) else _hold_or_raise(turn.at)
+
+
+def _hold_or_raise(at: At) -> State:
     failure_holds.follow_unwinding(at)
     if failure_holds.is_held(at):
         failure_holds.lift_if_caught(at)
     if not failure_holds.is_held(at):
         if not failure_holds.is_wanted(at.run, at.thread, at.plan, at.node_run.failures[-1]):
-            return False
+            return State.RAISING
         failure_holds.begin(at, rescuable=failure_holds.is_of_code(at) or rescue.is_possible(at))
+    return State.HELD
+
+
+def _on_held(turn: Turn) -> Next:
+    at = turn.at
     if (pending := abort.due_at(at)) is not None:
         failure_holds.cancel(at)
         transitions.fail(at, pending)
-        return _holds_failure(at)
+        return _hold_or_raise(at)
     failure_holds.release_if_aborted(at)
-    return failure_holds.is_held(at)
+    return [] if failure_holds.is_held(at) else State.RAISING
+
+
+def _on_raising(turn: Turn) -> Next:
+    return _continue(turn) if transitions.recover(turn.at) else _end(turn.at)
+
+
+# fmt: off
+_TABLE: Final[Mapping[State, Callable[[Turn], Next]]] = {
+    # The state             Its action              What moves the thread on
+    State.RUN_ENDED:        _on_run_ended,          # a repair that reopens the run
+    State.FINISHED:         _on_finished,           # the rescue of its group
+    State.PAUSED:           _on_paused,             # a resume, an abort, or the run's deadline
+    State.COMPUTING:        _on_computing,          # fuel
+    State.INTERRUPT_QUEUED: _on_interrupt_queued,   # fuel
+    State.INTERRUPTED:      _on_interrupted,        # the end of the last handler, an abort, or the run's deadline
+    State.IN_LINE:          _on_in_line,            # its turn, or an abort
+    State.MIGRATING:        _on_migrating,          # fuel
+    State.AT_STEP:          _on_at_step,            # the step's outcome, its time limit, or a pending failure
+    State.REWINDING:        _on_rewinding,          # fuel
+    State.FAILED:           _on_failed,             # fuel
+    State.HELD:             _on_held,               # a repair, the end of the hold, or a pending failure
+    State.RAISING:          _on_raising,            # fuel
+}
+# fmt: on
+
+
+def _continue(turn: Turn) -> Next:
+    """Looks at the thread's NodeRun after a change. Without fuel the thread returns itself, and `wake` defers it."""
+    run, thread = turn.run, turn.thread
+    turn.at = at = node_type.current_node(run, thread)
+    if at.plan.kind == "task" and not at.node_run.failures:
+        return []  # A task that has just been scheduled cannot have finished.
+    # A pause or an abort reaches a child workflow through the node that waits for it, so the thread must get there.
+    if at.plan.kind == "run_child_wf" or discarding.is_committed(at):
+        return states.of_node(at)
+    if backlog.may_catch(run.context) if at.plan.kind == "nop" else slices.may_move(run, thread.number):
+        return states.of_node(at)
+    if transitions.is_between_steps(at):
+        backlog.defer_first(run, thread.number)
+    return [thread.number]
 
 
 def _outcome(at: At) -> VariableValue | None:

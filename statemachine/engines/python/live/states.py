@@ -1,0 +1,92 @@
+"""The states of a thread. They are not stored: these functions derive them from the run, each calling the next."""
+
+from enum import IntEnum, auto
+
+from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
+from konik.statemachine.engines.python.live import transitions
+from konik.statemachine.engines.python.live.control import abort, interrupts, pause
+from konik.statemachine.engines.python.live.steps import group
+from konik.statemachine.runs.node_type import At, current_node
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+
+
+class State(IntEnum):
+    """If several apply to a woken thread, the first one counts."""
+
+    RUN_ENDED = auto()
+    FINISHED = auto()
+    PAUSED = auto()
+    COMPUTING = auto()
+    """An interrupt is queued, but thread 0 is between steps. A handler would see half of that code's writes."""
+    INTERRUPT_QUEUED = auto()
+    """Thread 0 has handlers to start."""
+    INTERRUPTED = auto()
+    """A handler is running, and holds the threads outside it."""
+    IN_LINE = auto()
+    """Its step ended during a pause or a handler. Such threads continue in the order of their arrivals."""
+    MIGRATING = auto()
+    """The run has a migration plan, which may replace the thread's wait."""
+    AT_STEP = auto()
+    REWINDING = auto()
+    """The NodeRun of thread 0 has failed or was cancelled during a rewind."""
+    FAILED = auto()
+    """Its NodeRun has failed. Unless an operator has retried or skipped it, one of the next two states follows."""
+    HELD = auto()
+    """The failure waits for an operator."""
+    RAISING = auto()
+    """The failure takes a failure edge, or ends the thread."""
+
+
+class Turn:
+    """The thread that is being moved. `at` is set in the states from IN_LINE on."""
+
+    __slots__ = ("at", "run", "thread")
+    at: At
+
+    def __init__(self, run: Run, thread: ThreadRun) -> None:
+        self.run, self.thread = run, thread
+
+
+def of_woken(turn: Turn) -> State:
+    if turn.run.wf_run.status in TERMINAL:
+        return State.RUN_ENDED
+    return State.FINISHED if turn.thread.status in TERMINAL else of_live(turn)
+
+
+def of_live(turn: Turn) -> State:
+    """First gives the thread what is stored elsewhere for it: its group's abort, a pause, and early interrupts."""
+    run, thread, wf_run = turn.run, turn.thread, turn.run.wf_run
+    if thread.type == CHILD:
+        abort.follow_group(run, thread, group.node_run_of(run, thread))
+    if pause.refresh(run, thread):
+        return State.PAUSED
+    if thread.number:
+        return of_unpaused(turn)
+    if is_starting := thread.current_node_position == wf_run.first_position:
+        interrupts.on_start(run)
+    if wf_run.pending_interrupts:
+        if is_starting or (not interrupts.holding(run) and transitions.is_between_steps(current_node(run, thread))):
+            return State.COMPUTING
+        return State.INTERRUPT_QUEUED
+    if wf_run.has_stored_interrupts:
+        return State.INTERRUPT_QUEUED
+    return of_unpaused(turn) if thread.halt_reasons else of_unheld(turn)
+
+
+def of_unpaused(turn: Turn) -> State:
+    return State.INTERRUPTED if interrupts.hold_back(turn.run, turn.thread) else of_unheld(turn)
+
+
+def of_unheld(turn: Turn) -> State:
+    turn.at = at = current_node(turn.run, turn.thread)
+    return State.IN_LINE if at.node_run.turn else of_movable(at)
+
+
+def of_movable(at: At) -> State:
+    return of_node(at) if at.run.migration is None else State.MIGRATING
+
+
+def of_node(at: At) -> State:
+    if not at.node_run.failures:
+        return State.AT_STEP
+    return State.REWINDING if at.thread.number == 0 and at.run.wf_run.HasField("rewind") else State.FAILED
