@@ -80,7 +80,7 @@ _MESSAGES = (
     ),
     Mutant(
         "only one half of a split delivers a deferred message",
-        "konik.statemachine.machine",
+        "konik.statemachine.execution.deliveries",
         "outbox.foreign_slot(context, sent) is None",
         "True",
         MESSAGES + "test_a_deferred_message_is_delivered_by_one_half_of_a_split",

@@ -460,14 +460,14 @@ _APPLYING = (
     Mutant(
         "no entry is applied by code that does not know it",
         "konik.statemachine.machine",
-        '        version.check(entry.version, self._release.known, f"entry {index}")\n',
+        '        version.check(entry.version, transactions.release.known, f"entry {index}")\n',
         "",
         "engine/test_version.py::test_an_entry_of_a_later_version_is_not_applied_and_changes_nothing",
     ),
     Mutant(
         "a new method is unknown until its version is in force",
-        "konik.statemachine.machine",
-        " or registered.since and not registered.since.is_active(self._view)",
+        "konik.statemachine.execution.calls",
+        " or registered.since and not registered.since.is_active(self._transactions.view)",
         "",
         "engine/test_version.py::test_a_method_of_a_later_version_is_unknown_to_all_until_that_version_is_in_force",
     ),
@@ -484,9 +484,9 @@ _REPLAY = (
     Mutant(
         "ids come from the log, not from what the process has done before",
         "konik.statemachine.machine",
-        "progress = _Progress(index, entry.time_ms)",
+        "progress = Progress(index, entry.time_ms)",
         'progress = self.__dict__["last"] = '
-        '_Progress(index, entry.time_ms, getattr(self.__dict__.get("last"), "used", 0))',
+        'Progress(index, entry.time_ms, getattr(self.__dict__.get("last"), "used", 0))',
         REPLAY + "test_a_node_that_stops_after_any_entry_comes_back_as_it_was",
     ),
     Mutant(

@@ -8,7 +8,7 @@ COMMANDS = "engine/partitions/test_cluster_wide_commands.py::"
 MUTANTS = (
     Mutant(
         "a partition refuses a call for a foreign slot",
-        "konik.statemachine.machine",
+        "konik.statemachine.execution.calls",
         "routing.require_slot(view, route.slot)",
         "pass",
         ROUTES + "test_a_partition_refuses_every_call_for_a_slot_of_another",

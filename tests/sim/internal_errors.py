@@ -38,8 +38,8 @@ class BuggyNode(Node):
     def _start(self) -> None:
         super()._start()
         assert self.services is not None
-        machine = self.services.machine
-        machine._transact = partial(self._step, machine._transact)
+        transactions = self.services.machine._transactions
+        transactions.run = partial(self._step, transactions.run)
 
     def _step(self, transact: Any, progress: Any, context: Any, act: Any, subject: Any) -> Any:
         """Runs the transaction, and may raise an injected error at its end."""

@@ -32,8 +32,8 @@ def shared(monkeypatch):
 
 
 def empty(machine):
-    while machine._plans.computations:
-        machine._plans.computations.popitem()[1].close()
+    while machine._transactions.plans.computations:
+        machine._transactions.plans.computations.popitem()[1].close()
 
 
 @pytest.mark.parametrize("seeds", [range(1, 5), *batches(5, 300)], ids=str)
@@ -42,11 +42,11 @@ def test_random_workflows_give_the_same_bytes_and_fuel_with_the_cache_on_off_and
     apply, chance, kept = Machine.apply, Random(1), []
 
     def outcome(machine, index, entry):
-        return list(apply(machine, index, entry)), machine._budget._total, machine.view.pairs
+        return list(apply(machine, index, entry)), machine._transactions.budget._total, machine.view.pairs
 
     def apply_everywhere(machine, index, entry):
         before = machine.view.snapshot()
-        kept.append(len(machine._plans.computations))
+        kept.append(len(machine._transactions.plans.computations))
         cached = outcome(machine, index, entry)
         for replica, loss in zip(replicas, (1, 0.3), strict=True):
             replica.view.restore(before)  # The test kit ends rests outside the log.
@@ -122,7 +122,7 @@ def test_no_entry_computes_much_more_than_a_slice_and_the_limit_stays_the_same(m
         next_entry(cluster)
     assert max(spent) < 2.1 * limits.FUEL_PER_SLICE and sorted(spent)[-2] < 1.1 * limits.FUEL_PER_SLICE
     assert run.read().failure.classes[0] == "LimitExceeded"
-    assert not paused_computations(cluster) and not cluster.engine.machine._plans.computations
+    assert not paused_computations(cluster) and not cluster.engine.machine._transactions.plans.computations
     sliced = run.variables["count"]
     cluster.skip(timedelta(minutes=1))  # The tenant rests after the last slice.
     monkeypatch.setattr(budget, "is_shared", lambda *given: False)
@@ -179,11 +179,11 @@ def test_a_run_can_be_stopped_between_two_slices_and_leaves_nothing(method, kind
     cluster = Cluster(summing)
     run = begin(cluster, summing)
     next_entry(cluster)
-    assert paused_computations(cluster) and cluster.engine.machine._plans.computations
+    assert paused_computations(cluster) and cluster.engine.machine._transactions.plans.computations
     cluster.engine.call(method, kind(wf_run_id=run.id))
     cluster.skip(timedelta(minutes=1))
     assert run.status == status and cluster.calls == []
-    assert not paused_computations(cluster) and not cluster.engine.machine._plans.computations
+    assert not paused_computations(cluster) and not cluster.engine.machine._transactions.plans.computations
 
 
 nudged = Event("nudged", str)
@@ -276,7 +276,7 @@ def test_interrupts_do_not_starve_a_computation():
 def test_a_slice_counts_towards_the_fuel_of_its_entry():
     cluster = Cluster(spinning)
     begin(cluster, spinning)
-    assert cluster.engine.machine._budget._total >= limits.FUEL_PER_SLICE
+    assert cluster.engine.machine._transactions.budget._total >= limits.FUEL_PER_SLICE
 
 
 def test_a_computation_that_has_read_the_clock_finishes_in_its_entry():
@@ -334,7 +334,9 @@ def test_a_pause_between_two_slices_changes_only_the_timing():
     next_entry(cluster)
     cluster.pause(run)
     cluster.skip(timedelta(minutes=1))
-    assert run.status == "HALTED" and cluster.calls == [] and not cluster.engine.machine._plans.computations
+    assert (
+        run.status == "HALTED" and cluster.calls == [] and not cluster.engine.machine._transactions.plans.computations
+    )
     cluster.resume(run)
     cluster.skip(timedelta(minutes=1))
     assert run.result == TOTAL and not paused_computations(cluster)
@@ -348,4 +350,4 @@ def test_a_run_that_is_deleted_between_two_slices_passes_nothing_to_the_next_wit
     run = begin(cluster, summing, factor=2)
     cluster.skip(timedelta(minutes=1))
     assert run.result == 2 * TOTAL
-    assert not paused_computations(cluster) and not cluster.engine.machine._plans.computations
+    assert not paused_computations(cluster) and not cluster.engine.machine._transactions.plans.computations

@@ -12,7 +12,7 @@ from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest, PutWorkflowMigrationPlanRequest
 from konik.sdk import Event, first, from_value, sleep, workflow
 from konik.statemachine import limits
-from konik.statemachine.machine import Machine
+from konik.statemachine.execution.deliveries import Deliveries
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
@@ -329,7 +329,7 @@ def test_one_partition_keeps_the_event_of_an_ended_wait_whose_message_was_deferr
             patch.setattr(limits, "SENT_PER_ENTRY_MAX", 1)
         cluster.start("old", "built", key="key")
         # Deferred messages stay where they are, and only the withdrawal's case defers the command's own.
-        patch.setattr(Machine, "_deliver_deferred", lambda *_: iter(()))
+        patch.setattr(Deliveries, "deliver_deferred", lambda *_: iter(()))
         patch.setattr(limits, "SENT_PER_ENTRY_MAX", 0 if deferred == "withdrawal" else 100)
         cluster.apply(terminate)
         if deferred == "withdrawal":

@@ -167,7 +167,7 @@ class Operator:
 def assert_no_thread_can_move(engine, runs):
     for wf_run in runs:
         for number in range(wf_run.greatest_threadrun_number + 1):
-            context = Context(engine.view, engine.machine._plans, "default", "", engine.now_ms, 0, 0)
+            context = Context(engine.view, engine.machine._transactions.plans, "default", "", engine.now_ms, 0, 0)
             run = wf_runs.find(context, wf_run.id)
             if run.plan.semantics.has_separate_threads and run.active_thread(number) is not None:
                 before = run.thread(number).SerializeToString()

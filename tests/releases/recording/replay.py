@@ -83,7 +83,7 @@ def outcomes(steps):
     state, errors, charges = State(), [], []
     replica = machine.Machine(state, lambda index, command, error: errors.append(error))
     with ExitStack() as patches:
-        if budget := getattr(machine, "FuelBudget", None):
+        if budget := getattr(sys.modules.get("konik.statemachine.budget"), "FuelBudget", None):
             charge = budget.charge
             patches.enter_context(patch.object(budget, "charge", lambda *all: (charges.append(all[2]), charge(*all))))
         for kind, argument, *_ in steps:

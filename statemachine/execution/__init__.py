@@ -1,0 +1,1 @@
+"""The parts with which `machine.py` applies an entry."""

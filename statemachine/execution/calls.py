@@ -1,0 +1,130 @@
+"""Admits, runs and answers the commands and queries of callers."""
+
+from collections.abc import Iterator
+
+from google.protobuf.message import Message
+
+from konik.statemachine import (
+    dedup,
+)
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.entry import (
+    Accepted,
+    Command,
+    Effect,
+    Result,
+    TransactionOutput,
+    ok,
+    rejected,
+)
+from konik.statemachine.execution.deliveries import Deliveries
+from konik.statemachine.execution.transactions import Progress, Transactions
+from konik.statemachine.queries.merging import merges
+from konik.statemachine.queries.shared.masks import visible
+from konik.statemachine.registry import SURVEYS, Kind, Method, StoredAnswer
+from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.requests import Requests
+from konik.statemachine.security import access, audit
+from konik.statemachine.security.subject import name_of
+from konik.statemachine.topology import routes, routing
+
+
+class Calls:
+    def __init__(self, transactions: Transactions, deliveries: Deliveries) -> None:
+        self._transactions = transactions
+        self._deliveries = deliveries
+        self._audited = audit.audited(transactions.release.methods)
+        self._read = Requests(transactions.release.fields).read
+
+    def admit(
+        self, method: str, tenant: str, principal: str, request: bytes | None, *, checks_slot: bool
+    ) -> Message | None:
+        """Checks the slot before the permission, because only the slot's owner knows the name of the subject.
+
+        Every partition answers a survey, so a command that has one checks its own slot. Returns the request if it was
+        parsed for the slot. This runs for every command on every replica, so it uses the cached table.
+        """
+        registered, view, parsed = self._method(method), self._transactions.view, None
+        if (
+            checks_slot
+            and (table := self._transactions.plans.routing(view)) is not routing.SINGLE
+            and method not in SURVEYS
+        ):
+            parsed = self._read(registered, request or b"", view)
+            route = routes.RULES[method](tenant, parsed)
+            if route and route.reach is routes.Reach.SLOT and table.owner(route.slot) != routing.own_number(view):
+                routing.require_slot(view, route.slot)
+        name = (
+            None
+            if request is None
+            else lambda: name_of(view, tenant, registered, self._read(registered, request, view))
+        )
+        access.authorise(view, tenant, principal, registered.permission, name)
+        return parsed
+
+    def query(self, method: str, request: bytes, reader: Reader, *, share: bool) -> Result:
+        """Answers a query that is admitted. Raises Rejection or WorkExceeded."""
+        registered = self._method(method)
+        parsed = self._read(registered, request, self._transactions.view)
+        if share:
+            return ok(merges.share_of(registered, parsed, reader, self._transactions.view).SerializeToString())
+        run = SURVEYS[method] if registered.kind is Kind.COMMAND else registered.run
+        answer = run(reader, parsed)
+        if answer is None:
+            return ok()
+        return ok(self._stored(answer) if isinstance(answer, StoredAnswer) else answer.SerializeToString())
+
+    def run(self, progress: Progress, command: Command) -> Iterator[TransactionOutput]:
+        known = dedup.recall(self._transactions.view, command, progress.time_ms)
+        if known is not None:
+            yield TransactionOutput(command.id, known, ())
+            return
+        context = self._transactions.context(progress, command.tenant, command.principal)
+        effects: tuple[Effect, ...] = ()
+        try:
+            answer = self._transactions.run(progress, context, self._execute, command)
+            effects = tuple(context.effects)
+            # The messages may delete the answer's object, as when a run drops its old steps.
+            earlier = None if isinstance(answer, bytes) else self._transactions.view.get(answer.key)
+            if context.sent:
+                if effects:
+                    yield TransactionOutput(None, None, effects)
+                    effects = ()
+                yield from self._deliveries.deliver(progress, context)
+            result = ok(answer if isinstance(answer, bytes) else self._answer(progress, command, answer, earlier))
+            if command.method in self._audited:
+                done = Accepted(progress.index, progress.transactions, progress.time_ms, command, result.body)
+                effects = (*effects, done)
+        except Rejection as rejection:
+            result = rejected(rejection)
+        dedup.remember(self._transactions.view, command, result, progress.time_ms)
+        yield TransactionOutput(command.id, result, effects)
+
+    def _execute(self, context: Context, command: Command) -> bytes | StoredAnswer:
+        method, context.command = self._method(command.method), command
+        request = None
+        if method.kind is not Kind.INTERNAL:
+            request = self.admit(command.method, command.tenant, command.principal, command.request, checks_slot=True)
+        answer = method.run(
+            context, self._read(method, command.request, self._transactions.view) if request is None else request
+        )
+        return answer if isinstance(answer, StoredAnswer) else answer.SerializeToString(deterministic=True)
+
+    def _answer(self, progress: Progress, command: Command, answer: StoredAnswer, earlier: bytes | None) -> bytes:
+        try:
+            return self._stored(answer, earlier)
+        except AssertionError as error:
+            raise self._transactions.internal_error(progress, command, error) from error
+
+    def _stored(self, answer: StoredAnswer, earlier: bytes | None = None) -> bytes:
+        found = self._transactions.view.get(answer.key) or earlier
+        if found is None:
+            raise AssertionError(f"the answer to a command is missing from the state: {answer.key!r}")
+        shown: bytes = visible(answer.table.parse(found)).SerializeToString(deterministic=True)
+        return shown
+
+    def _method(self, name: str) -> Method:
+        registered = self._transactions.release.methods.get(name)
+        if registered is None or registered.since and not registered.since.is_active(self._transactions.view):
+            raise Rejection(Code.UNIMPLEMENTED, f"{name} is not implemented by this server yet")
+        return registered
