@@ -87,6 +87,9 @@ class LogCompactor:
     def checkpointed(self, index: int) -> None:
         """Handle a durable checkpoint at `index`: drop the entries that it covers, except for the tail."""
         self.cut(index, self._tail_bytes)
+        log = self._driver.core.log
+        if index == log.last and log.bytes >= 2 * self._half:  # No entry or checkpoint would follow.
+            self.cut(index, 0)
         self._fresh.poll()
         self._checkpoint_if_half_full()
 

@@ -189,3 +189,10 @@ def test_small_entries_stay_as_many_as_slow_followers_may_need() -> None:
     world.start(world.applied, 1)
     world.end()
     assert (world.log.base, world.log.last) == (7, 10)
+
+
+def test_a_tail_and_one_large_entry_do_not_leave_the_log_full(world: World) -> None:
+    world.apply(LARGE, 2)
+    world.apply(8_500)
+    world.end()
+    assert world.log.bytes < 10_000
