@@ -131,6 +131,7 @@ _ADDED_IN_3: Final = {
 _ADDED_IN_4: Final = {
     "IncidentTotals": "last_joined_ms",
     "RepairAction.Migrate": "if_current",
+    "RepairAction.Rewind": "accept",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

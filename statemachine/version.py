@@ -249,6 +249,8 @@ WAIT_REVIEWS: Final = Change(4)
 """Partitions record the events that pass between them, and review their waits after a recovery."""
 REPEATED_RESCUES: Final = Change(4)
 """A rescued task stays the same call if it is cancelled before it starts again, and is then rescued once more."""
+FAITHFUL_REPAIRS: Final = Change(4)
+"""No retry, move or rewind ignores a value that was set or loses an event, and a run can continue after `finally`."""
 RETRACED_FAILURES: Final = Change(4)
 """Retracing follows a failure that was caught just before an error of the code, and a handler's failure at an EXIT."""
 

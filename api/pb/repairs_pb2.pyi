@@ -37,14 +37,16 @@ class RepairAction(_message.Message):
         typed: _containers.RepeatedScalarFieldContainer[str]
         def __init__(self, variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., typed: _Optional[_Iterable[str]] = ...) -> None: ...
     class Rewind(_message.Message):
-        __slots__ = ("position", "step", "compensate")
+        __slots__ = ("position", "step", "compensate", "accept")
         POSITION_FIELD_NUMBER: _ClassVar[int]
         STEP_FIELD_NUMBER: _ClassVar[int]
         COMPENSATE_FIELD_NUMBER: _ClassVar[int]
+        ACCEPT_FIELD_NUMBER: _ClassVar[int]
         position: int
         step: str
         compensate: bool
-        def __init__(self, position: _Optional[int] = ..., step: _Optional[str] = ..., compensate: bool = ...) -> None: ...
+        accept: _containers.RepeatedScalarFieldContainer[str]
+        def __init__(self, position: _Optional[int] = ..., step: _Optional[str] = ..., compensate: bool = ..., accept: _Optional[_Iterable[str]] = ...) -> None: ...
     MIGRATE_FIELD_NUMBER: _ClassVar[int]
     ASSIGN_FIELD_NUMBER: _ClassVar[int]
     REWIND_FIELD_NUMBER: _ClassVar[int]
@@ -62,14 +64,16 @@ class RepairWfRunRequest(_message.Message):
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., action: _Optional[_Union[RepairAction, _Mapping]] = ...) -> None: ...
 
 class RepairResult(_message.Message):
-    __slots__ = ("is_done", "steps", "verdict")
+    __slots__ = ("is_done", "steps", "verdict", "unread")
     IS_DONE_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
     VERDICT_FIELD_NUMBER: _ClassVar[int]
+    UNREAD_FIELD_NUMBER: _ClassVar[int]
     is_done: bool
     steps: int
     verdict: Verdict
-    def __init__(self, is_done: bool = ..., steps: _Optional[int] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ...) -> None: ...
+    unread: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, is_done: bool = ..., steps: _Optional[int] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ..., unread: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Verdict(_message.Message):
     __slots__ = ("kind", "findings", "moves")

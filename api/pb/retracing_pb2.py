@@ -27,7 +27,7 @@ from konik.api.pb import repairs_pb2 as konik_dot_v1_dot_repairs__pb2
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/retracing.proto\x12\x08konik.v1\x1a\x17konik/v1/node_run.proto\x1a\x16konik/v1/repairs.proto\x1a\x15konik/v1/values.proto\"u\n\nKeptRepair\x12\x0c\n\x04name\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x16\n\x0e\x61\x62\x61ndoned_from\x18\x03 \x01(\x05\x12\x19\n\x11\x61\x62\x61ndoned_through\x18\x04 \x01(\x05\"\xa8\x03\n\x11RetracingProgress\x12\x0f\n\x07purpose\x18\x01 \x01(\x0c\x12\r\n\x05steps\x18\x02 \x01(\x03\x12\x39\n\x07threads\x18\x03 \x03(\x0b\x32(.konik.v1.RetracingProgress.ThreadsEntry\x12\x13\n\x0blast_thread\x18\x04 \x01(\x05\x12\x13\n\x0blast_repair\x18\x05 \x01(\x04\x12\x10\n\x08unraised\x18\x06 \x03(\x05\x12\x1f\n\x06traces\x18\x07 \x03(\x0b\x32\x0f.konik.v1.Trace\x12#\n\x08\x66indings\x18\x08 \x03(\x0b\x32\x11.konik.v1.Finding\x12\x0e\n\x06target\x18\t \x01(\x05\x12*\n\tvariables\x18\n \x01(\x0b\x32\x17.konik.v1.StepVariables\x1a\'\n\x05Place\x12\x0c\n\x04next\x18\x01 \x01(\x05\x12\x10\n\x08standing\x18\x02 \x01(\x05\x1aQ\n\x0cThreadsEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12\x30\n\x05value\x18\x02 \x01(\x0b\x32!.konik.v1.RetracingProgress.Place:\x02\x38\x01\"\xd4\x02\n\x05Trace\x12-\n\x07\x63ursors\x18\x01 \x03(\x0b\x32\x1c.konik.v1.Trace.CursorsEntry\x12/\n\x08\x66\x61ilures\x18\x02 \x03(\x0b\x32\x1d.konik.v1.Trace.FailuresEntry\x12/\n\x08\x61ssigned\x18\x03 \x03(\x0b\x32\x1d.konik.v1.Trace.AssignedEntry\x1a\x45\n\x0c\x43ursorsEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12$\n\x05value\x18\x02 \x01(\x0b\x32\x15.konik.v1.TraceCursor:\x02\x38\x01\x1a\x42\n\rFailuresEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12 \n\x05value\x18\x02 \x01(\x0b\x32\x11.konik.v1.Failure:\x02\x38\x01\x1a/\n\rAssignedEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\xf4\x05\n\x0bTraceCursor\x12\x13\n\x0bthread_spec\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\t\x12*\n\x05state\x18\x03 \x01(\x0e\x32\x1b.konik.v1.TraceCursor.State\x12\x10\n\x08position\x18\x04 \x01(\x05\x12\"\n\x07\x66\x61ilure\x18\x05 \x01(\x0b\x32\x11.konik.v1.Failure\x12+\n\x06\x61larms\x18\x06 \x03(\x0b\x32\x1b.konik.v1.TraceCursor.Alarm\x12&\n\x03\x63ut\x18\x07 \x01(\x0b\x32\x19.konik.v1.TraceCursor.Cut\x12\x13\n\x0bhas_crashed\x18\x08 \x01(\x08\x1a\xa8\x01\n\x05\x41larm\x12.\n\x04kind\x18\x01 \x01(\x0e\x32 .konik.v1.TraceCursor.Alarm.Kind\x12\x0e\n\x06\x64ue_ms\x18\x02 \x01(\x03\x12\x0e\n\x06\x61\x63tion\x18\x03 \x01(\x05\x12\x0c\n\x04\x63\x61ll\x18\x04 \x01(\x0c\"A\n\x04Kind\x12\x0c\n\x08\x44\x45\x41\x44LINE\x10\x00\x12\x0b\n\x07TIMEOUT\x10\x01\x12\x10\n\x0c\x45ND_OF_SLEEP\x10\x02\x12\x0c\n\x08REMINDER\x10\x03\x1a\x97\x02\n\x03\x43ut\x12\x10\n\x08position\x18\x01 \x01(\x05\x12\x0f\n\x07through\x18\x02 \x01(\x05\x12?\n\x0b\x61ssignments\x18\x03 \x03(\x0b\x32*.konik.v1.TraceCursor.Cut.AssignmentsEntry\x12\x37\n\x07\x64igests\x18\x04 \x03(\x0b\x32&.konik.v1.TraceCursor.Cut.DigestsEntry\x12\x0f\n\x07\x63hanged\x18\x05 \x03(\t\x1a\x32\n\x10\x41ssignmentsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x05:\x02\x38\x01\x1a.\n\x0c\x44igestsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"1\n\x05State\x12\x0b\n\x07\x41T_STEP\x10\x00\x12\x0f\n\x0b\x42\x45\x46ORE_STEP\x10\x01\x12\n\n\x06\x46\x41ILED\x10\x02\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/retracing.proto\x12\x08konik.v1\x1a\x17konik/v1/node_run.proto\x1a\x16konik/v1/repairs.proto\x1a\x15konik/v1/values.proto\"\x8d\x01\n\nKeptRepair\x12\x0c\n\x04name\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x16\n\x0e\x61\x62\x61ndoned_from\x18\x03 \x01(\x05\x12\x19\n\x11\x61\x62\x61ndoned_through\x18\x04 \x01(\x05\x12\x16\n\x0e\x64uring_failure\x18\x14 \x01(\x08\"\xca\x04\n\x11RetracingProgress\x12\x0f\n\x07purpose\x18\x01 \x01(\x0c\x12\r\n\x05steps\x18\x02 \x01(\x03\x12\x39\n\x07threads\x18\x03 \x03(\x0b\x32(.konik.v1.RetracingProgress.ThreadsEntry\x12\x13\n\x0blast_thread\x18\x04 \x01(\x05\x12\x13\n\x0blast_repair\x18\x05 \x01(\x04\x12\x10\n\x08unraised\x18\x06 \x03(\x05\x12\x1f\n\x06traces\x18\x07 \x03(\x0b\x32\x0f.konik.v1.Trace\x12#\n\x08\x66indings\x18\x08 \x03(\x0b\x32\x11.konik.v1.Finding\x12\x0e\n\x06target\x18\t \x01(\x05\x12*\n\tvariables\x18\n \x01(\x0b\x32\x17.konik.v1.StepVariables\x12\x39\n\x07\x64igests\x18\x14 \x03(\x0b\x32(.konik.v1.RetracingProgress.DigestsEntry\x12\x17\n\x0f\x63hanged_by_body\x18\x15 \x03(\t\x12\x1c\n\x14\x63hanged_from_outside\x18\x16 \x03(\t\x1a\'\n\x05Place\x12\x0c\n\x04next\x18\x01 \x01(\x05\x12\x10\n\x08standing\x18\x02 \x01(\x05\x1aQ\n\x0cThreadsEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12\x30\n\x05value\x18\x02 \x01(\x0b\x32!.konik.v1.RetracingProgress.Place:\x02\x38\x01\x1a.\n\x0c\x44igestsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"\xd4\x02\n\x05Trace\x12-\n\x07\x63ursors\x18\x01 \x03(\x0b\x32\x1c.konik.v1.Trace.CursorsEntry\x12/\n\x08\x66\x61ilures\x18\x02 \x03(\x0b\x32\x1d.konik.v1.Trace.FailuresEntry\x12/\n\x08\x61ssigned\x18\x03 \x03(\x0b\x32\x1d.konik.v1.Trace.AssignedEntry\x1a\x45\n\x0c\x43ursorsEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12$\n\x05value\x18\x02 \x01(\x0b\x32\x15.konik.v1.TraceCursor:\x02\x38\x01\x1a\x42\n\rFailuresEntry\x12\x0b\n\x03key\x18\x01 \x01(\x05\x12 \n\x05value\x18\x02 \x01(\x0b\x32\x11.konik.v1.Failure:\x02\x38\x01\x1a/\n\rAssignedEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\xb4\x06\n\x0bTraceCursor\x12\x13\n\x0bthread_spec\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\t\x12*\n\x05state\x18\x03 \x01(\x0e\x32\x1b.konik.v1.TraceCursor.State\x12\x10\n\x08position\x18\x04 \x01(\x05\x12\"\n\x07\x66\x61ilure\x18\x05 \x01(\x0b\x32\x11.konik.v1.Failure\x12+\n\x06\x61larms\x18\x06 \x03(\x0b\x32\x1b.konik.v1.TraceCursor.Alarm\x12&\n\x03\x63ut\x18\x07 \x01(\x0b\x32\x19.konik.v1.TraceCursor.Cut\x12\x13\n\x0bhas_crashed\x18\x08 \x01(\x08\x1a\xa8\x01\n\x05\x41larm\x12.\n\x04kind\x18\x01 \x01(\x0e\x32 .konik.v1.TraceCursor.Alarm.Kind\x12\x0e\n\x06\x64ue_ms\x18\x02 \x01(\x03\x12\x0e\n\x06\x61\x63tion\x18\x03 \x01(\x05\x12\x0c\n\x04\x63\x61ll\x18\x04 \x01(\x0c\"A\n\x04Kind\x12\x0c\n\x08\x44\x45\x41\x44LINE\x10\x00\x12\x0b\n\x07TIMEOUT\x10\x01\x12\x10\n\x0c\x45ND_OF_SLEEP\x10\x02\x12\x0c\n\x08REMINDER\x10\x03\x1a\xd7\x02\n\x03\x43ut\x12\x10\n\x08position\x18\x01 \x01(\x05\x12\x0f\n\x07through\x18\x02 \x01(\x05\x12?\n\x0b\x61ssignments\x18\x03 \x03(\x0b\x32*.konik.v1.TraceCursor.Cut.AssignmentsEntry\x12\x37\n\x07\x64igests\x18\x04 \x03(\x0b\x32&.konik.v1.TraceCursor.Cut.DigestsEntry\x12\x0f\n\x07\x63hanged\x18\x05 \x03(\t\x12\x10\n\x08own_node\x18\x14 \x01(\t\x12\x1b\n\x13\x66ollows_failed_code\x18\x15 \x01(\x08\x12\x0f\n\x07repeats\x18\x16 \x01(\x08\x1a\x32\n\x10\x41ssignmentsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x05:\x02\x38\x01\x1a.\n\x0c\x44igestsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"1\n\x05State\x12\x0b\n\x07\x41T_STEP\x10\x00\x12\x0f\n\x0b\x42\x45\x46ORE_STEP\x10\x01\x12\n\n\x06\x46\x41ILED\x10\x02\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -36,6 +36,8 @@ if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_RETRACINGPROGRESS_THREADSENTRY']._loaded_options = None
   _globals['_RETRACINGPROGRESS_THREADSENTRY']._serialized_options = b'8\001'
+  _globals['_RETRACINGPROGRESS_DIGESTSENTRY']._loaded_options = None
+  _globals['_RETRACINGPROGRESS_DIGESTSENTRY']._serialized_options = b'8\001'
   _globals['_TRACE_CURSORSENTRY']._loaded_options = None
   _globals['_TRACE_CURSORSENTRY']._serialized_options = b'8\001'
   _globals['_TRACE_FAILURESENTRY']._loaded_options = None
@@ -46,34 +48,36 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_TRACECURSOR_CUT_ASSIGNMENTSENTRY']._serialized_options = b'8\001'
   _globals['_TRACECURSOR_CUT_DIGESTSENTRY']._loaded_options = None
   _globals['_TRACECURSOR_CUT_DIGESTSENTRY']._serialized_options = b'8\001'
-  _globals['_KEPTREPAIR']._serialized_start=110
-  _globals['_KEPTREPAIR']._serialized_end=227
-  _globals['_RETRACINGPROGRESS']._serialized_start=230
-  _globals['_RETRACINGPROGRESS']._serialized_end=654
-  _globals['_RETRACINGPROGRESS_PLACE']._serialized_start=532
-  _globals['_RETRACINGPROGRESS_PLACE']._serialized_end=571
-  _globals['_RETRACINGPROGRESS_THREADSENTRY']._serialized_start=573
-  _globals['_RETRACINGPROGRESS_THREADSENTRY']._serialized_end=654
-  _globals['_TRACE']._serialized_start=657
-  _globals['_TRACE']._serialized_end=997
-  _globals['_TRACE_CURSORSENTRY']._serialized_start=811
-  _globals['_TRACE_CURSORSENTRY']._serialized_end=880
-  _globals['_TRACE_FAILURESENTRY']._serialized_start=882
-  _globals['_TRACE_FAILURESENTRY']._serialized_end=948
-  _globals['_TRACE_ASSIGNEDENTRY']._serialized_start=950
-  _globals['_TRACE_ASSIGNEDENTRY']._serialized_end=997
-  _globals['_TRACECURSOR']._serialized_start=1000
-  _globals['_TRACECURSOR']._serialized_end=1756
-  _globals['_TRACECURSOR_ALARM']._serialized_start=1255
-  _globals['_TRACECURSOR_ALARM']._serialized_end=1423
-  _globals['_TRACECURSOR_ALARM_KIND']._serialized_start=1358
-  _globals['_TRACECURSOR_ALARM_KIND']._serialized_end=1423
-  _globals['_TRACECURSOR_CUT']._serialized_start=1426
-  _globals['_TRACECURSOR_CUT']._serialized_end=1705
-  _globals['_TRACECURSOR_CUT_ASSIGNMENTSENTRY']._serialized_start=1607
-  _globals['_TRACECURSOR_CUT_ASSIGNMENTSENTRY']._serialized_end=1657
-  _globals['_TRACECURSOR_CUT_DIGESTSENTRY']._serialized_start=1659
-  _globals['_TRACECURSOR_CUT_DIGESTSENTRY']._serialized_end=1705
-  _globals['_TRACECURSOR_STATE']._serialized_start=1707
-  _globals['_TRACECURSOR_STATE']._serialized_end=1756
+  _globals['_KEPTREPAIR']._serialized_start=111
+  _globals['_KEPTREPAIR']._serialized_end=252
+  _globals['_RETRACINGPROGRESS']._serialized_start=255
+  _globals['_RETRACINGPROGRESS']._serialized_end=841
+  _globals['_RETRACINGPROGRESS_PLACE']._serialized_start=671
+  _globals['_RETRACINGPROGRESS_PLACE']._serialized_end=710
+  _globals['_RETRACINGPROGRESS_THREADSENTRY']._serialized_start=712
+  _globals['_RETRACINGPROGRESS_THREADSENTRY']._serialized_end=793
+  _globals['_RETRACINGPROGRESS_DIGESTSENTRY']._serialized_start=795
+  _globals['_RETRACINGPROGRESS_DIGESTSENTRY']._serialized_end=841
+  _globals['_TRACE']._serialized_start=844
+  _globals['_TRACE']._serialized_end=1184
+  _globals['_TRACE_CURSORSENTRY']._serialized_start=998
+  _globals['_TRACE_CURSORSENTRY']._serialized_end=1067
+  _globals['_TRACE_FAILURESENTRY']._serialized_start=1069
+  _globals['_TRACE_FAILURESENTRY']._serialized_end=1135
+  _globals['_TRACE_ASSIGNEDENTRY']._serialized_start=1137
+  _globals['_TRACE_ASSIGNEDENTRY']._serialized_end=1184
+  _globals['_TRACECURSOR']._serialized_start=1187
+  _globals['_TRACECURSOR']._serialized_end=2007
+  _globals['_TRACECURSOR_ALARM']._serialized_start=1442
+  _globals['_TRACECURSOR_ALARM']._serialized_end=1610
+  _globals['_TRACECURSOR_ALARM_KIND']._serialized_start=1545
+  _globals['_TRACECURSOR_ALARM_KIND']._serialized_end=1610
+  _globals['_TRACECURSOR_CUT']._serialized_start=1613
+  _globals['_TRACECURSOR_CUT']._serialized_end=1956
+  _globals['_TRACECURSOR_CUT_ASSIGNMENTSENTRY']._serialized_start=1858
+  _globals['_TRACECURSOR_CUT_ASSIGNMENTSENTRY']._serialized_end=1908
+  _globals['_TRACECURSOR_CUT_DIGESTSENTRY']._serialized_start=795
+  _globals['_TRACECURSOR_CUT_DIGESTSENTRY']._serialized_end=841
+  _globals['_TRACECURSOR_STATE']._serialized_start=1958
+  _globals['_TRACECURSOR_STATE']._serialized_end=2007
 # @@protoc_insertion_point(module_scope)

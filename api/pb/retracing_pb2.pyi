@@ -11,19 +11,21 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class KeptRepair(_message.Message):
-    __slots__ = ("name", "value", "abandoned_from", "abandoned_through")
+    __slots__ = ("name", "value", "abandoned_from", "abandoned_through", "during_failure")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     ABANDONED_FROM_FIELD_NUMBER: _ClassVar[int]
     ABANDONED_THROUGH_FIELD_NUMBER: _ClassVar[int]
+    DURING_FAILURE_FIELD_NUMBER: _ClassVar[int]
     name: str
     value: _values_pb2.VariableValue
     abandoned_from: int
     abandoned_through: int
-    def __init__(self, name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., abandoned_from: _Optional[int] = ..., abandoned_through: _Optional[int] = ...) -> None: ...
+    during_failure: bool
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., abandoned_from: _Optional[int] = ..., abandoned_through: _Optional[int] = ..., during_failure: bool = ...) -> None: ...
 
 class RetracingProgress(_message.Message):
-    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables")
+    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables", "digests", "changed_by_body", "changed_from_outside")
     class Place(_message.Message):
         __slots__ = ("next", "standing")
         NEXT_FIELD_NUMBER: _ClassVar[int]
@@ -38,6 +40,13 @@ class RetracingProgress(_message.Message):
         key: int
         value: RetracingProgress.Place
         def __init__(self, key: _Optional[int] = ..., value: _Optional[_Union[RetracingProgress.Place, _Mapping]] = ...) -> None: ...
+    class DigestsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: bytes
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[bytes] = ...) -> None: ...
     PURPOSE_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
     THREADS_FIELD_NUMBER: _ClassVar[int]
@@ -48,6 +57,9 @@ class RetracingProgress(_message.Message):
     FINDINGS_FIELD_NUMBER: _ClassVar[int]
     TARGET_FIELD_NUMBER: _ClassVar[int]
     VARIABLES_FIELD_NUMBER: _ClassVar[int]
+    DIGESTS_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_BY_BODY_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_FROM_OUTSIDE_FIELD_NUMBER: _ClassVar[int]
     purpose: bytes
     steps: int
     threads: _containers.MessageMap[int, RetracingProgress.Place]
@@ -58,7 +70,10 @@ class RetracingProgress(_message.Message):
     findings: _containers.RepeatedCompositeFieldContainer[_repairs_pb2.Finding]
     target: int
     variables: _repairs_pb2.StepVariables
-    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ...) -> None: ...
+    digests: _containers.ScalarMap[str, bytes]
+    changed_by_body: _containers.RepeatedScalarFieldContainer[str]
+    changed_from_outside: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Trace(_message.Message):
     __slots__ = ("cursors", "failures", "assigned")
@@ -123,7 +138,7 @@ class TraceCursor(_message.Message):
         call: bytes
         def __init__(self, kind: _Optional[_Union[TraceCursor.Alarm.Kind, str]] = ..., due_ms: _Optional[int] = ..., action: _Optional[int] = ..., call: _Optional[bytes] = ...) -> None: ...
     class Cut(_message.Message):
-        __slots__ = ("position", "through", "assignments", "digests", "changed")
+        __slots__ = ("position", "through", "assignments", "digests", "changed", "own_node", "follows_failed_code", "repeats")
         class AssignmentsEntry(_message.Message):
             __slots__ = ("key", "value")
             KEY_FIELD_NUMBER: _ClassVar[int]
@@ -143,12 +158,18 @@ class TraceCursor(_message.Message):
         ASSIGNMENTS_FIELD_NUMBER: _ClassVar[int]
         DIGESTS_FIELD_NUMBER: _ClassVar[int]
         CHANGED_FIELD_NUMBER: _ClassVar[int]
+        OWN_NODE_FIELD_NUMBER: _ClassVar[int]
+        FOLLOWS_FAILED_CODE_FIELD_NUMBER: _ClassVar[int]
+        REPEATS_FIELD_NUMBER: _ClassVar[int]
         position: int
         through: int
         assignments: _containers.ScalarMap[str, int]
         digests: _containers.ScalarMap[str, bytes]
         changed: _containers.RepeatedScalarFieldContainer[str]
-        def __init__(self, position: _Optional[int] = ..., through: _Optional[int] = ..., assignments: _Optional[_Mapping[str, int]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed: _Optional[_Iterable[str]] = ...) -> None: ...
+        own_node: str
+        follows_failed_code: bool
+        repeats: bool
+        def __init__(self, position: _Optional[int] = ..., through: _Optional[int] = ..., assignments: _Optional[_Mapping[str, int]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed: _Optional[_Iterable[str]] = ..., own_node: _Optional[str] = ..., follows_failed_code: bool = ..., repeats: bool = ...) -> None: ...
     THREAD_SPEC_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
