@@ -384,6 +384,9 @@ STEPS_SEARCHED_MAX = 5_000
 FINDINGS_MAX = 32
 """The findings of one verdict. A run that would need more consents stays."""
 
+SEEDS_KEPT_MAX = 1_000
+"""A run keeps one seed for each leader under which it has drawn a random value."""
+
 REPAIRS_LISTED_MAX = 100
 """The latest repairs of one NodeRun. Only a group or a wait for a child workflow is rescued more than once."""
 

@@ -247,6 +247,8 @@ JOB_QUEUES: Final = Change(4)
 """Each WfSpec has a queue of bulk jobs. A job can fail or be cancelled, and a deploy cancels a migration."""
 WAIT_REVIEWS: Final = Change(4)
 """Partitions record the events that pass between them, and review their waits after a recovery."""
+VALUE_IDENTITY: Final = Change(4)
+"""A run records its passed inputs and its seeds. A move loses no input and no mask, and repeats no random value."""
 REPEATED_RESCUES: Final = Change(4)
 """A rescued task stays the same call if it is cancelled before it starts again, and is then rescued once more."""
 FAITHFUL_REPAIRS: Final = Change(4)

@@ -24,8 +24,25 @@ class KeptRepair(_message.Message):
     during_failure: bool
     def __init__(self, name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., abandoned_from: _Optional[int] = ..., abandoned_through: _Optional[int] = ..., during_failure: bool = ...) -> None: ...
 
+class Seeds(_message.Message):
+    __slots__ = ("ranges", "generation")
+    class Range(_message.Message):
+        __slots__ = ("first", "seed", "moves")
+        FIRST_FIELD_NUMBER: _ClassVar[int]
+        SEED_FIELD_NUMBER: _ClassVar[int]
+        MOVES_FIELD_NUMBER: _ClassVar[int]
+        first: int
+        seed: bytes
+        moves: int
+        def __init__(self, first: _Optional[int] = ..., seed: _Optional[bytes] = ..., moves: _Optional[int] = ...) -> None: ...
+    RANGES_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
+    ranges: _containers.RepeatedCompositeFieldContainer[Seeds.Range]
+    generation: int
+    def __init__(self, ranges: _Optional[_Iterable[_Union[Seeds.Range, _Mapping]]] = ..., generation: _Optional[int] = ...) -> None: ...
+
 class RetracingProgress(_message.Message):
-    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables", "digests", "changed_by_body", "changed_from_outside")
+    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables", "is_rewound", "new_seed", "digests", "changed_by_body", "changed_from_outside")
     class Place(_message.Message):
         __slots__ = ("next", "standing")
         NEXT_FIELD_NUMBER: _ClassVar[int]
@@ -57,6 +74,8 @@ class RetracingProgress(_message.Message):
     FINDINGS_FIELD_NUMBER: _ClassVar[int]
     TARGET_FIELD_NUMBER: _ClassVar[int]
     VARIABLES_FIELD_NUMBER: _ClassVar[int]
+    IS_REWOUND_FIELD_NUMBER: _ClassVar[int]
+    NEW_SEED_FIELD_NUMBER: _ClassVar[int]
     DIGESTS_FIELD_NUMBER: _ClassVar[int]
     CHANGED_BY_BODY_FIELD_NUMBER: _ClassVar[int]
     CHANGED_FROM_OUTSIDE_FIELD_NUMBER: _ClassVar[int]
@@ -70,13 +89,22 @@ class RetracingProgress(_message.Message):
     findings: _containers.RepeatedCompositeFieldContainer[_repairs_pb2.Finding]
     target: int
     variables: _repairs_pb2.StepVariables
+    is_rewound: bool
+    new_seed: Seeds.Range
     digests: _containers.ScalarMap[str, bytes]
     changed_by_body: _containers.RepeatedScalarFieldContainer[str]
     changed_from_outside: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., is_rewound: bool = ..., new_seed: _Optional[_Union[Seeds.Range, _Mapping]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Trace(_message.Message):
-    __slots__ = ("cursors", "failures", "assigned")
+    __slots__ = ("cursors", "failures", "assigned", "draws")
+    class Draws(_message.Message):
+        __slots__ = ("first", "checksum")
+        FIRST_FIELD_NUMBER: _ClassVar[int]
+        CHECKSUM_FIELD_NUMBER: _ClassVar[int]
+        first: int
+        checksum: int
+        def __init__(self, first: _Optional[int] = ..., checksum: _Optional[int] = ...) -> None: ...
     class CursorsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -98,13 +126,22 @@ class Trace(_message.Message):
         key: str
         value: str
         def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    class DrawsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: Trace.Draws
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[Trace.Draws, _Mapping]] = ...) -> None: ...
     CURSORS_FIELD_NUMBER: _ClassVar[int]
     FAILURES_FIELD_NUMBER: _ClassVar[int]
     ASSIGNED_FIELD_NUMBER: _ClassVar[int]
+    DRAWS_FIELD_NUMBER: _ClassVar[int]
     cursors: _containers.MessageMap[int, TraceCursor]
     failures: _containers.MessageMap[int, _node_run_pb2.Failure]
     assigned: _containers.ScalarMap[str, str]
-    def __init__(self, cursors: _Optional[_Mapping[int, TraceCursor]] = ..., failures: _Optional[_Mapping[int, _node_run_pb2.Failure]] = ..., assigned: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    draws: _containers.MessageMap[str, Trace.Draws]
+    def __init__(self, cursors: _Optional[_Mapping[int, TraceCursor]] = ..., failures: _Optional[_Mapping[int, _node_run_pb2.Failure]] = ..., assigned: _Optional[_Mapping[str, str]] = ..., draws: _Optional[_Mapping[str, Trace.Draws]] = ...) -> None: ...
 
 class TraceCursor(_message.Message):
     __slots__ = ("thread_spec", "node", "state", "position", "failure", "alarms", "cut", "has_crashed")

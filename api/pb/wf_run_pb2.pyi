@@ -28,7 +28,7 @@ INTERRUPT: ThreadType
 FAILURE_HANDLER: ThreadType
 
 class WfRun(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "old_wf_spec_versions", "status", "greatest_threadrun_number", "start_time", "end_time", "thread_runs", "pending_interrupts", "pending_failures", "parent_trigger", "workflow_migration_plan_id", "migration_variables", "thread_run_queue", "failure", "compensations", "compensations_succeeded", "compensations_failed", "rescuable", "masked", "handlers_kept", "handlers_dropped", "trace_parent", "headers", "generation", "incarnation", "machine_version", "threads_kept", "published_bytes_kept", "handlers_failed", "scheduled_by", "concurrent_handlers", "has_stored_interrupts", "may_have_successor", "aborted_handlers", "compensations_unresolved", "is_overdue_for_deletion", "repairs_made", "rewind", "threads_held", "restarts", "first_position", "earlier_threads", "has_earlier_heap")
+    __slots__ = ("id", "wf_spec_id", "old_wf_spec_versions", "status", "greatest_threadrun_number", "start_time", "end_time", "thread_runs", "pending_interrupts", "pending_failures", "parent_trigger", "workflow_migration_plan_id", "migration_variables", "thread_run_queue", "failure", "compensations", "compensations_succeeded", "compensations_failed", "rescuable", "masked", "handlers_kept", "handlers_dropped", "trace_parent", "headers", "generation", "incarnation", "machine_version", "threads_kept", "published_bytes_kept", "handlers_failed", "scheduled_by", "concurrent_handlers", "has_stored_interrupts", "may_have_successor", "aborted_handlers", "compensations_unresolved", "is_overdue_for_deletion", "repairs_made", "rewind", "threads_held", "restarts", "first_position", "earlier_threads", "has_earlier_heap", "passed_inputs")
     class ParentTriggerReference(_message.Message):
         __slots__ = ("triggering_node_run", "waiting_node_run")
         TRIGGERING_NODE_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -43,6 +43,13 @@ class WfRun(_message.Message):
         key: str
         value: _workflow_migration_pb2.MigrationVars
         def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[_workflow_migration_pb2.MigrationVars, _Mapping]] = ...) -> None: ...
+    class PassedInputsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: bool
+        def __init__(self, key: _Optional[str] = ..., value: bool = ...) -> None: ...
     ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     OLD_WF_SPEC_VERSIONS_FIELD_NUMBER: _ClassVar[int]
@@ -87,6 +94,7 @@ class WfRun(_message.Message):
     FIRST_POSITION_FIELD_NUMBER: _ClassVar[int]
     EARLIER_THREADS_FIELD_NUMBER: _ClassVar[int]
     HAS_EARLIER_HEAP_FIELD_NUMBER: _ClassVar[int]
+    PASSED_INPUTS_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     wf_spec_id: _ids_pb2.WfSpecId
     old_wf_spec_versions: _containers.RepeatedCompositeFieldContainer[_ids_pb2.WfSpecId]
@@ -131,7 +139,8 @@ class WfRun(_message.Message):
     first_position: int
     earlier_threads: int
     has_earlier_heap: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., generation: _Optional[int] = ..., incarnation: _Optional[str] = ..., machine_version: _Optional[int] = ..., threads_kept: _Optional[int] = ..., published_bytes_kept: _Optional[int] = ..., handlers_failed: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., concurrent_handlers: _Optional[_Iterable[int]] = ..., has_stored_interrupts: bool = ..., may_have_successor: bool = ..., aborted_handlers: _Optional[_Iterable[int]] = ..., compensations_unresolved: _Optional[int] = ..., is_overdue_for_deletion: bool = ..., repairs_made: _Optional[int] = ..., rewind: _Optional[_Union[PendingRewind, _Mapping]] = ..., threads_held: _Optional[int] = ..., restarts: _Optional[int] = ..., first_position: _Optional[int] = ..., earlier_threads: _Optional[int] = ..., has_earlier_heap: bool = ...) -> None: ...
+    passed_inputs: _containers.ScalarMap[str, bool]
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., generation: _Optional[int] = ..., incarnation: _Optional[str] = ..., machine_version: _Optional[int] = ..., threads_kept: _Optional[int] = ..., published_bytes_kept: _Optional[int] = ..., handlers_failed: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., concurrent_handlers: _Optional[_Iterable[int]] = ..., has_stored_interrupts: bool = ..., may_have_successor: bool = ..., aborted_handlers: _Optional[_Iterable[int]] = ..., compensations_unresolved: _Optional[int] = ..., is_overdue_for_deletion: bool = ..., repairs_made: _Optional[int] = ..., rewind: _Optional[_Union[PendingRewind, _Mapping]] = ..., threads_held: _Optional[int] = ..., restarts: _Optional[int] = ..., first_position: _Optional[int] = ..., earlier_threads: _Optional[int] = ..., has_earlier_heap: bool = ..., passed_inputs: _Optional[_Mapping[str, bool]] = ...) -> None: ...
 
 class PendingRewind(_message.Message):
     __slots__ = ("abort_reason", "is_abort_by_parent", "has_failed_compensation")
