@@ -96,9 +96,9 @@ class Run(Generic[R]):
         """Whether the run holds a failure, as `@workflow(hold_failures=…)` asks. Its status does not change."""
         return finish(self._run.is_held())
 
-    def rescue(self, *, skip: bool = False) -> None:
+    def rescue(self, *, skip: bool = False, accept: Iterable[str] = ()) -> None:
         """Retries or skips the step at which the run is held or has ended with ERROR, and advances the run."""
-        finish(self._run.rescue(skip=skip))
+        finish(self._run.rescue(skip=skip, accept=accept))
         self._work()
 
     def fail(self) -> None:
@@ -142,9 +142,9 @@ class Run(Generic[R]):
         """Assigns variables of the workflow's body like the client's handle, and advances the run."""
         self._do(self._run.set(**values))
 
-    def rewind(self, to: Step, *, compensate: bool = False) -> None:
+    def rewind(self, to: Step, *, compensate: bool = False, accept: Iterable[str] = ()) -> None:
         """Continues the run from an earlier step like the client's handle, and advances it."""
-        self._do(self._run.rewind(to, compensate=compensate))
+        self._do(self._run.rewind(to, compensate=compensate, accept=accept))
 
     def migrate(self, *, accept: Iterable[str] = (), dry_run: bool = False) -> MigrationReport:
         """Moves the run to the current version of its workflow like the client's handle, and advances it."""

@@ -187,8 +187,8 @@ async def repair_action(
         raise WorkflowError("pass exactly one of set={...}, rewind=step and migrate=True")
     if compensate and rewind is None:
         raise WorkflowError("compensate applies only with rewind=step")
-    if consents and not migrate:
-        raise WorkflowError("accept applies only with migrate=True")
+    if consents and values is not None:
+        raise WorkflowError("accept applies only with migrate=True or rewind=step")
     if values is not None:
         action = repairs.assignment(values, {})
         with suppress(PermissionDenied):  # For a caller that may repair but not read, only the cluster checks.
@@ -196,7 +196,7 @@ async def repair_action(
             repairs.require_fit(await client.call("GetWfSpec", current.id, WfSpec), values, {})
         return action
     if rewind is not None:
-        return repairs.rewinding(rewind, compensate)
+        return repairs.rewinding(rewind, compensate, consents)
     return await migration(client, incident, consents)
 
 

@@ -30,7 +30,7 @@ _SAMPLES_MAX: Final = 3
 _GROUPS_MAX: Final = 30
 """A dry run groups like the cluster's job: further runs of a workflow are counted only by their verdict."""
 
-_CONSENTS: Final = ("skip", "extra", "arguments", "timing", "rescued")
+_CONSENTS: Final = ("skip", "extra", "arguments", "timing", "rescued", "again", "cleanup", "discard", "overwrite")
 _UNCHECKED: Final = "unchecked"
 
 _Kind = Literal["same", "recomputed", "differs", "stays"]
@@ -67,7 +67,9 @@ def consents(accept: str | Iterable[str]) -> list[str]:
                 "A dry run shows the consents that the runs need"
             )
     parts = (each.partition(":") for each in given)
-    return [kind + colon + repairs.as_registered(name) for kind, colon, name in parts]
+    return [
+        kind + colon + (name if kind == "overwrite" else repairs.as_registered(name)) for kind, colon, name in parts
+    ]
 
 
 async def require_migrations(client: "ApiClient") -> None:

@@ -1,6 +1,6 @@
 """Sets the variables of a live run, rewinds it, and reads its variables at an earlier step."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
@@ -8,17 +8,19 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
-from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, RepairWfRunRequest, StepVariables
+from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, RepairWfRunRequest, StepVariables, Verdict
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
 from konik.sdk.client.input_types import variable_types
 from konik.sdk.client.inspection import value_of
 from konik.sdk.client.machine_version import REPAIRS, require_version
 from konik.sdk.client.schedule_ids import is_hidden
 from konik.sdk.client.searches import pages
-from konik.sdk.errors import InvalidArgument, ValueConversionError, WorkflowError, abridged
+from konik.sdk.errors import FailedPrecondition, InvalidArgument, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.forms import form_name
+from konik.sdk.logs import logger
 from konik.sdk.names import step_label
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.envelopes import envelopes_in
@@ -35,6 +37,8 @@ Step: TypeAlias = "Task[Any] | Event[Any] | Callee | type | str | int"
 _POSITION_MAX: Final = 2**31 - 1
 _PAGE: Final = 1_000
 
+log = logger(__name__)
+
 
 async def repair(client: "ApiClient", run: WfRunId, action: RepairAction) -> RepairResult:
     """Repeats the request until the cluster has retraced the whole history."""
@@ -42,7 +46,24 @@ async def repair(client: "ApiClient", run: WfRunId, action: RepairAction) -> Rep
     request = RepairWfRunRequest(wf_run_id=run, action=action)
     while not (result := await client.call("RepairWfRun", request, RepairResult)).is_done:
         pass
+    for name in result.unread:
+        log.warning("`%s` is set, but run %s will not read that value unless you rewind it", name, wf_run_id_text(run))
     return result
+
+
+async def rescue_after_cleanup(client: "ApiClient", run: WfRun, accept: Iterable[str]) -> None:
+    """Moves a failed run to its own version, which continues it. Raises FailedPrecondition if it stays."""
+    import grpc  # Imported late, as below.
+
+    move = RepairAction.Migrate(wf_spec_id=run.wf_spec_id, accept=accept, failed=True)
+    if not (verdict := (await repair(client, run.id, RepairAction(migrate=move))).verdict).moves:
+        missing = (
+            each for each in verdict.findings if each.kind > Verdict.RECOMPUTED and each.consent not in move.accept
+        )
+        reasons = "; ".join(each.text + (each.consent and f" (accept {each.consent})") for each in missing)
+        raise FailedPrecondition(
+            "RepairWfRun", grpc.StatusCode.FAILED_PRECONDITION, f"the run cannot continue: {reasons}"
+        )
 
 
 def assignment(values: Mapping[str, object], types: Mapping[str, Any]) -> RepairAction:
@@ -86,11 +107,13 @@ def _problems(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, An
             yield from expected[name].problems(name, value, declared)
 
 
-def rewinding(to: Step, compensate: bool) -> RepairAction:
-    step = _name_or_position(to)
+def rewinding(to: Step, compensate: bool, accept: Iterable[str] = ()) -> RepairAction:
+    step, action = _name_or_position(to), RepairAction(rewind=RepairAction.Rewind(compensate=compensate, accept=accept))
     if isinstance(step, int):
-        return RepairAction(rewind=RepairAction.Rewind(position=step, compensate=compensate))
-    return RepairAction(rewind=RepairAction.Rewind(step=step, compensate=compensate))
+        action.rewind.position = step
+    else:
+        action.rewind.step = step
+    return action
 
 
 def _name_or_position(step: object) -> str | int:

@@ -219,14 +219,15 @@ class Run(Generic[R]):
             repairs.require_fit(spec, values, self._types)
         await repairs.repair(self._client, self._id, action)
 
-    async def rewind(self, to: Step, *, compensate: bool = False) -> None:
+    async def rewind(self, to: Step, *, compensate: bool = False, accept: Iterable[str] = ()) -> None:
         """Continues the run from an earlier step of the workflow's body, with the variables that it had then.
 
         `to` is a step as in `variables`. That step and the later ones run again, with new idempotency keys. What `set`
         or a handler has assigned since is kept. Raises FailedPrecondition if those steps have registered compensations,
-        unless `compensate`, which runs them first.
+        unless `compensate`, which runs them first. It also does if the rewind would lose an event, an answer or a value
+        that was set, or would duplicate a spawned child. The error names the consents for `accept`.
         """
-        action = repairs.rewinding(to, compensate)
+        action = repairs.rewinding(to, compensate, migrations.consents(accept))
         await self._check()
         await repairs.repair(self._client, self._id, action)
 
@@ -342,13 +343,18 @@ class Run(Generic[R]):
         await self._check()
         await self._client.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=self._id), Empty)
 
-    async def rescue(self, *, skip: bool = False) -> None:
+    async def rescue(self, *, skip: bool = False, accept: Iterable[str] = ()) -> None:
         """Retries the step at which the run is held or has ended with ERROR. A task keeps its idempotency key.
 
         With `skip`, the run continues as if the step had returned None. If several branches are held, all are retried,
         or the first is skipped. Raises FailedPrecondition if there is no such step, as when the workflow's own code has
-        raised the error.
+        raised the error. If `finally` blocks have taken steps since, `accept` must have `cleanup:NAME` for each.
         """
+        if consents := migrations.consents(accept):
+            if skip:
+                raise WorkflowError("a step cannot be skipped after `finally` has run; pass either skip or accept")
+            if (run := await self._read()).status == ERROR and not run.rescuable:
+                return await repairs.rescue_after_cleanup(self._client, run, consents)
         await self._check()
         request = RescueThreadRunRequest(wf_run_id=self._id, skip_current_node=skip)
         await self._client.call("RescueThreadRun", request, WfRun)

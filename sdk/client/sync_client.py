@@ -378,9 +378,9 @@ class SyncRun(Generic[R]):
         """Assigns variables of the workflow's body, and changes nothing else, like `Run.set`."""
         self._client.wait_for(self._run.set(**values))
 
-    def rewind(self, to: Step, *, compensate: bool = False) -> None:
+    def rewind(self, to: Step, *, compensate: bool = False, accept: Iterable[str] = ()) -> None:
         """Continues the run from an earlier step, like `Run.rewind`."""
-        self._client.wait_for(self._run.rewind(to, compensate=compensate))
+        self._client.wait_for(self._run.rewind(to, compensate=compensate, accept=accept))
 
     def migrate(self, *, accept: Iterable[str] = (), dry_run: bool = False) -> MigrationReport:
         """Moves the run to the current version of its workflow, like `Run.migrate`."""
@@ -446,9 +446,9 @@ class SyncRun(Generic[R]):
         """Continues a paused run."""
         self._client.wait_for(self._run.resume())
 
-    def rescue(self, *, skip: bool = False) -> None:
+    def rescue(self, *, skip: bool = False, accept: Iterable[str] = ()) -> None:
         """Retries or skips the step at which the run is held or has ended with ERROR, like `Run.rescue`."""
-        self._client.wait_for(self._run.rescue(skip=skip))
+        self._client.wait_for(self._run.rescue(skip=skip, accept=accept))
 
     def fail(self) -> None:
         """Lets a held run fail, so that its `finally` blocks and compensations run. Does not wait for them."""

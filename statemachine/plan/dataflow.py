@@ -1,4 +1,4 @@
-"""Dataflow analysis of the entrypoint thread of a WfSpec with a module, for migrations.
+"""Dataflow analysis of one thread of a WfSpec with a module, for migrations and repairs.
 
 For each step it finds the names that are live (read later, before they are assigned again) and the assignments that
 can have produced their values. The compiler numbers and reuses temporaries, so only those assignments tell what a
@@ -43,6 +43,10 @@ class _Point:
     reads: set[str] = field(default_factory=set)
     writes: list[NameWrite] = field(default_factory=list)
     successors: list["_Point"] = field(default_factory=list)
+    statement: Any = None
+    """Set for a plain assignment to an unnamed temporary, as are its source location and its mask."""
+    place: list[str] = field(default_factory=list)
+    is_masked: bool = False
     generated: int = 0
     killed: int = 0
     reaching: int = 0
@@ -122,9 +126,9 @@ def step_label(node_name: str) -> str:
 class Dataflow:
     """Raises FAILED_PRECONDITION for a thread that is too complex to analyse."""
 
-    def __init__(self, spec: WfSpec, inputs: Iterable[str]) -> None:
+    def __init__(self, spec: WfSpec, inputs: Iterable[str], thread: str = "") -> None:
         self._spec = spec
-        self._thread = spec.thread_specs[spec.entrypoint_thread_name]
+        self._thread = spec.thread_specs[thread or spec.entrypoint_thread_name]
         self.temporaries = frozenset(self._thread.temporaries)
         self.stacks = sorted(_flags(self._thread.nodes.values()) & self.temporaries)
         """The compensation stack, if the thread has one. It decides whether the last failure edge is taken."""
@@ -182,6 +186,68 @@ class Dataflow:
         self._entries.setdefault(position, ways[0][0][0])
         return Preamble(position, [statement for _, statement in ways[0]], before[0].nop.masked)
 
+    def sources(self, step: str) -> set[str]:
+        """Returns the names from which the operands of the step's statement are computed."""
+        return self._operands(step).union(*(point.reads for point in self._computation(step)))
+
+    def recomputation(self, step: str, names: Iterable[str]) -> Preamble | None:
+        """Returns the assignments that compute those operands from these names. None if another input is gone."""
+        entry, given, found = self._entries[step], frozenset(names), list[_Point]()
+        changed = set(given)
+        for point in self._computation(step):
+            if not changed.isdisjoint(point.reads):
+                is_intact = all(self._reaching(point, n) == self._reaching(entry, n) for n in point.reads - given)
+                if not (
+                    is_intact and point.statement and self._reaching(entry, point.writes[-1].name) == point.generated
+                ):
+                    return None
+                changed.add(point.writes[-1].name)
+                found.append(point)
+        return Preamble(step, [point.statement for point in found], any(point.is_masked for point in found))
+
+    def copies(self, node_name: str, name: str, among: Iterable[str]) -> list[str]:
+        """Returns those of the other names whose values on arrival at the node can have been computed from `name`.
+
+        The step's own operands do not count.
+        """
+        derived, size = 0, -1
+        while size < (size := derived.bit_count()):
+            for point, _ in self._writes:
+                if name in point.reads or any(
+                    self._reaching(point, each) & derived for each in point.reads - {OUTCOME}
+                ):
+                    derived |= point.generated
+        others = (
+            set(among)
+            - {name, OUTCOME}
+            - {write.name for each in self._computation(node_name) for write in each.writes[-1:]}
+        )
+        return [each for each in sorted(others) if self._reaching(self._entries[node_name], each) & derived]
+
+    def _operands(self, step: str) -> set[str]:
+        """Those are its arguments, and what the statement has saved for later, such as `total` in `total += f()`."""
+        node, preamble = self._thread.nodes[step], self.preamble(step)
+        found = set(names_in(programs_of(node))) - set(names_in(programs_of(Node(deadline=node.deadline))))
+        saved = {each[1][1] for each in preamble.statements} if preamble else set()
+        for name in filter(self._is_unnamed, self.live(step)):
+            writers = [self._writes[n][0] for n in _numbers(self._reaching(self._entries[step], name))]
+            if name in saved or all(each.statement and each.place == node.places[:1] for each in writers):
+                found.add(name)
+        return found
+
+    def _computation(self, step: str) -> list[_Point]:
+        """Returns the statements that lead to the operands through unnamed temporaries, in the order of execution."""
+        writes, pending = 0, [(self._entries[step], self._operands(step))]
+        while pending:
+            point, names = pending.pop()
+            new = sum(self._reaching(point, name) for name in names if self._is_unnamed(name)) & ~writes
+            writes |= new
+            pending += [(self._writes[n][0], self._writes[n][0].reads) for n in _numbers(new)]
+        return list(dict.fromkeys(self._writes[number][0] for number in _numbers(writes)))
+
+    def _is_unnamed(self, name: str) -> bool:
+        return name in self.temporaries and not local_name(name) and name not in self.stacks
+
     def anonymous(self, code: Any) -> Any:
         """Returns the code without the numbers of its temporaries."""
         match code:
@@ -215,7 +281,7 @@ class Dataflow:
         failed.writes.append(NameWrite(OUTCOME, "failure"))
         entry.successors.append(failed)
         if node.HasField("nop"):
-            tails = self._add_block(json.loads(node.nop.program or "[]"), [entry], sinks, failed)
+            tails = self._add_block(node, json.loads(node.nop.program or "[]"), [entry], sinks, failed)
         else:
             step = self._steps[name] = self._node_summary(node)
             step.reads |= self._handlers_read
@@ -224,10 +290,16 @@ class Dataflow:
         for tail in tails:
             tail.successors += sinks[:1]
 
-    def _add_block(self, block: list[Any], tails: list[_Point], sinks: list[_Point], failed: _Point) -> list[_Point]:
+    def _add_block(
+        self, node: Node, block: list[Any], tails: list[_Point], sinks: list[_Point], failed: _Point
+    ) -> list[_Point]:
         """Adds statements after `tails`, and returns the points from which the next statement is reached."""
         saved: list[tuple[_Point, Any]] = []
-        for statement in (each for each in block if each[0] != "at"):
+        place: list[str] = []
+        for statement in block:
+            if statement[0] == "at":
+                place = node.places[statement[1] : statement[1] + 1] if type(statement[1]) is int else []
+                continue
             preamble, saved = saved, []
             match statement:
                 case ["exit", int(edge)]:
@@ -238,15 +310,18 @@ class Dataflow:
                     pass  # The end of a `finally` clause reads the exception only if one was caught for it.
                 case ["if", test, then, otherwise]:
                     tails = _append(self._summary(test), tails, failed)
-                    tails = [end for part in (then, otherwise) for end in self._add_block(part, tails, sinks, failed)]
+                    tails = [
+                        end for part in (then, otherwise) for end in self._add_block(node, part, tails, sinks, failed)
+                    ]
                     tails = _append(_Point(), tails, failed)
                 case ["advance", target, iterator, exhausted]:
                     tails = _append(self._summary(iterator), tails, failed)
                     advanced = _append(self._assignment(target, ["next", iterator]), tails, failed)
-                    tails = advanced + self._add_block(exhausted, tails, sinks, failed)
+                    tails = advanced + self._add_block(node, exhausted, tails, sinks, failed)
                 case ["assign", target, value]:
                     tails = _append(self._assignment(target, value), tails, failed)
                     if self.anonymous(target) == ["temporary", ""] and OUTCOME not in tails[0].reads:
+                        tails[0].statement, tails[0].place, tails[0].is_masked = statement, place, node.nop.masked
                         preamble.append((tails[0], statement))
                         saved = preamble
                 case ["forget", *names]:

@@ -10,10 +10,12 @@ from konik.statemachine.plan.clauses import Clauses
 from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
 from konik.statemachine.plan.labels import Label, label
+from konik.statemachine.plan.usages import Usages
 from konik.statemachine.programs.class_names import ClassNames
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.module import Expression, Module, Program, link_module
+from konik.statemachine.rejection import Rejection
 
 _HANDOVER: Final = re.compile(
     r'\["do",\["method",\["var","%undo-[^"]*"\],"extend",\[(\["var","%undo-[^"]*"\])\],\{\}\]\],'
@@ -31,6 +33,7 @@ class Programs:
         self._elements = 0
         self._statements: dict[str, Program] = {}
         self._expressions: dict[str, Expression] = {}
+        self._dataflows: dict[str, Dataflow | None] = {}
         self._without_handover: dict[str, Program] = {}
 
     @cached_property
@@ -54,6 +57,19 @@ class Programs:
     def dataflow(self) -> Dataflow:
         """Only migrations need it. Raises FAILED_PRECONDITION."""
         return Dataflow(self._spec, self.module.definitions.inputs)
+
+    def dataflow_of(self, thread: str) -> Dataflow | None:
+        """Returns None for a ThreadSpec that is too complex to analyse."""
+        if thread not in self._dataflows:
+            try:
+                self._dataflows[thread] = Dataflow(self._spec, self.module.definitions.inputs, thread)
+            except Rejection:
+                self._dataflows[thread] = None
+        return self._dataflows[thread]
+
+    @cached_property
+    def usages(self) -> Usages:
+        return Usages(self._spec)
 
     @cached_property
     def conditions(self) -> Conditions:

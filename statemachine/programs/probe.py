@@ -9,10 +9,10 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.programs import variable_types
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.host import Host
-from konik.statemachine.programs.meter import LimitExceeded
+from konik.statemachine.programs.meter import FUEL_MAX, LimitExceeded, Meter
 from konik.statemachine.programs.module import Module
-from konik.statemachine.programs.objects import Value
-from konik.statemachine.programs.runtime import Frame, Runtime, Slot
+from konik.statemachine.programs.objects import HeapObject, Value
+from konik.statemachine.programs.runtime import Definitions, Frame, Runtime, Slot
 from konik.statemachine.programs.session import Rebinding, Session
 from konik.statemachine.programs.storage.heap import UNBOUND
 from konik.statemachine.programs.values.iteration import items_of
@@ -22,6 +22,7 @@ T = TypeVar("T")
 
 _DRAWS_SKIPPED: Final = 2**48
 """More blocks of random bytes than a run can use."""
+_UNREACHABLE: Final = 2**30
 
 
 class _WatchedSlot(Slot):
@@ -44,31 +45,99 @@ class _WatchedSlot(Slot):
             self._on_assigned(self)
 
 
+class _WatchedRuntime(Runtime):
+    """Reports the start of each statement, which sets `place`."""
+
+    __slots__ = ("_place", "on_statement")
+
+    def __init__(self, definitions: Definitions, host: Host) -> None:
+        self.on_statement: Callable[[], None] | None = None
+        super().__init__(definitions, host)
+
+    @property
+    def place(self) -> str:
+        return self._place
+
+    @place.setter
+    def place(self, place: str) -> None:
+        self._place = place
+        if self.on_statement is not None:
+            self.on_statement()
+
+    def close(self) -> None:
+        self.on_statement = None
+        super().close()
+
+
 class _Watcher:
     """It is apart from its session, which must be in no reference cycle."""
 
     def __init__(self, runtime: Runtime) -> None:
         self._runtime = runtime
         self.places: dict[str, str] = {}
-        self.assignments = Counter[str]()
+        self.changes = Counter[str]()
         self.pinned: dict[tuple[str, int], Value] = {}
+        self.deferred: dict[str, tuple[int, Value]] = {}
+        self.contents: dict[str, VariableValue | None] = {}
+        """What the names whose changes in place count have held when they were last seen."""
+        self.is_counting = True
+        self.fuel = 0
+        """What is left for looking at them before each statement."""
 
     def on_assigned(self, slot: Slot) -> None:
         self.places[slot.name] = self._runtime.place
-        self.assignments[slot.name] += 1
-        slot.value = self.pinned.get((slot.name, self.assignments[slot.name]), slot.value)
+        self.changes[slot.name] += self.is_counting
+        slot.value = self.pinned.get((slot.name, self.changes[slot.name]), slot.value)
+        if slot.name in self.contents:
+            if self.fuel > 0:
+                self.contents[slot.name] = self.content(slot.name)
+            self.on_statement()
+
+    def on_statement(self) -> None:
+        if self.fuel > 0:
+            self.count_mutations(1)
+        if self.deferred and all(self.changes[name] >= count for name, (count, _) in self.deferred.items()):
+            for name, (_, value) in self.deferred.items():
+                slot = self._runtime.slots[0, name]
+                slot.value, slot.changed = value, True
+            self.deferred.clear()
+            self.contents.clear()
+
+    def count_mutations(self, weight: int) -> None:
+        for name, seen in self.contents.items():
+            if (content := self.content(name)) != seen:
+                self.contents[name] = content
+                self.changes[name] += weight
+
+    def content(self, name: str) -> VariableValue | None:
+        """Returns None for a value that cannot change in place, or cannot be encoded."""
+        runtime = self._runtime
+        meter = Meter(language=runtime.language)
+        try:
+            value = runtime.read(runtime.slots[0, name])
+            return runtime.definitions.any_type.encode(value, meter) if isinstance(value, HeapObject) else None
+        except (Raised, LimitExceeded):
+            return None
+        finally:
+            self.fuel -= meter.used
+            runtime.count(meter.used)
 
 
 class ProbingSession(Session):
-    """Watches the assignments to some names of thread 0."""
+    """Watches the changes to some names of thread 0."""
+
+    _RUNTIME = _WatchedRuntime
+    _runtime: _WatchedRuntime
 
     def __init__(self, module: Module, host: Host, watched: Iterable[str] = ()) -> None:
         super().__init__(module, host)
         self._watched, self._watcher = tuple(watched), _Watcher(self._runtime)
         self.places = self._watcher.places
         """The source location of each watched name's latest assignment."""
-        self.assignments = self._watcher.assignments
-        """How often each watched name was assigned since `count_again`."""
+        self.assignments = self._watcher.changes
+        """How often each watched name was assigned since `count_again`, or changed in place since `watch_content`."""
+        self.deferred = self._watcher.deferred
+        """The names that have yet to get their values back. See `defer`."""
         self._pinned = self._watcher.pinned
         self._watch()
 
@@ -78,14 +147,48 @@ class ProbingSession(Session):
     def count_again(self) -> None:
         self.assignments.clear()
         self._pinned.clear()
+        self._watcher.contents.clear()
+        self._watcher.is_counting, self._watcher.fuel, self._runtime.on_statement = True, FUEL_MAX, None
+
+    def watch_content(self, name: str) -> None:
+        """Also counts each statement that changes the name's object, through whatever alias."""
+        self._runtime.on_statement = self._watcher.on_statement
+        self._watcher.contents[name] = self._look(0, name, lambda _: self._watcher.content(name))
+
+    def end_statement(self) -> None:
+        """Call it after the last program, whose last statement no other one follows."""
+        if self.deferred:
+            with decimal.localcontext(DECIMAL_CONTEXT):
+                self._watcher.on_statement()
+
+    def on_crash(self) -> None:
+        """Ends what `watch_content` has begun. A change that was too costly to locate gets an unreachable count."""
+        watcher = self._watcher
+        if watcher.contents:
+            if watcher.fuel <= 0:
+                with decimal.localcontext(DECIMAL_CONTEXT):
+                    watcher.count_mutations(_UNREACHABLE)
+            watcher.is_counting = False
+            watcher.contents.clear()
 
     def pin(self, name: str, assignment: int) -> None:
         """Makes the name's assignment of that number restore the value that the name has now."""
         self._pinned[name, assignment] = self._look(0, name, lambda value: value)
 
+    def defer(self, name: str, meanwhile: str, changes: int) -> None:
+        """Gives the name the value of another, until each deferred name has had its number of changes."""
+        self.deferred[name] = changes, self._look(0, name, lambda value: value)
+        self.alias(name, meanwhile)
+
+    def alias(self, name: str, other: str) -> None:
+        """Binds a name of thread 0 like another. That is not counted as an assignment."""
+        slot = self._runtime.slot(0, name)
+        slot.value, slot.changed = (self._look(0, other, lambda value: [value]) or [UNBOUND])[0], True
+
     def commit(self) -> list[Rebinding]:
         changes = super().commit()
         self._pinned.clear()
+        self._watcher.contents.clear()
         self._watch()
         return changes
 

@@ -52,8 +52,10 @@ class Session:
     Only one session of a run may be between its first use and `commit`. It can be used again after `commit`.
     """
 
+    _RUNTIME = Runtime
+
     def __init__(self, module: Module, host: Host) -> None:
-        self._runtime = Runtime(module.definitions, host)
+        self._runtime = self._RUNTIME(module.definitions, host)
         self.meter: Meter = self._runtime
         self.logs: list[LogLine] = self._runtime.logs
 

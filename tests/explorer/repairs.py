@@ -27,6 +27,16 @@ def _repair(cluster, id, **action):
     raise AssertionError(f"the repair is not done after {SLICES_MAX} calls")
 
 
+def _rewind(cluster, **request):
+    """Gives the consents that a refusal asks for."""
+    try:
+        _repair(cluster, WfRunId(id=cluster.run_id), rewind=request)
+    except Refused as refused:
+        if not (consents := refused.message.partition("To rewind anyway, accept ")[2]):
+            raise
+        _repair(cluster, WfRunId(id=cluster.run_id), rewind={**request, "accept": consents.split(" and ")})
+
+
 def _with(ledger, **changes):
     return ledger._replace(repairs=ledger.repairs._replace(**changes))
 
@@ -107,9 +117,7 @@ class Rewind(Stimulus):
     def apply(self, ledger, cluster):
         step = self.step(ledger)
         try:
-            _repair(
-                cluster, WfRunId(id=cluster.run_id), rewind={"position": step.position, "compensate": self.compensate}
-            )
+            _rewind(cluster, position=step.position, compensate=self.compensate)
         except Refused as refused:
             return _with(ledger, refusal=refused.message)
         target = step.position - (step.kind == "wait_for_child_wf")  # The node before it starts the child.

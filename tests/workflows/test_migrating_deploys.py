@@ -138,7 +138,7 @@ def test_the_blocking_client_has_the_same_calls_and_results():
     run = client.run(buy, "fee-0")
     run.set(total=Decimal("0.50"))
     assert (run.variables()["total"], run.variables(at=approved)["total"]) == (Decimal("0.50"), Decimal(10))
-    run.rewind(to=approved)
+    run.rewind(to=approved, accept=["discard:approved", "overwrite:total"])
     client.send(paid, "fee-0", "")
     assert run.status == "RUNNING"
 
@@ -365,6 +365,6 @@ def test_a_forms_class_names_its_step():
     run = cluster.start(confirm, "o")
     cluster.answer(SeatCheck(True))
     assert (run.variables(at=SeatCheck)["seats"], run.variables["seats"]) == (10, 11)
-    run.rewind(to=SeatCheck)
+    run.rewind(to=SeatCheck, accept=["discard:seat-check"])
     cluster.answer(SeatCheck(False))
     assert run.variables["seats"] == 10

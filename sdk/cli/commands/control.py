@@ -17,6 +17,7 @@ from konik.api.pb.run_requests_pb2 import (
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.arguments import Yes, confirmed
+from konik.sdk.cli.commands.migrate import Accept, checked
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.requests import id_of, method_for
@@ -81,13 +82,21 @@ def rescue(
     compensations: Annotated[
         bool, typer.Option("--compensations", help="Retry the run's failed compensations instead of a step.")
     ] = False,
+    accept: Accept = None,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
     """Retry the failed step of a run that is held or has ended, and continue the run.
 
-    `konik show` says whether a run can be rescued.
+    `konik show` says whether a run can be rescued. After steps in `finally`, it needs --accept cleanup:NAME for each.
     """
+    if consents := checked(accept):
+        if skip or thread or compensations:
+            raise UsageError("--accept retries the whole run, so it takes none of --skip, --thread and --compensations")
+        ask_cluster(
+            server, certificates, lambda client: Run[object](client, wf_run_id(run), object).rescue(accept=consents)
+        )
+        return
     if compensations:
         if skip or thread:
             raise UsageError("--compensations retries all that have failed, so it takes neither --skip nor --thread")

@@ -185,6 +185,7 @@ def rewind(
     id: Id,
     to: To,
     compensate: Compensate = False,
+    accept: Accept = None,
     workflow: OfWorkflow = None,
     yes: Yes = False,
     server: Server = None,
@@ -195,7 +196,7 @@ def rewind(
     That step and the later ones run again, with new idempotency keys. The cluster does the work, and continues after
     Ctrl-C.
     """
-    action = repairs.rewinding(step_of(to), compensate)
+    action = repairs.rewinding(step_of(to), compensate, checked(accept))
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     if yes or confirmed(f"rewind {_runs_of(incident)} to {to}?"):
         _follow("rewound", lambda client, show: incidents.repair(client, incident, action, show), server, certificates)

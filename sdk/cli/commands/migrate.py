@@ -28,7 +28,7 @@ Accept = Annotated[
     list[str] | None,
     typer.Option(
         metavar="KIND:NAME",
-        help="Move runs in spite of this difference, such as skip:check_fraud. The report lists the consents that "
+        help="Give a consent, such as skip:check_fraud. The report or the refusal lists the consents that "
         "runs need. May be repeated.",
     ),
 ]

@@ -9,6 +9,7 @@ from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.commands.control import Id, existing
+from konik.sdk.cli.commands.migrate import Accept, checked
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
@@ -77,17 +78,19 @@ def rewind(
     run: Id,
     to: To,
     compensate: Compensate = False,
+    accept: Accept = None,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
     """Continue a run from an earlier step, with the variables that it had then.
 
     That step and the later ones run again, with new idempotency keys. Without --compensate, it is refused if they have
-    registered compensations.
+    registered compensations. Without --accept, it is refused if it would lose an event, an answer or a value.
     """
+    action = repairs.rewinding(step_of(to), compensate, checked(accept))
 
     async def go_back(client: Client) -> None:
-        await repairs.repair(client, (await existing(client, run)).id, repairs.rewinding(step_of(to), compensate))
+        await repairs.repair(client, (await existing(client, run)).id, action)
 
     ask_cluster(server, certificates, go_back)
 

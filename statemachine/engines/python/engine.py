@@ -17,7 +17,7 @@ from konik.statemachine.engines.python import scheduler
 from konik.statemachine.engines.python.live import inputs, migration, mirror, rescue, timeouts
 from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
 from konik.statemachine.engines.python.live.evaluation import evaluator
-from konik.statemachine.engines.python.retrace import assignments, inspection, moves, rewinds, workspace
+from konik.statemachine.engines.python.retrace import assignments, cleanups, inspection, moves, rewinds, workspace
 from konik.statemachine.plan.compiled import PYTHON, Plan
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import failures, wf_runs
@@ -68,6 +68,7 @@ class PythonEngine(Engine):
         return thread.rescuable
 
     def rescue(self, run: Run, thread: int | None, *, skip: bool) -> None:
+        cleanups.refuse_plain_rescue(run)
         rescue.rescue(run, thread or 0, skip=skip)
 
     def end_hold(self, run: Run, thread: int, outcome: FailureHold.Outcome) -> None:
@@ -95,8 +96,7 @@ class PythonEngine(Engine):
             case "rewind":
                 result = rewinds.rewind(run, action.rewind, fuel)
             case "assign":
-                assignments.assign(run, action.assign)
-                result = RepairResult(is_done=True)
+                result = RepairResult(is_done=True, unread=assignments.assign(run, action.assign))
             case _:
                 raise invalid("the action is missing: migrate, assign or rewind")
         return result

@@ -6,11 +6,24 @@ from typing import Annotated
 import pytest
 
 from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
-from konik.sdk import KonikError, Var, sleep, wait_until
+from konik.sdk import KonikError, Var, interrupt, parallel, sleep, wait_until
+from konik.statemachine import version
 from konik.statemachine.entry import Accepted, Command
 from konik.statemachine.security import audit
 from konik.testing.engine import Refused
-from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, findings, keys, made, note, paid, started
+from tests.workflows.retracing.library import (
+    DAY,
+    HOUR,
+    charge,
+    check,
+    deploy,
+    findings,
+    keys,
+    made,
+    note,
+    paid,
+    started,
+)
 
 
 def test_a_retry_after_an_assignment_is_a_new_call_only_with_other_arguments():
@@ -88,3 +101,183 @@ def test_the_cluster_refuses_the_mask_as_the_value_of_a_masked_variable():
     assign("title")
     cluster.send(paid, "key", 0)
     assert run.result == "*****42"
+
+
+def test_a_retry_in_a_branch_uses_the_value():
+    def flow(rate: int, teams: list[int]) -> None:
+        for seats in parallel(teams):
+            charge(rate * seats)
+
+    cluster, run = started(flow, -1, [2, 3], hold_failures=DAY)
+    run.set(rate=5)
+    run.rescue()
+    assert made(cluster)[2:] == ["charge 10", "charge 15"]
+
+
+def popping(rate: int) -> None:
+    seats = [1, 2]
+    charge(seats.pop() * rate)
+
+
+def iterating(rate: int) -> None:
+    seats = iter([1, 2])
+    charge(next(seats) * rate)
+
+
+def nesting(rate: int) -> None:
+    charge(rate * check("ab"))
+
+
+@pytest.mark.parametrize("flow", [popping, iterating, nesting])
+def test_a_value_is_refused_if_the_retry_could_not_use_it(flow):
+    _, run = started(flow, -1, hold_failures=DAY)
+    with pytest.raises(KonikError, match="arguments of charge cannot be computed again from `rate`"):
+        run.set(rate=5)
+    assert run.variables["rate"] == -1
+
+
+def test_an_unrelated_value_does_not_make_a_retry_a_new_call():
+    def flow(cents: int, memo: str) -> str:
+        @interrupt(paid)
+        def change(amount: int) -> None:
+            nonlocal cents
+            cents = amount
+
+        charge(cents)
+        return memo
+
+    cluster, run = started(flow, -1, "", hold_failures=DAY)
+    cluster.interrupt(run, paid, -2)
+    run.set(memo="again")
+    run.rescue()
+    assert (len(keys), len(set(keys))) == (2, 1)
+
+
+def invoice(seats: int) -> list[list[str]]:
+    lines: list[str] = []
+    alias = lines
+    fee = check("abc")
+    alias.append(f"fee {fee}")
+    lines.append("tax")
+    charge(fee // seats)
+    sleep(DAY)
+    return [lines, alias]
+
+
+def test_held_code_does_not_change_a_list_again_that_was_set():
+    cluster, run = started(invoice, 0, hold_failures=DAY)
+    run.set(seats=1, lines=["fee 9"])
+    run.rescue()
+    deploy(cluster, invoice, hold_failures=HOUR)
+    assert findings(run.migrate()) == []
+    cluster.skip(DAY)
+    assert run.result == [["fee 9"], ["fee 3", "tax"]]
+
+
+@pytest.mark.parametrize("appends", [False, True])
+def test_a_long_list_can_be_set_unless_held_code_has_changed_it_too_late_to_see_where(appends):
+    def flow(count: int) -> int:
+        sizes = [0] * count
+        total = check("")
+        for size in sizes:
+            total += size
+        if appends:
+            sizes.append(0)
+        return 100 // total
+
+    _, run = started(flow, 1_000, hold_failures=DAY)
+    run.set(sizes=[2, 3])
+    if appends:
+        with pytest.raises(KonikError, match="no line at which `sizes` takes the value"):
+            run.rescue()
+    else:
+        run.rescue()
+        assert run.result == 20
+
+
+def test_the_repairs_of_version_3_are_retraced_by_its_rules(monkeypatch):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(version, "FAITHFUL_REPAIRS", version.Change(version.KNOWN + 1))
+        cluster, run = started(invoice, 0, hold_failures=DAY)
+        run.set(seats=-1, lines=["fee 9"])
+        run.rescue()
+        run.set(seats=1)
+        run.rescue()
+    deploy(cluster, invoice, hold_failures=HOUR)
+    assert findings(run.migrate()) == []
+    run.rewind(to=charge)
+    cluster.skip(DAY)
+    assert (made(cluster)[-2:], run.result) == (["charge 3", "charge 3"], [["fee 9", "tax"], ["fee 3"]])
+
+
+def billing(price: int) -> int:
+    for _ in range(9):
+        charge(price)
+        sleep(DAY)
+    return 0
+
+
+def extracted(price: int) -> int:
+    return billing(price)
+
+
+def extracted_and_read_later(price: int) -> int:
+    billing(price)
+    return price
+
+
+def constant(price: int) -> int:
+    for _ in range(9):
+        charge(100)
+        sleep(DAY)
+    return 0
+
+
+@pytest.mark.parametrize("new", [extracted, extracted_and_read_later, constant])
+def test_a_run_stays_if_the_new_code_would_not_read_the_value(new):
+    cluster, run = started(billing, 100)
+    run.set(price=5)
+    deploy(cluster, new)
+    assert findings(run.migrate()) == ["overwrite:price"]
+    assert run.migrate(accept=["overwrite:price"]).moved == 1
+    deploy(cluster, new, hold_failures=DAY)
+    assert findings(run.migrate()) == []
+
+
+def test_an_unchecked_run_stays_if_the_new_code_would_not_read_the_value():
+    cluster, run = started(billing, 100, keep_steps=10)
+    run.set(price=5)
+    cluster.skip(7 * DAY)
+    deploy(cluster, constant, keep_steps=10)
+    report = run.migrate(accept=["unchecked"])
+    assert (report.moved, findings(report)) == (0, ["unchecked", "overwrite:price"])
+
+
+def test_a_value_that_the_code_cannot_read_is_reported(caplog):
+    started(billing, 100)[1].set(price=5)
+    assert caplog.messages == []
+    started(extracted, 100)[1].set(price=5)
+    assert "will not read that value" in caplog.text
+
+
+def test_a_value_follows_its_renamed_variable_and_no_other():
+    def old() -> int:
+        price, fee = -1, 0
+        return charge(price * 2) + fee
+
+    def swapped() -> int:
+        fee, price = -1, 0
+        return charge(fee * 2) + price
+
+    def renamed() -> int:
+        cost, fee = -1, 0
+        return charge(cost * 2) + fee
+
+    cluster, run = started(old, hold_failures=DAY)
+    run.set(price=4)
+    deploy(cluster, swapped, hold_failures=DAY)
+    assert "gives that name to another variable" in findings(run.migrate())[0]
+    deploy(cluster, renamed, hold_failures=DAY)
+    assert findings(run.migrate()) == []
+    run.rescue()
+    assert run.result == 8

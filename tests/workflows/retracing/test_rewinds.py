@@ -1,11 +1,12 @@
 """An operator rewinds a run to an earlier step."""
 
+from dataclasses import dataclass
 from uuid import uuid4
 
 import pytest
 
 from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
-from konik.sdk import KonikError, first, interrupt, parallel, sleep, timeout, undo
+from konik.sdk import KonikError, ask, first, interrupt, parallel, sleep, spawn, timeout, undo, workflow
 from tests.workflows.retracing.library import (
     DAY,
     HOUR,
@@ -83,7 +84,7 @@ def test_a_compensated_run_is_rewound_only_to_before_its_compensations():
     with pytest.raises(KonikError, match="compensations that must stay pending"):
         run.rewind(to=check)
     run.set(address="home")
-    run.rewind(to=1)
+    run.rewind(to=1, accept=["discard:paid"])
     cluster.send(paid, "key", 1)
     assert run.result == "home"
 
@@ -165,9 +166,101 @@ def test_a_rewind_does_not_resume_the_handlers_that_the_failure_has_aborted():
     cluster.interrupt(run, moved, "office")
     cluster.send(paid, "key", 0)
     assert (run.status, made(cluster)) == ("ERROR", ["charge -1"])
-    run.rewind(to=paid)
+    run.rewind(to=paid, accept=["discard:paid"])
     cluster.skip(2 * DAY)
     cluster.send(paid, "key", 5)
     assert (run.result, made(cluster)) == (20, [])
     handler = cluster.engine.get("ListThreadRuns", ListThreadRunsRequest(wf_run_id=run.id), ThreadRunList).results[1]
     assert handler.failure.classes[0] == "ConnectionError"
+
+
+@pytest.mark.parametrize("in_branch", [False, True])
+def test_a_rewind_discards_a_received_event_only_with_a_consent(in_branch):
+    def flow() -> int:
+        note("invoice")
+        amount = sum([paid.wait(key) for key in parallel(["key"])]) if in_branch else paid.wait("key")
+        sleep(DAY)
+        return amount
+
+    cluster, run = started(flow)
+    cluster.send(paid, "key", 500, id="delivery-1")
+    with pytest.raises(KonikError, match="accept discard:paid"):
+        run.rewind(to=note, accept=["discard:moved"])
+    run.rewind(to=note, accept=["discard:paid"])
+    run.rewind(to=note)
+    cluster.send(paid, "key", 600, id="delivery-2")
+    cluster.skip(DAY)
+    assert run.result == 600
+
+
+@dataclass
+class Quote:
+    cents: int
+
+
+def test_a_rewind_names_an_answer_that_the_paused_run_has_not_read_yet():
+    def flow() -> int:
+        note("a")
+        return ask(Quote, group="sales").cents
+
+    cluster, run = started(flow)
+    run.rewind(to=note)
+    cluster.pause(run)
+    cluster.answer(Quote(5))
+    with pytest.raises(KonikError, match="accept discard:quote"):
+        run.rewind(to=note)
+
+
+def test_a_rewind_duplicates_a_running_child_only_with_a_consent():
+    @workflow
+    def reminder() -> None:
+        sleep(HOUR)
+        note("reminded")
+
+    def flow() -> None:
+        check("a")
+        spawn(reminder)
+        sleep(DAY)
+
+    cluster, run = started(flow)
+    with pytest.raises(KonikError, match="keeps running.*accept again:reminder"):
+        run.rewind(to=check)
+    run.rewind(to=check, accept=["again:reminder"])
+    cluster.skip(HOUR)
+    run.rewind(to=check)
+    assert made(cluster).count("note reminded") == 2
+
+
+def test_a_rewind_overwrites_what_an_operator_or_a_handler_has_set_only_with_a_consent():
+    def flow() -> str:
+        order = {"address": ""}
+
+        @interrupt(moved)
+        def change(to: str) -> None:
+            order["address"] = to
+
+        unit_price = check("abc")
+        order["address"] = "home"
+        sleep(DAY)
+        return f"{unit_price} {order['address']}"
+
+    cluster, run = started(flow)
+    run.set(unit_price=1)
+    cluster.interrupt(run, moved, "office")
+    with pytest.raises(KonikError, match="accept overwrite:order and overwrite:unit_price"):
+        run.rewind(to=check)
+    run.rewind(to=check, accept=["overwrite:order", "overwrite:unit_price"])
+    cluster.skip(DAY)
+    assert run.result == "3 home"
+
+
+def test_a_rewind_to_a_retry_keeps_the_value_that_was_set_for_it():
+    def flow(cents: int) -> None:
+        charge(cents * 2)
+        sleep(DAY)
+
+    cluster, run = started(flow, -1)
+    run.set(cents=4)
+    run.rescue()
+    run.rewind(to=charge)
+    assert made(cluster) == ["charge -2", "charge 8", "charge 8"]

@@ -9,10 +9,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from konik.api.pb.node_run_pb2 import Continuation, NodeRun, Repair
+from konik.api.pb.node_run_pb2 import Continuation, LogLine, NodeRun, Repair
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import blocks, kept, node_runs, transitions
+from konik.statemachine.engines.python.live.evaluation import WARNING
+from konik.statemachine.engines.python.live.recomputation import Recomputation
 from konik.statemachine.engines.python.live.steps import task
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import failures
@@ -28,7 +30,7 @@ def follow(at: At) -> None:
         node_runs.fail(transitions.enter(run, thread, node), continuation.failure)
     else:
         names = sorted({*kept.assigned_since(run, continuation.computed_at), *continuation.changed})
-        failed = run.node_run(thread, at.node_run.id.position - 1) if continuation.repeats else None
+        failed = run.node_run(thread, _previous(at.node_run)) if continuation.repeats else None
         _arrive(run, thread, node, names, failed)
 
 
@@ -45,16 +47,30 @@ def repeat(at: At) -> None:
 
 def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], failed: NodeRun | None) -> None:
     """The arguments are computed again from the variables `names`, which have changed since."""
+    call = _call_of(run, failed) if failed is not None and node.kind == "task" else None
+    changed = names or (kept.assigned_since(run, call.sequence) if call is not None and call is not failed else [])
+    if not changed or not version.FAITHFUL_REPAIRS.is_active(run.context.txn):
+        preamble = kept.preamble(run.plan, thread, node, names)
+        note = NodeRun(recomputed_from=() if preamble is None else names)
+    elif (again := Recomputation(run, run.plan, thread.thread_spec_name, node.name, changed)).is_possible(
+        thread.number
+    ):
+        changed, preamble, note = again.names, again.preamble, NodeRun(changed_variables=again.names)
+    else:
+        text = f"The step's arguments could not be computed again from {', '.join(again.names)}"
+        changed, preamble, note = [], None, NodeRun(logs=[LogLine(level=WARNING, text=text)])
     start: Callable[[At], None] | None = None
-    if failed is not None and node.kind == "task" and (call := _call_of(run, failed)) is not None:
+    if call is not None:
         earlier = task.task_of(At(run, thread, call, node)).task_run
-        may_differ = names or (call is not failed and kept.assigned_since(run, call.sequence))
         if node.node.task.task_def_id.name in ("", earlier.task_def_id.name):  # The run may have migrated meanwhile.
-            start = partial(task.repeat_or_replace if may_differ else task.repeat, earlier=earlier)
-    preamble = kept.preamble(run.plan, thread, node, names)
+            start = partial(task.repeat_or_replace if changed else task.repeat, earlier=earlier)
     transitions.arrive(run, thread, node, start, preamble)
-    if preamble is not None:
-        run.node_run(thread).recomputed_from.extend(names)
+    run.node_run(thread).MergeFrom(note)
+
+
+def _previous(node_run: NodeRun) -> int:
+    """Returns the position of the NodeRun that this one would repeat."""
+    return node_run.continuation.replaces_from or node_run.id.position - 1
 
 
 def _call_of(run: Run, failed: NodeRun) -> NodeRun | None:
@@ -63,7 +79,7 @@ def _call_of(run: Run, failed: NodeRun) -> NodeRun | None:
         if not version.REPEATED_RESCUES.is_active(run.context.txn):
             return None
         run.context.fuel += limits.FUEL_PER_WAKEUP
-        earlier = run.find_node_run(failed.id.thread_run_number, failed.id.position - 1)
+        earlier = run.find_node_run(failed.id.thread_run_number, _previous(failed))
         if earlier is None or not _is_repetition(failed, earlier):
             return None
         failed = earlier

@@ -4,7 +4,8 @@ Programs are deterministic, and the steps hold most of what they have read. This
 thread that only calls tasks, and assigns none of its inputs, stores nothing more. No query returns a `KeptValue`.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import Final
 
 from konik.api.pb.internal_pb2 import KeptValue
@@ -19,7 +20,7 @@ from konik.statemachine.rejection import Rejection
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import KEPT_VALUES, child_result_part, first_input_part
+from konik.statemachine.storage.tables import KEPT_VALUES, child_result_part, first_input_part, wf_spec_key
 
 _COUNTER_BITS: Final = 24
 """The part of a sequence number that counts within one log entry. An entry's fuel pays for far fewer NodeRuns."""
@@ -71,29 +72,38 @@ def next_repair(run: Run, after: int) -> tuple[int, KeptRepair] | None:
     return None if found is None else (int.from_bytes(found[0][len(prefix) :], "big"), KeptRepair.FromString(found[1]))
 
 
-def is_rewound(run: Run, position: int) -> bool:
-    """Returns whether a rewind has abandoned this position of thread 0."""
-    after = 0
-    while (found := next_repair(run, after)) is not None:
-        run.context.fuel += limits.FUEL_PER_VARIABLE
-        after, repair = found
-        if repair.abandoned_from <= position <= repair.abandoned_through:
-            return True
-    return False
-
-
-def assigned_since(run: Run, after: int, before: int = 2**64) -> list[str]:
-    """Returns the variables that operators have set between two sequences."""
-    names = set()
+def repairs_since(run: Run, after: int, before: int = 2**64) -> Iterator[tuple[int, KeptRepair]]:
+    """Yields the repairs between two sequences, each with its own."""
     while (found := next_repair(run, after)) is not None and found[0] < before:
         run.context.fuel += limits.FUEL_PER_VARIABLE
         after = found[0]
-        names.add(found[1].name)
-    return sorted(names - {""})
+        yield found
+
+
+def is_rewound(run: Run, position: int) -> bool:
+    """Returns whether a rewind has abandoned this position of thread 0."""
+    return any(each.abandoned_from <= position <= each.abandoned_through for _, each in repairs_since(run, 0))
+
+
+def assigned_since(run: Run, after: int) -> list[str]:
+    """Returns the variables that operators have set since a sequence, by the names that they had then."""
+    return sorted({repair.name for _, repair in repairs_since(run, after)} - {""})
+
+
+def name_in(plan: Plan, run: Run, name: str) -> str:
+    """Returns what a version calls the variable that had this name in one of the run's versions."""
+    if name in plan.entrypoint.variables or not version.FAITHFUL_REPAIRS.is_active(run.context.txn):
+        return name
+    earlier = (run.context.plan(wf_spec_key(run.context.tenant, id)) for id in run.wf_run.old_wf_spec_versions)
+    for old, new in pairwise((*filter(None, earlier), run.plan, plan)):
+        run.context.fuel += limits.FUEL_PER_VARIABLE
+        if name not in plan.entrypoint.variables:
+            name = old.programs.usages.name_in(new.programs.usages, name)
+    return name
 
 
 def preamble(plan: Plan, thread: ThreadRun, step: NodePlan, names: Sequence[str]) -> Preamble | None:
-    """Returns the statements that compute a step's arguments from these variables, if they can run again."""
+    """Returns the statements that version 3 runs again after these variables have changed. See `recomputation.py`."""
     if not names or thread.number:
         return None
     try:

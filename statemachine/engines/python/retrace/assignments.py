@@ -4,23 +4,26 @@ from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.retracing_pb2 import KeptRepair
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import kept
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.host import RunHost
-from konik.statemachine.engines.python.retrace import rewinds
+from konik.statemachine.engines.python.live.recomputation import Recomputation
+from konik.statemachine.engines.python.live.steps import STEPS
+from konik.statemachine.engines.python.retrace import cleanups, history, readers, rewinds
+from konik.statemachine.plan.labels import label
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.runs import repairs
-from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.values.errors import shortened
 from konik.statemachine.values.value import MASK
 
 
-def assign(run: Run, request: RepairAction.Assign) -> None:
-    """Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
+def assign(run: Run, request: RepairAction.Assign) -> list[str]:
+    """Returns the variables that the code cannot read any more. Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
     values = request.variables
     declared, names = run.plan.entrypoint.variables, sorted(values)
     if run.wf_run.status == COMPLETED or rewinds.was_stopped(run):
@@ -45,6 +48,8 @@ def assign(run: Run, request: RepairAction.Assign) -> None:
             raise invalid(
                 f"the type of {name} is unknown, so the value would arrive as text or a dict; annotate {name}"
             )
+    is_faithful = version.FAITHFUL_REPAIRS.is_active(run.context.txn)
+    during_failure = is_faithful and bool(run.wf_run.threads_held or run.wf_run.status in FAILED)
     repairs.record(run, run.node_run(run.threads[0]), Repair(kind=Repair.ASSIGNMENT, variables=names))
     with evaluator(run, 0) as programs:
         for name in names:
@@ -53,7 +58,27 @@ def assign(run: Run, request: RepairAction.Assign) -> None:
             except ProgramFailed as error:
                 reason = "" if _is_masked(run, name) else f": {error.failure.text}"
                 raise invalid(f"the value for {name} does not fit its type{reason}") from None
-            kept.keep_repair(run, KeptRepair(name=name, value=values[name]))
+            kept.keep_repair(run, KeptRepair(name=name, value=values[name], during_failure=during_failure))
+    return _unread(run, names) if is_faithful else []
+
+
+def _unread(run: Run, names: list[str]) -> list[str]:
+    """Raises FAILED_PRECONDITION if a step that is to start again could not use the values."""
+    unread = set(names)
+    for last in (cleanups.failed_step(each) or each for each in history.last_records(run)):
+        spec, continuation = last.thread.thread_spec_name, last.node_run.continuation
+        node = run.plan.threads[spec].nodes[continuation.node_name or last.plan.name]
+        is_retried = last.failure is not None and node.kind != "nop" and not STEPS[node.kind].has_children
+        starts = is_retried or bool(continuation.node_name)
+        unread -= readers.needed(run.plan, spec, node.name, starts=starts)
+        if starts and not (again := Recomputation(run, run.plan, spec, node.name, names)).is_possible(
+            last.thread.number
+        ):
+            raise failed_precondition(
+                f"the arguments of {label(node.node).name} cannot be computed again from `{again.names[0]}`: "
+                "that would fail, change a value twice, or need an earlier result. Rewind further, or deploy a fix"
+            )
+    return sorted(unread)
 
 
 def _is_masked(run: Run, name: str) -> bool:

@@ -8,7 +8,16 @@ from konik.api.pb.retracing_pb2 import KeptRepair, TraceCursor
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import failure_holds
-from konik.statemachine.engines.python.retrace import alignment, findings, history, matching, outcomes, passes
+from konik.statemachine.engines.python.retrace import (
+    alignment,
+    cleanups,
+    findings,
+    history,
+    matching,
+    outcomes,
+    passes,
+    readers,
+)
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.passes import Pass
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer, Turn
@@ -50,14 +59,27 @@ class VersionComparison(Pass):
         begins_cut = not new.HasField("cut") and record.plan.kind == "nop" and _ends_in_error_of_code(record)
         if begins_cut and not self._catches_handler_failure(record):
             new.cut.position, new.cut.through = record.position, thread.current_node_position
+        own_node, had_crashed = own.node, own.has_crashed
         try:
             before = matching.follow(self.own, record)
         except Untraceable as error:
             raise passes.as_own(error) from None
+        if own.has_crashed and not had_crashed and self.own.is_faithful and not new.HasField("cut"):
+            for finding in cleanups.since(record, record.position):
+                new.cut.position, new.cut.through = record.position, thread.current_node_position
+                new.cut.follows_failed_code = True
+                self.add(finding)
         if not new.HasField("cut"):
             self._follow(record, before, own, new)
-        elif not record.is_a_note and not new.cut.assignments:
+            own_node = own.node
+        elif (
+            not record.is_a_note
+            and not new.cut.assignments
+            and not (self.own.is_faithful and cleanups.is_past(record, new.cut))
+        ):
             new.cut.assignments.update(self.own.session.assignments)
+        if self.own.is_faithful and new.HasField("cut"):
+            new.cut.own_node = new.cut.own_node or own_node
         self._compare_conditions(self.new.cursors, record.ms)
 
     def _catches_handler_failure(self, record: PastStep) -> bool:
@@ -76,7 +98,10 @@ class VersionComparison(Pass):
             if not new.has_crashed:
                 done = "compensated" if record.plan.node.compensates else "cleaned up"
                 raise Untraceable(f"it has already {done} after its code failed", findings.place_of(record.plan))
-        after = matching.follow(self.new, record, before.request, may_cut=_can_give_up(record))
+        is_retried = self.own.is_faithful and cleanups.has_failed_at(record)
+        after = matching.follow(self.new, record, before.request, may_cut=is_retried or _can_give_up(record))
+        if is_retried:
+            after.findings += cleanups.repeat(record, self.new)
         if after.has_clause != before.has_clause:
             raise Untraceable("the new code would have caught the failure of a handler elsewhere")
         accepted = {each.consent for each in before.findings}
@@ -88,6 +113,8 @@ class VersionComparison(Pass):
 
     def on_repair(self, repair: KeptRepair) -> None:
         super().on_repair(repair)
+        for finding in readers.compare(self.own, self.new, repair.name) if repair.name and self.own.is_faithful else ():
+            self.add(finding)
         self._compare_conditions(self.new.cursors, self.own.host.ms)
 
     def on_end(self, thread: ThreadRun) -> None:

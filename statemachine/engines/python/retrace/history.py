@@ -2,7 +2,9 @@
 
 import heapq
 from collections import defaultdict
+from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import islice
 from typing import Final, NamedTuple
 
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED
@@ -11,10 +13,11 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.retracing_pb2 import KeptRepair, RetracingProgress
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live import kept
+from konik.statemachine.engines.python.live import kept, wakeups
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import wf_spec_key
 
@@ -96,6 +99,18 @@ def record(run: Run, thread: ThreadRun, position: int) -> PastStep:
 
 def last_record(run: Run, thread: ThreadRun) -> PastStep:
     return record(run, thread, thread.current_node_position)
+
+
+def last_records(run: Run) -> Iterator[PastStep]:
+    """Yields those of the present threads. Of many branches, the first ones stand for the others."""
+    numbers = [0]
+    for prefix in (run.prefix + wakeups.LIVE, run.prefix + wakeups.FAILED):
+        found = islice(run.context.scan(prefix, keys.after(prefix)), limits.THREADS_SHOWN_MAX)
+        numbers += [keys.last_number(key) for key, _ in found]
+    for thread in filter(None, map(run.active_thread, numbers)):
+        run.context.fuel += limits.FUEL_PER_WAKEUP
+        if thread.wf_spec_id == run.wf_run.wf_spec_id and is_present(run, thread):
+            yield last_record(run, thread)
 
 
 def is_whole(run: Run) -> bool:
@@ -202,7 +217,7 @@ class Walk:
         sequence, abandoned = found.node_run.sequence, found.node_run.abandoned
         if 0 < abandoned.sequence <= self._as_of:
             found.is_abandoned = True
-            if found.plan.kind in ("nop", "entrypoint"):
+            if found.plan.kind in ("nop", "entrypoint") or abandoned.follows_failed_code:
                 sequence, found.ms = abandoned.sequence, milliseconds(abandoned.time)
         elif found.node_run.status == HALTED and not abandoned.sequence:
             found.is_abandoned = True  # A migration plan has given up this wait.

@@ -13,7 +13,16 @@ from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live import handover, inputs, migration, rescue, wakeups
 from konik.statemachine.engines.python.live.control import deadline
 from konik.statemachine.engines.python.live.host import RunHost
-from konik.statemachine.engines.python.retrace import comparison, findings, history, passes, switch, workspace
+from konik.statemachine.engines.python.retrace import (
+    cleanups,
+    comparison,
+    findings,
+    history,
+    passes,
+    readers,
+    switch,
+    workspace,
+)
 from konik.statemachine.engines.python.retrace.comparison import VersionComparison
 from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.scratch_host import ScratchHost
@@ -130,7 +139,7 @@ def _unchecked(run: Run, plan: Plan, reason: Incomplete) -> Verdict:
         handover.hand_over(run, plan, is_dry=True)
     except Rejection as refusal:
         return findings.staying(f"{reason.text}, and {refusal.message}")
-    return Verdict(kind=Verdict.DIFFERS, findings=[findings.unchecked(reason)])
+    return Verdict(kind=Verdict.DIFFERS, findings=[findings.unchecked(reason), *readers.after_handover(run, plan)])
 
 
 def _check_inputs(run: Run, plan: Plan) -> None:
@@ -187,6 +196,8 @@ def _conclude(compared: VersionComparison) -> None:
 def _check_place(compared: VersionComparison, last: PastStep) -> None:
     cursor = compared.new.cursor(last.thread)
     assert cursor is not None, "a present thread is not in the trace"
+    if cursor.cut.repeats:
+        return
     if cursor.HasField("cut"):
         if not comparison.awaits_repair(last) and not (comparison.is_waiting(last) and not migration.is_answered(last)):
             raise Untraceable("it has just finished a step that the new code does not have; try again")
@@ -307,6 +318,7 @@ def _move(compared: VersionComparison) -> None:
     for last in lasts:
         if cursors[last.thread.number].HasField("cut"):
             switch.abandon(last, cursors[last.thread.number].cut)
+    new.finish()
     switch.install(new, present)
     for last in lasts:
         if not cursors[last.thread.number].HasField("cut"):
@@ -314,6 +326,7 @@ def _move(compared: VersionComparison) -> None:
     continuing = [thread for thread in present if cursors[thread.number].HasField("cut")]
     for thread in continuing:
         switch.continue_thread(run, thread, cursors[thread.number])
+        cleanups.mark(history.last_record(run, thread), cursors[thread.number].cut)
     if continuing and run.wf_run.status == ERROR:
         rescue.resume(run, continuing)
     for thread in present:

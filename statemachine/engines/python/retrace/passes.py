@@ -67,7 +67,7 @@ class Pass(ABC):
 
     def on_repair(self, repair: KeptRepair) -> None:
         for tracer in self.tracers:
-            tracer.apply(repair)
+            tracer.apply(repair, self.progress.last_repair)
 
     def on_end(self, thread: ThreadRun) -> None:
         for tracer in self.tracers:

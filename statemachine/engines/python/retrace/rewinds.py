@@ -1,16 +1,21 @@
 """Continues a run from an earlier step of thread 0, with the heap that it had there.
 
-What handlers and operators have changed since is retraced on top of that heap, so no event is lost. If the present step
-cannot stop at once, or compensations are owed, the finished trace waits in the run's workspace. The step is cancelled,
-and the thread unwinds the compensations that it has registered since. The switch after that cannot fail.
+What handlers and operators have changed since is retraced on top of that heap. Anything that the rewind would lose
+needs a consent. If the present step cannot stop at once, or compensations are owed, the finished trace waits in the
+run's workspace. The step is cancelled, and the thread unwinds the compensations that it has registered since. The
+switch after that cannot fail.
 """
 
+from collections.abc import Iterable, Iterator, MutableSequence
+from contextlib import contextmanager, nullcontext
 from hashlib import blake2b
+from typing import TypeVar
 
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, TASK_RUNNING
 from konik.api.pb.node_run_pb2 import Repair
-from konik.api.pb.repairs_pb2 import RepairAction, RepairResult
-from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.api.pb.repairs_pb2 import Finding, RepairAction, RepairResult
+from konik.api.pb.retracing_pb2 import KeptRepair, TraceCursor
+from konik.api.pb.user_task_pb2 import DONE
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
@@ -26,21 +31,34 @@ from konik.statemachine.engines.python.live.control import (
 )
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.host import RunHost
+from konik.statemachine.engines.python.live.recomputation import Recomputation
 from konik.statemachine.engines.python.live.steps import task
-from konik.statemachine.engines.python.retrace import alignment, findings, history, matching, passes, switch, workspace
+from konik.statemachine.engines.python.retrace import (
+    alignment,
+    findings,
+    history,
+    matching,
+    passes,
+    readers,
+    switch,
+    workspace,
+)
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.passes import Pass
 from konik.statemachine.engines.python.retrace.tracer import BEFORE_STEP, Tracer
 from konik.statemachine.engines.python.retrace.workspace import Workspace
+from konik.statemachine.plan.dataflow import local_name
 from konik.statemachine.plan.labels import label
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
-from konik.statemachine.runs import failures, repairs, wf_runs
+from konik.statemachine.runs import failures, repairs, user_tasks, wf_runs
 from konik.statemachine.runs.incidents import membership, steps
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.tasks.task_runs import OPEN
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.values.errors import shortened
+
+T = TypeVar("T")
 
 
 class _Rewinding(Pass):
@@ -51,6 +69,43 @@ class _Rewinding(Pass):
         self.own, self.earlier = self.tracers
 
     def on_record(self, record: PastStep) -> None:
+        progress, was_past_step = self.progress, self._is_past_step
+        if was_past_step and self.earlier.cursor(record.thread) is not None and record.thread.number:
+            with self._outside_change():
+                self._follow(record)
+            return
+        self._follow(record)
+        if was_past_step:
+            _add(progress.changed_by_body, self.own.session.assignments if not record.is_a_note else ())
+        elif self._is_past_step:
+            self._changed()
+        if self._is_past_step and not record.node_run.HasField("abandoned"):
+            _add(progress.findings, _losses(record))
+
+    def on_repair(self, repair: KeptRepair) -> None:
+        with self._outside_change() if self._is_past_step else nullcontext():
+            super().on_repair(repair)
+
+    @property
+    def _is_past_step(self) -> bool:
+        return self.own.is_faithful and 0 in self.earlier.cursors and self.earlier.cursors[0].HasField("cut")
+
+    @contextmanager
+    def _outside_change(self) -> Iterator[None]:
+        """Attributes the changes so far to the body, and those inside the block to a handler or an operator."""
+        _add(self.progress.changed_by_body, self._changed())
+        self.own.session.count_again()
+        yield
+        _add(self.progress.changed_from_outside, [*self.own.session.assignments, *self._changed()])
+
+    def _changed(self) -> list[str]:
+        """Returns the variables of the run's own trace whose values have changed since the last call."""
+        digests, last = _digests(self.own, self.run.plan.entrypoint.variables), self.progress.digests
+        names = [name for name in digests if digests[name] != last[name]]
+        last.update(digests)
+        return names
+
+    def _follow(self, record: PastStep) -> None:
         try:
             before = matching.follow(self.own, record)
         except Untraceable as error:
@@ -66,18 +121,13 @@ class _Rewinding(Pass):
         except Untraceable as error:
             raise Untraceable("a handler that has run since would have taken other steps", error.place) from None
         if record.thread.number == 0 and main.HasField("cut"):
-            main.cut.digests.update(self._digests())
+            main.cut.digests.update(self._shared_digests())
 
-    def _digests(self) -> dict[str, bytes]:
-        if not self.run.plan.entrypoint.interrupts:
-            return {}
-        reader, found = self.earlier.reader(), {}
-        for name in self.run.plan.entrypoint.variables:
-            shown = reader.show(0, name) or VariableValue()
-            found[name] = blake2b(shown.SerializeToString(deterministic=True), digest_size=16).digest()
-            passes.require_fuel(reader)
-        self.run.context.fuel += reader.meter.used
-        return found
+    def _shared_digests(self) -> dict[str, bytes]:
+        """Of what a handler can change. A helper's parameter can be the same object as a variable."""
+        body = self.run.plan.entrypoint
+        of_helpers = filter(local_name, body.spec.temporaries if self.own.is_faithful else ())
+        return _digests(self.earlier, (*body.variables, *of_helpers)) if body.interrupts else {}
 
     def conclude(self) -> None:
         """Checks that the step can start again, and notes the variables from which its arguments must be recomputed."""
@@ -89,8 +139,58 @@ class _Rewinding(Pass):
         alarms = requests.of(step, self.earlier.evaluator(0), now_ms, is_refused=True).alarms
         if any(each.due_ms <= now_ms for each in alarms):
             raise Untraceable("the time limit around that step has passed", findings.place_of(step))
-        main.cut.changed.extend(name for name, digest in self._digests().items() if digest != main.cut.digests[name])
+        main.cut.changed.extend(
+            name for name, digest in self._shared_digests().items() if digest != main.cut.digests[name]
+        )
+        if self.own.is_faithful:
+            self._find_overwritten(main)
+        self.earlier.finish()
         self.earlier.session.skip_draws()
+
+    def _find_overwritten(self, main: TraceCursor) -> None:
+        run, progress = self.run, self.progress
+        target = run.node_run(run.threads[0], progress.target)
+        _add(main.cut.changed, target.recomputed_from)
+        changed = [*main.cut.changed, *kept.assigned_since(run, target.sequence)]
+        again = Recomputation(run, run.plan, main.thread_spec, main.node, changed)
+        for name in () if again.is_possible(0, self.earlier.reader()) else again.names:
+            name = local_name(name) or name
+            progress.findings.append(readers.overwritten(name, f"the step would get the earlier value of `{name}`"))
+        for name in sorted({*progress.changed_by_body, *self._changed()}.intersection(progress.changed_from_outside)):
+            text = f"the repeated code changes `{name}`, which an operator or a handler has set since"
+            progress.findings.append(readers.overwritten(name, text))
+
+
+def _add(found: MutableSequence[T], items: Iterable[T]) -> None:
+    for item in items:
+        if item not in found:
+            found.append(item)
+
+
+def _digests(tracer: Tracer, names: Iterable[str]) -> dict[str, bytes]:
+    reader, found = tracer.reader(), {}
+    for name in names:
+        shown = reader.show(0, name) or VariableValue()
+        found[name] = blake2b(shown.SerializeToString(deterministic=True), digest_size=16).digest()
+        passes.require_fuel(reader)
+    tracer.run.context.fuel += reader.meter.used
+    return found
+
+
+def _losses(step: PastStep) -> Iterator[Finding]:
+    """Yields what is lost or duplicated if the step is abandoned."""
+    context, node_run, name = step.run.context, step.node_run, label(step.plan.node).name
+    if node_run.external_event.HasField("external_event_id"):
+        yield Finding(text=f"it has received {name}, and would wait for another", consent=f"discard:{name}")
+    elif node_run.user_task.HasField("user_task_run_id"):
+        if user_tasks.require(context, node_run.user_task.user_task_run_id).status == DONE:
+            yield Finding(text=f"it has an answer to {name}, and would ask again", consent=f"discard:{name}")
+    elif step.plan.node.run_child_wf.detached and node_run.run_child_wf.HasField("child_wf_run_id"):
+        child = wf_runs.find(context, node_run.run_child_wf.child_wf_run_id)
+        if child is not None and child.wf_run.status not in TERMINAL:
+            yield Finding(
+                text=f"it has spawned {name}, which keeps running, and would spawn another", consent=f"again:{name}"
+            )
 
 
 def rewind(run: Run, request: RepairAction.Rewind, fuel: int) -> RepairResult:
@@ -109,6 +209,9 @@ def rewind(run: Run, request: RepairAction.Rewind, fuel: int) -> RepairResult:
         raise _refusal(f"{reason.text} {reason.place}".rstrip()) from None
     if owed and not request.compensate:
         raise _refusal(f"it owes {owed}; rewind with `compensate` to undo that first")
+    if lost := [each for each in space.progress.findings if each.consent not in request.accept]:
+        consents = " and ".join(dict.fromkeys(each.consent for each in lost))
+        raise _refusal(f"{'; '.join(each.text for each in lost)}. To rewind anyway, accept {consents}")
     _begin(rewinding, kept_count, has_owed=bool(owed))
     return RepairResult(is_done=True, steps=space.progress.steps)
 

@@ -16,6 +16,7 @@ from konik.statemachine.engines.python.kernel import flow, requests, task_groups
 from konik.statemachine.engines.python.kernel.requests import Request
 from konik.statemachine.engines.python.live import kept
 from konik.statemachine.engines.python.live.evaluation import Evaluator
+from konik.statemachine.engines.python.live.recomputation import Recomputation
 from konik.statemachine.engines.python.live.steps import group
 from konik.statemachine.engines.python.retrace import findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
@@ -54,6 +55,7 @@ class Tracer:
         self.cursors = trace.cursors
         self.host = ScratchHost(run, plan, heap, self.cursors)
         self.session = ProbingSession(plan.programs.module, self.host, plan.entrypoint.variables)
+        self.is_faithful = version.FAITHFUL_REPAIRS.is_active(run.context.txn)
         self._charged = 0
 
     def node(self, cursor: TraceCursor) -> NodePlan:
@@ -132,21 +134,29 @@ class Tracer:
             self.session.forget(thread.number, self.plan.threads[cursor.thread_spec].spec.temporaries)
         del self.cursors[thread.number]
 
-    def apply(self, repair: KeptRepair) -> None:
+    def apply(self, repair: KeptRepair, sequence: int) -> None:
         if not repair.name:
             self.session.skip_draws()
             return
         self.cursor(self.run.threads[0])
         self.commit()  # The value that a variable holds can decide its type.
-        if repair.name not in self.plan.entrypoint.variables:
+        if (name := kept.name_in(self.plan, self.run, repair.name)) not in self.plan.entrypoint.variables:
             raise Untraceable(f"the new code lacks `{repair.name}`, which an operator has set")
+        if repair.during_failure:
+            self.session.alias(_replaced(sequence), name)
         try:
             self.session.meter.refill()
-            self.session.assign(0, repair.name, repair.value, is_strict=True)
+            self.session.assign(0, name, repair.value, is_strict=True)
         except ProgramFailed:
             raise Untraceable(
                 f"an operator has set `{repair.name}` to a value that does not fit the new type"
             ) from None
+
+    def finish(self) -> None:
+        """Call it before the heap becomes the run's."""
+        for sequence, repair in kept.repairs_since(self.run, 0) if self.is_faithful else ():
+            if repair.during_failure:
+                self.session.forget(0, [_replaced(sequence)])
 
     # Records
 
@@ -163,6 +173,15 @@ class Tracer:
             self.advance(record.thread, cursor, stops_at_crash=stops, clause=clause)
         if stops:
             cursor.position = record.position
+        self._end_turn()
+        if record.node_run.changed_variables and cursor.state == BEFORE_STEP:
+            self._recompute(record, cursor)
+
+    def _recompute(self, record: PastStep, cursor: TraceCursor) -> None:
+        """If this version cannot, its arguments differ from the record's."""
+        again = Recomputation(self.run, self.plan, cursor.thread_spec, cursor.node, record.node_run.changed_variables)
+        if again.preamble is not None and again.is_possible(record.thread.number, self.reader()):
+            self.evaluator(record.thread.number).run_preamble(again.preamble)
 
     def _is_ahead(self, record: PastStep, cursor: TraceCursor) -> bool:
         """Returns whether the code has already reached or passed the record's failure.
@@ -186,6 +205,7 @@ class Tracer:
         if cursor.state == AT_STEP:
             self._leave(failed, cursor, Turn())
         self.advance(failed.thread, cursor, stops_at_crash=True)
+        self._end_turn()
 
     def raise_if_caught(self, step: PastStep, cursor: TraceCursor) -> bool:
         """Fails the cursor at the step where its thread has ended, if this version catches that failure."""
@@ -194,12 +214,36 @@ class Tracer:
         return is_caught
 
     def _begin_turn(self, record: PastStep, assignments: Mapping[str, int], repaired_at: int) -> None:
-        """Variables that were set while the record's code had failed keep their values when it runs again."""
+        """Failed code runs again as it did, up to its last change of a variable that was set since.
+
+        The values that were set take effect there. To find that point, the code's first run counts those changes.
+        """
         self.host.ms, self.host.failure, self.host.load_output = record.ms, None, lambda: None
         self.session.count_again()
-        for name in kept.assigned_since(self.run, record.node_run.sequence, repaired_at) if assignments else ():
-            if name in assignments and name in self.plan.entrypoint.variables:
-                self.session.pin(name, assignments[name])
+        may_run_again = (
+            self.is_faithful and not repaired_at and (record.plan.kind == "nop" or record.plan.node.shielded)
+        )
+        if not (assignments or may_run_again):
+            return
+        counts = {kept.name_in(self.plan, self.run, name): assignments[name] for name in sorted(assignments)}
+        first_sets: dict[str, int] = {}
+        for sequence, repair in kept.repairs_since(self.run, record.node_run.sequence, repaired_at or 2**64):
+            if (name := kept.name_in(self.plan, self.run, repair.name)) in self.plan.entrypoint.variables:
+                first_sets.setdefault(name, sequence if repair.during_failure else 0)
+        for name, sequence in sorted(first_sets.items()):
+            if sequence and any(map(counts.get, first_sets)):
+                self.session.defer(name, _replaced(sequence), counts.get(name, 0))
+            if sequence and (may_run_again or name in self.session.deferred):
+                self.session.watch_content(name)
+            elif name in counts:
+                self.session.pin(name, counts[name])
+
+    def _end_turn(self) -> None:
+        self.session.end_statement()
+        if self.session.deferred:
+            raise Untraceable(
+                f"the code has no line at which `{min(self.session.deferred)}` takes the value that was set"
+            )
 
     def _leave_hold(self, thread: ThreadRun, cursor: TraceCursor, raiser: int | None) -> None:
         """A cancellation or the failure of a handler can take the place of an error that the code was holding."""
@@ -343,6 +387,7 @@ class Tracer:
                 failures.shorten(failure)
                 self._fail(cursor, failure)
                 if not self.catches(cursor, failure):
+                    self.session.on_crash()
                     cursor.has_crashed |= failure.failure_name == "VAR_ERROR"
                     if stops_at_crash:
                         return
@@ -355,6 +400,11 @@ class Tracer:
         cursor.ClearField("failure")
         self.session.meter.overdraw(limits.FUEL_PER_WAKEUP)
         return self.evaluator(thread.number)
+
+
+def _replaced(sequence: int) -> str:
+    """Returns the name under which a trace keeps the value that an operator has replaced."""
+    return f"%replaced-{sequence}"
 
 
 def _is_caught(record: PastStep) -> bool:

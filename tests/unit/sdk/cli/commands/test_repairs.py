@@ -110,11 +110,11 @@ def test_repairs_show_in_the_history(cluster):
     run = cluster.run(shop.old_buy, "fee-0")
     konik("set", "fee-0", "total=35.50", "is_large=true")
     assert (run.variables["total"], run.variables["is_large"]) == (Decimal("35.50"), True)
-    konik("rewind", "fee-0", "--to", "approved")
+    konik("rewind", "fee-0", "--to", "approved", "--accept", "discard:approved", "--accept", "overwrite:total")
     shown = konik("show", "fee-0").stdout
     assert "set is_large, total" in shown and "rewound" in shown and "(abandoned)" in shown
     cluster.pause(run)
-    konik("rewind", "fee-0", "--to", "approved")
+    konik("rewind", "fee-0", "--to", "approved", "--accept", "discard:approved")
     assert "continue after the repair" in konik("show", "fee-0").stdout
 
 
