@@ -26,6 +26,8 @@ UNASSIGNED: Final = "unassigned"
 
 _VISITS_MAX: Final = 500_000
 """The analysis is not metered, so this bounds its time."""
+_ROUNDS_FOLLOWED: Final = 4
+"""Through how many rounds of a loop a value is followed from one name to the next."""
 
 
 class NameWrite(NamedTuple):
@@ -141,6 +143,8 @@ class Dataflow:
         self._exits = defaultdict[_Point, list[list[tuple[_Point, Any]]]](list)
         """For the entry of a node, the assignments to temporaries that precede each `exit` to it."""
         self._predecessors = defaultdict[str, list[Node]](list)
+        self._derived: dict[str, int] = {}
+        self._computations: dict[str, list[_Point]] = {}
         self._visits = 0
         self._handlers_read = set[str]().union(
             *(self._thread_summary(each.handler_spec_name).reads for each in self._thread.interrupt_defs)
@@ -210,19 +214,19 @@ class Dataflow:
 
         The step's own operands do not count.
         """
-        derived, size = 0, -1
-        while size < (size := derived.bit_count()):
-            for point, _ in self._writes:
-                if name in point.reads or any(
-                    self._reaching(point, each) & derived for each in point.reads - {OUTCOME}
-                ):
-                    derived |= point.generated
-        others = (
-            set(among)
-            - {name, OUTCOME}
-            - {write.name for each in self._computation(node_name) for write in each.writes[-1:]}
-        )
-        return [each for each in sorted(others) if self._reaching(self._entries[node_name], each) & derived]
+        own = {each.statement[1][1] for each in self._computation(node_name) if each.statement}
+        others, derived = sorted(set(among) - own - {name, OUTCOME}), self._derived_from(name)
+        return [each for each in others if self._reaching(self._entries[node_name], each) & derived]
+
+    def _derived_from(self, name: str) -> int:
+        """Returns the writes whose values can depend on the name's, other than through the result of a step."""
+        if name not in self._derived:
+            found = 0
+            for point in [*dict.fromkeys(point for point, _ in self._writes)] * _ROUNDS_FOLLOWED:
+                if name in point.reads or any(self._reaching(point, each) & found for each in point.reads - {OUTCOME}):
+                    found |= point.generated
+            self._derived[name] = found
+        return self._derived[name]
 
     def _operands(self, step: str) -> set[str]:
         """Those are its arguments, and what the statement has saved for later, such as `total` in `total += f()`."""
@@ -230,19 +234,25 @@ class Dataflow:
         found = set(names_in(programs_of(node))) - set(names_in(programs_of(Node(deadline=node.deadline))))
         saved = {each[1][1] for each in preamble.statements} if preamble else set()
         for name in filter(self._is_unnamed, self.live(step)):
-            writers = [self._writes[n][0] for n in _numbers(self._reaching(self._entries[step], name))]
-            if name in saved or all(each.statement and each.place == node.places[:1] for each in writers):
+            writers = self._writers(self._reaching(self._entries[step], name))
+            if name in saved or all(each.place == node.places[:1] and _is_operand(each.statement) for each in writers):
                 found.add(name)
         return found
 
     def _computation(self, step: str) -> list[_Point]:
         """Returns the statements that lead to the operands through unnamed temporaries, in the order of execution."""
-        writes, pending = 0, [(self._entries[step], self._operands(step))]
-        while pending:
-            point, names = pending.pop()
-            new = sum(self._reaching(point, name) for name in names if self._is_unnamed(name)) & ~writes
-            writes |= new
-            pending += [(self._writes[n][0], self._writes[n][0].reads) for n in _numbers(new)]
+        if step not in self._computations:
+            writes, pending = 0, [(self._entries[step], self._operands(step))]
+            while pending:
+                point, names = pending.pop()
+                new = sum(self._reaching(point, name) for name in names if self._is_unnamed(name)) & ~writes
+                for writer in self._writers(new):
+                    writes |= writer.generated
+                    pending.append((writer, writer.reads))
+            self._computations[step] = self._writers(writes)
+        return self._computations[step]
+
+    def _writers(self, writes: int) -> list[_Point]:
         return list(dict.fromkeys(self._writes[number][0] for number in _numbers(writes)))
 
     def _is_unnamed(self, name: str) -> bool:
@@ -434,6 +444,11 @@ class Dataflow:
         self._visits += count
         if self._visits > _VISITS_MAX:
             raise failed_precondition(f"WfSpec {self._spec.id.name} is too complex to migrate; let its runs finish")
+
+
+def _is_operand(assignment: Any) -> bool:
+    """The iterator of a comprehension is none: a new one would repeat the earlier items."""
+    return assignment is not None and not any(part[:2] == ["call", "iter"] for part in lists_in(assignment))
 
 
 def _flags(nodes: Iterable[Node]) -> set[str]:

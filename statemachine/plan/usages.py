@@ -3,6 +3,7 @@
 import json
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
+from hashlib import blake2b
 from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
@@ -12,7 +13,7 @@ from konik.statemachine.plan.labels import label
 
 class Usages:
     def __init__(self, spec: WfSpec) -> None:
-        uses = defaultdict[str, Counter[tuple[str, int]]](Counter)
+        uses = defaultdict[str, Counter[tuple[bytes, int]]](Counter)
         for node in (node for thread in spec.thread_specs.values() for node in thread.nodes.values()):
             programs = list(programs_of(node))
             for statement in _statements(programs) if node.HasField("nop") else [[label(node).name, programs]]:
@@ -20,7 +21,7 @@ class Usages:
                 for part in lists_in(statement):
                     if part[:1] in (["var"], ["local"], ["at"], ["exit"]):
                         del part[1:]
-                shape = json.dumps(statement)
+                shape = blake2b(json.dumps(statement).encode(), digest_size=16).digest()
                 for position, name in enumerate(names):
                     uses[name][shape, position] += 1
         declared = spec.thread_specs[spec.entrypoint_thread_name].variable_defs

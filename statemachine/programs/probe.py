@@ -165,7 +165,7 @@ class ProbingSession(Session):
         """Ends what `watch_content` has begun. A change that was too costly to locate gets an unreachable count."""
         watcher = self._watcher
         if watcher.contents:
-            if watcher.fuel <= 0:
+            if watcher.fuel <= 0 and not self.deferred:
                 with decimal.localcontext(DECIMAL_CONTEXT):
                     watcher.count_mutations(_UNREACHABLE)
             watcher.is_counting = False

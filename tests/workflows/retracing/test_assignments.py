@@ -114,6 +114,19 @@ def test_a_retry_in_a_branch_uses_the_value():
     assert made(cluster)[2:] == ["charge 10", "charge 15"]
 
 
+@pytest.mark.parametrize("is_parallel", [False, True])
+def test_a_comprehension_finishes_its_old_sequence(is_parallel):
+    def flow(rate: int, teams: list[int]) -> list[int]:
+        if is_parallel:
+            return [charge(rate * seats) for seats in parallel(teams)]
+        return [charge(rate * seats) for seats in teams]
+
+    _, run = started(flow, -1, [0, 2, 3], hold_failures=DAY)
+    run.set(rate=5, teams=[7])
+    run.rescue()
+    assert run.result == [0, 10, 15]
+
+
 def popping(rate: int) -> None:
     seats = [1, 2]
     charge(seats.pop() * rate)

@@ -69,7 +69,7 @@ def _unread(run: Run, names: list[str]) -> list[str]:
         spec, continuation = last.thread.thread_spec_name, last.node_run.continuation
         node = run.plan.threads[spec].nodes[continuation.node_name or last.plan.name]
         is_retried = last.failure is not None and node.kind != "nop" and not STEPS[node.kind].has_children
-        starts = is_retried or bool(continuation.node_name)
+        starts = is_retried or (bool(continuation.node_name) and node.kind != "nop")
         unread -= readers.needed(run.plan, spec, node.name, starts=starts)
         if starts and not (again := Recomputation(run, run.plan, spec, node.name, names)).is_possible(
             last.thread.number
