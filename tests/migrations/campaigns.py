@@ -10,26 +10,42 @@ from contextlib import ExitStack, suppress
 from copy import deepcopy
 from dataclasses import dataclass, field
 from decimal import Decimal
+from functools import partial
+from itertools import count
 from multiprocessing import get_context
 from random import Random
 from typing import NamedTuple
 
-from konik.sdk import WorkflowError
+from konik.sdk import KonikError
 from konik.statemachine.version import KNOWN, PYTHON_WORKFLOWS
 from tests.migrations import edits, scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Comparison, Version, Violation, replayed
 from tests.migrations.programs import HEADER, Author, Program
 
-ARGUMENTS = (KEY, 1, [Decimal("2.50"), Decimal(4)])
-SEEDS = (0, 2_000)
-"""The range of seeds. It is larger than 20,000 cases need."""
+ARGUMENTS = (KEY, 1, [Decimal("2.50"), Decimal(4)], 0, "dollar")
 EDITS = 5
-SCRIPTS = 4
+DRAWS_MAX = 150
+SCRIPTS_MAX = 12
+CASES_PER_SEED = 150
+"""Scripts are drawn until a seed has this many cases, so that they outweigh the compiler's work."""
 UPGRADE_STRIDE = 8
 """For each earlier version that has programs, every eighth seed starts its runs before the upgrade from it."""
-PROGRESS_S = 10
+PROGRESS_S = 30
+EXAMPLES_MAX = 6
 VERDICTS = ("SAME", "RECOMPUTED", "DIFFERS", "STAYS")
+SCRIPT = """\
+from math import inf
+from tests.migrations.campaigns import ARGUMENTS, HEADER, Case, Version, replayed, scripts
+from tests.migrations.edits import Edit
+
+VERSIONS = (
+{versions})
+SCRIPT = {script}
+
+for _, violation in replayed(Case(VERSIONS, SCRIPT), ARGUMENTS, scripts.close).failures:
+    raise SystemExit("\\n".join(violation.args))
+"""
 
 
 class Failure(NamedTuple):
@@ -40,6 +56,18 @@ class Failure(NamedTuple):
 
     def described(self):
         return f"seed {self.seed} violates: {self.violation.rule}\n{self.violation.detail}\n\n{self.case.described()}"
+
+    @property
+    def edits(self):
+        return "+".join(sorted(each.name for each in self.case.versions[-1].edits ^ self.case.versions[-2:][0].edits))
+
+    def script(self):
+        """Returns a program that checks only this case."""
+        versions = "".join(
+            f"    Version(HEADER + '''\\\n{each.source.removeprefix(HEADER)}''', {each.edits!r}),\n"
+            for each in self.case.versions
+        )
+        return SCRIPT.format(versions=versions, script=self.case.script)
 
     def shrunk(self):
         """Returns a failure of the same rule, after one pass that removes statements and one that removes stimuli."""
@@ -55,7 +83,7 @@ class Failure(NamedTuple):
     def _tried(self, programs, script):
         pairs = zip(self.case.versions, programs, strict=True)
         case = Case(tuple(version._replace(source=HEADER + each.source) for version, each in pairs), tuple(script))
-        with suppress(WorkflowError, SyntaxError):
+        with suppress(KonikError, SyntaxError):
             for _, violation in replayed(case, ARGUMENTS, scripts.close).failures if case != self.case else ():
                 if violation.rule == self.violation.rule:
                     return Failure(self.seed, case, tuple(programs), violation)
@@ -83,31 +111,39 @@ def _without(program, id, keeps_block):
 class Findings:
     counts: Counter = field(default_factory=Counter)
     failures: list[Failure] = field(default_factory=list)
+    shares: Counter = field(default_factory=Counter)
 
     def __str__(self):
         counts, cases = self.counts, self.counts["cases"] or 1
-        shares = ", ".join(f"{counts[each] / cases:.0%} {each}" for each in VERDICTS)
-        features = [name for name in sorted(counts) if f"moved {name}" in counts]
-        told = {"cases", "moved", *VERDICTS, *features, *(f"moved {each}" for each in features)}
-        return "\n".join(
-            [
-                f"{counts['cases']:,} cases: {shares}; {counts['moved']:,} moved, {len(self.failures):,} failed",
-                *(f"{counts[name]:8,} {name}, of which {counts[f'moved {name}']:,} moved" for name in features),
-                *(f"{counts[name]:8,} {name}" for name in sorted(counts.keys() - told)),
-            ]
-        )
+        verdicts = ", ".join(f"{counts[each] / cases:.0%} {each}" for each in VERDICTS)
+        lines = [f"{'':44}   cases  moved   with the same past"]
+        for label in sorted({label for label, _, _ in self.shares}):
+            lines.append(f"{label:44}{self._share(label, (False, True))}{self._share(label, (True,))}")
+        lines += [f"{counts[name]:8,} {name}" for name in sorted(counts.keys() - {"cases", *VERDICTS})]
+        lines.append(f"{counts['cases']:,} cases at {counts['ms of CPU'] / cases:.0f} ms: {verdicts}")
+        for rule, failures in self.causes().items():
+            seeds = {each.edits: each.seed for each in reversed(failures)}
+            examples = ", ".join(f"{name} in {seeds[name]}" for name in sorted(seeds, key=len)[:EXAMPLES_MAX])
+            lines.append(f"{len(failures):8,} fail {rule!r}: {examples}")
+        return "\n".join(lines)
 
-    def kinds(self):
-        """Returns the smallest failure of each seed and rule, the smallest first."""
+    def _share(self, label, pasts):
+        stayed, moved = (sum(self.shares[label, past, moves] for past in pasts) for moves in (False, True))
+        return f"{stayed + moved:8,} {moved / (stayed + moved):6.1%}" if stayed + moved else ""
+
+    def require_no_failure(self):
+        shown = list(self.causes().values())[:EXAMPLES_MAX]
+        assert not shown, "\n\n".join(each[0].described() for each in shown)
+
+    def causes(self):
+        """Returns the failures of each rule, the smallest first."""
         found = {}
-        for each in sorted(
-            self.failures, key=lambda each: (len(each.case.versions), len(each.case.versions[0].source))
-        ):
-            found.setdefault((each.seed, each.violation.rule), each)
-        return list(found.values())
+        for each in sorted(self.failures, key=lambda it: (it.violation.rule, len(it.case.versions), len(str(it.case)))):
+            found.setdefault(each.violation.rule, []).append(each)
+        return found
 
 
-def run(seeds, processes=1, cases=None):
+def run(seeds, processes=1, cases=None, edit=None):
     """Checks the seeds in order, until there are at least `cases` cases. Prints its progress."""
     total, reported = Findings(), time.monotonic()
     with ExitStack() as stack:
@@ -116,16 +152,15 @@ def run(seeds, processes=1, cases=None):
             pool = ProcessPoolExecutor(processes, get_context("spawn"), spare_the_collector)
             stack.callback(pool.shutdown, cancel_futures=True)
             mapped = pool.map
-        for found in mapped(check_seed, seeds):
+        for found in mapped(partial(check_seed, edit=edit), seeds):
             total.counts += found.counts
             total.failures += found.failures
-            for each in found.kinds():
-                _say(f"seed {each.seed}: {each.violation.rule}: {each.violation.detail.strip().splitlines()[-1]}")
+            total.shares += found.shares
             if cases is not None and total.counts["cases"] >= cases:
                 break
             if time.monotonic() - reported > PROGRESS_S:
                 reported = time.monotonic()
-                _say(f"{total.counts['workflows']:,} workflows, {total.counts['cases']:,} cases")
+                _say(f"{total.counts['cases']:,} cases, {len(total.failures):,} failed")
     return total
 
 
@@ -138,25 +173,29 @@ def spare_the_collector():
     gc.set_threshold(50_000)
 
 
-def check_seed(seed):
+def check_seed(seed, cases=CASES_PER_SEED, edit=None):
+    """With the name of an `edit`, the workflow gets only that one, and a share of the cases."""
     random, started = Random(seed), time.process_time()
     active_version = min(KNOWN, PYTHON_WORKFLOWS.version + (-1 - seed) % UPGRADE_STRIDE)
     upgrades = active_version < KNOWN
-    comparison, programs = _versions(Author(random), active_version)
+    kind, size = edit or list(edits.KINDS)[seed % len(edits.KINDS)], 1 if edit else EDITS
+    comparison, programs = _versions(Author(random), active_version, kind, size)
     first, *others = programs
     handled = {event for each in programs for event in re.findall(r"@interrupt\((\w+)", each.source)}
     seen = []
-    for _ in range(SCRIPTS):
+    for _ in range(SCRIPTS_MAX):
+        if comparison.counts["cases"] >= cases * size / EDITS:
+            break
         comparison.start(first)
         if (script := scripts.drawn(random, comparison.cluster, handled, upgrades)) in seen:
             continue
         seen.append(script)
         points = comparison.use(script)
-        if not upgrades:
+        if not upgrades and all(each[1] != "rewind" for each in script):
             comparison.check_variables()
         for version, index in ((version, index) for version in others for index in points):
             later = random.choice([each for each in points if each >= index][:3])
-            second = (later, random.choice([each for each in programs if each != version]))
+            second = (later, random.choice([first, first, *(each for each in programs if each != version)]))
             is_thorough, is_twice = random.random() < 0.2, random.random() < 0.25
             if comparison.check((index, version), is_thorough=is_thorough) and is_twice:
                 comparison.check((index, version), second, is_thorough=is_thorough)
@@ -165,24 +204,32 @@ def check_seed(seed):
         for case, violation in comparison.failures
     ]
     costs = Counter({"workflows": 1, "edits": len(others), "ms of CPU": round(1000 * (time.process_time() - started))})
-    return Findings(comparison.counts + costs, failures)
+    return Findings(comparison.counts + costs, failures, comparison.shares)
 
 
-def _versions(author, active_version):
-    """Returns a comparison, and the program of each version that it has. An edit may build on an earlier one."""
-    comparison = None
-    while comparison is None:
-        first = Version(HEADER + (program := author.program()).source)
-        with suppress(WorkflowError):
-            comparison = Comparison(first, ARGUMENTS, scripts.close, active_version)
-    programs = {first: program}
-    while len(programs) <= EDITS:
+def _versions(author, active_version, kind, size):
+    """Returns a comparison, and the program of each version that it has. An edit may build on an earlier one.
+
+    The seeds take turns at the `kind` of the first edit, and the workflow is one to which that applies.
+    """
+    for draw in count():
+        program = author.program()
+        if (change := edits.edited(program, author, kind)) or draw > DRAWS_MAX:
+            with suppress(KonikError):
+                first = Version(HEADER + program.source)
+                comparison = Comparison(first, ARGUMENTS, scripts.close, active_version)
+                if comparison.has_a_wait():
+                    break
+    programs, base = {first: program}, first
+    while len(programs) <= size:
+        if change is not None:
+            program, edit = change
+            version = Version(HEADER + program.source, base.edits | {edit})
+            try:
+                if comparison.add(version):
+                    programs[version] = program
+            except (KonikError, SyntaxError):
+                comparison.counts[f"edits are refused: {edit.name}"] += 1
         base = author.pick(first, first, author.pick(*programs))
-        program, edit = edits.edited(programs[base], author)
-        version = Version(HEADER + program.source, base.edits | {edit})
-        try:
-            if comparison.add(version):
-                programs[version] = program
-        except (WorkflowError, SyntaxError):
-            comparison.counts["edits that the compiler refuses"] += 1
+        change = edits.edited(programs[base], author, edits.drawn_kind(author.random))
     return comparison, programs

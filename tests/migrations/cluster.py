@@ -4,9 +4,10 @@ A script is a list of stimuli. A stimulus is a tuple of its time in seconds, the
 """
 
 import linecache
+import re
 import sys
 import types
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from itertools import count
 from math import inf
 from typing import NamedTuple
@@ -16,39 +17,36 @@ from konik.api.pb.bulk_migration_pb2 import MigrationPreview, PreviewMigrationRe
 from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING, LHStatus
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventRequest
 from konik.api.pb.ids_pb2 import WfRunId
-from konik.api.pb.internal_pb2 import RaiseVersion, Timer
+from konik.api.pb.internal_pb2 import RaiseVersion
+from konik.api.pb.limits_pb2 import OverrideLimitRequest
 from konik.api.pb.queries_pb2 import (
     ListNodeRunsRequest,
     ListUserTaskRunRequest,
     ListVariablesRequest,
-    ListWorkflowEventsRequest,
     NodeRunList,
-    SearchWfRunRequest,
     UserTaskRunList,
     VariableList,
-    WfRunIdList,
-    WorkflowEventList,
 )
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, RepairWfRunRequest, StepVariables
 from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, ResumeWfRunRequest, StopWfRunRequest
-from konik.api.pb.runs_pb2 import AbortWfRunRequest, ListThreadRunsRequest, PutRequestRequest, ThreadRunList
+from konik.api.pb.runs_pb2 import AbortWfRunRequest, PutRequestRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
-from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, CompleteUserTaskRunRequest
-from konik.api.pb.wf_run_pb2 import INTERRUPT, WfRun
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, CompleteUserTaskRunRequest, UserTaskDef
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import WorkflowError, from_value, to_value
 from konik.sdk.client.deployment import registration
 from konik.sdk.language.workflows import with_children
 from konik.sdk.worker import attempts
 from konik.sdk.worker.executors import run_blocking
 from konik.statemachine import limits
-from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live import current_version
 from konik.statemachine.runs import ids
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import wf_spec_key
+from konik.statemachine.storage.tables import TASK_QUEUE, wf_spec_key, wf_spec_prefix
 from konik.statemachine.version import FAILURE_HOLDS, KNOWN
 from konik.testing.client import EngineClient, finish
-from konik.testing.engine import Engine, Refused
+from konik.testing.engine import Engine, MemoryView, Refused
+from tests.migrations.records import Records
 
 ROOT = WfRunId(id="run")
 KEY = "ada"
@@ -82,20 +80,43 @@ class Call(NamedTuple):
     task: str
     arguments: list
     attempt: int
+    queue: str
+
+
+class Code(NamedTuple):
+    """A registered version."""
+
+    flow: object
+    specs: dict
+    """The WfSpecId of the workflow and of each child workflow, by name."""
+    declarations: tuple
+    """The commands that declare its limits and events, which have no versions."""
 
 
 class _Engine(Engine):
-    """Its generated ids ascend. Timers that tie fire in the order of their runs' ids, which a move must not change."""
+    """Has all versions at once, although each is to be deployed in turn, and numbers the runs of child workflows."""
 
-    current = None
-    """The version in which a run restarts. All versions are registered at once, but each is to be deployed in turn."""
+    def __init__(self, active_version):
+        self.current, self.children = {}, 0
+        """By the prefix of a workflow's keys, the key at which the search for its latest version begins."""
+        super().__init__(active_version=active_version)
+        self.view.first = lambda start, stop: MemoryView.first(self.view, self.current.get(start, start), stop)
 
     def apply(self, *commands, **options):
-        latest = patch.object(
-            current_version, "latest_key", lambda context, _: wf_spec_key(context.tenant, self.current)
-        )
-        with patch.object(ids, "generate", Context.new_id), latest:
+        generate, ids.generate = ids.generate, self._child_id
+        try:
             return super().apply(*commands, **options)
+        finally:
+            ids.generate = generate
+
+    def _child_id(self, _context):
+        """Timers that tie fire in the order of their runs' ids, which a move must not change."""
+        self.children += 1
+        return f"{self.children:032}"
+
+    def evict(self, changed):
+        for key in changed:
+            self.machine._transactions.plans.evict(key)
 
 
 class Cluster:
@@ -105,16 +126,17 @@ class Cluster:
         self.on_change = None
         """It is called after each log entry that may have advanced the run."""
         self.calls, self.answers = (), ()
-        """What the worker has received, and the status with which each command of the script was answered."""
+        """What the worker has received, and each command of the script with the status of its answer."""
         self.in_flight = ()
         """The attempts of the task `slow` that are not reported yet."""
         self.task_runs = ()
         """The id of the TaskRun of each of `calls`."""
-        self._used_tickets = ()
-        self._tasks, self._reports, self._children = {}, {}, set()
+        self.code, self.has_expiring_events = None, False
+        self._used_tickets, self._stimulus = (), None
+        self._tasks, self._reports = {}, {}
 
     def register(self, flow):
-        """Returns the WfSpecId of the workflow and of each child workflow, by name. Raises WorkflowError."""
+        """Returns its `Code`. Raises WorkflowError."""
         workflows = [each.compiled for each in with_children(flow)]
         needed = [version for each in workflows for version in each.needs.values()]
         needed += [
@@ -124,23 +146,51 @@ class Cluster:
             raise WorkflowError("the workflow needs a later version")  # The SDK would wait for the upgrade first.
         with patch.object(registration.log, "disabled", True):
             specs = finish(registration.register_workflows(EngineClient(self.engine), workflows, force=True))
-        new = {task.name: task for each in workflows for task in each.tasks if task.name not in self._tasks}
-        self._tasks |= new
-        self._offer(sorted(new) * TICKETS)
-        self._children |= {each.id.name for each in specs[:-1]}
-        return {each.id.name: each.id for each in specs}
+        for task in (task for each in workflows for task in each.tasks):
+            if task.name not in self._tasks:
+                self._offer([task.name] * TICKETS)
+            self._tasks[task.name] = max(self._tasks.get(task.name, task), task, key=lambda each: len(each.parameters))
+        events = [("PutExternalEventDef", event) for each in workflows for event in each.events]
+        self.has_expiring_events |= any(each.correlated_event_config.ttl_seconds for _, each in events)
+        declarations = (*events, *(("PutLimit", limit) for each in workflows for limit in each.limits))
+        return Code(flow, {each.id.name: each.id for each in specs}, declarations)
+
+    def declare(self, declarations):
+        for each in declarations:
+            self.engine.call(*each)
+
+    def make_current(self, specs):
+        tenant = self.engine.tenant
+        self.engine.current = {wf_spec_prefix(tenant, name): wf_spec_key(tenant, id) for name, id in specs.items()}
+
+    @contextmanager
+    def substituted(self, pairs):
+        """Within the block, a call of the first WfSpecId of a pair starts the second."""
+        engine, view = self.engine, self.engine.view
+        other = {wf_spec_key(engine.tenant, one): view.get(wf_spec_key(engine.tenant, two)) for one, two in pairs}
+        own = {key: view.get(key) for key in other}
+        view.write(other)
+        engine.evict(other)
+        try:
+            yield
+        finally:
+            view.write(own)
+            engine.evict(own)
 
     def snapshot(self):
         engine = self.engine
-        own = self.calls, self.answers, self.in_flight, self.task_runs, self._used_tickets
-        return engine.view.snapshot(), (engine.index, engine.now_ms, engine.number, engine.tickets, engine.current), own
+        own = self.calls, self.answers, self.in_flight, self.task_runs, self._used_tickets, self.code
+        counters = engine.index, engine.now_ms, engine.number, engine.tickets, engine.current, engine.children
+        return engine.view.snapshot(), counters, own
 
     def restore(self, snapshot):
-        """The machine keeps its cache of definitions, so all versions are registered before the first snapshot."""
+        """The machine keeps its cache of WfSpecs, so all versions are registered before the first snapshot."""
         engine, (view, counters, own) = self.engine, snapshot
         engine.view.restore(view)
-        engine.index, engine.now_ms, engine.number, engine.tickets, engine.current = counters
-        self.calls, self.answers, self.in_flight, self.task_runs, self._used_tickets = own
+        for table in (keys.LIMIT_DEF, keys.EXTERNAL_EVENT_DEF):
+            engine.evict(key for key, _ in engine.view.scan(table, keys.after(table)))
+        engine.index, engine.now_ms, engine.number, engine.tickets, engine.current, engine.children = counters
+        self.calls, self.answers, self.in_flight, self.task_runs, self._used_tickets, self.code = own
         engine.deliveries.clear()
         engine.effects.clear()
 
@@ -152,33 +202,43 @@ class Cluster:
     def now_s(self):
         return (self.engine.now_ms - self.started_ms) / 1000
 
+    def records(self):
+        return Records(self.engine.view.pairs)
+
+    def has_done(self, name):
+        return any(stimulus[1] == name and status == "OK" for stimulus, status in self.answers)
+
     def next_timer_s(self):
-        """Returns the time of the next timer that is not for metrics, or infinity."""
-        for key, stored in self.engine.view.scan(keys.TIMER, keys.after(keys.TIMER)):
-            if not Timer.FromString(stored).WhichOneof("subject").startswith("metric"):
+        """Returns the time of the next timer, or infinity. It deletes those of metrics, which only cost time."""
+        for key, _ in self.engine.view.scan(keys.TIMER, keys.after(keys.TIMER)):
+            if key[9:10] != keys.METRIC_COUNT:
                 return (int.from_bytes(key[1:9]) - self.started_ms) / 1000
+            self.engine.view.delete(key)
         return inf
 
-    def start(self, request, version):
+    def start(self, code, inputs):
+        self.code, version = code, code.specs["flow"]
+        request = code.flow.request(**{self._renamed(name): value for name, value in inputs.items()})
         request.id, request.major_version, request.revision = ROOT.id, version.major_version, version.revision
-        self.engine.current = version
         self.engine.call("RunWf", request)
         self.work()
 
+    def _renamed(self, name):
+        return next((each for each in self.code.flow.variable_types if each == f"{name}_renamed"), name)
+
     def play(self, script):
-        for time_s, name, *arguments in script:
-            self.advance(self.started_ms + round(time_s * 1000))
+        for self._stimulus in script:
+            time_s, name, *arguments = self._stimulus
+            self.advance(time_s)
             if name != MOVE:
                 getattr(self, name)(*arguments)
 
-    def advance(self, until_ms):
+    def advance(self, until_s):
         """Each timer fires at its own time."""
-        engine = self.engine
-        while (due_ms := engine.next_due_ms()) is not None and due_ms <= until_ms:
-            engine.wait_until(due_ms)
+        while (due_s := self.next_timer_s()) <= until_s:
+            self.engine.wait_until(self.started_ms + round(due_s * 1000))
             self.work()
-        if until_ms > engine.now_ms:
-            engine.wait_until(until_ms)
+        self.engine.now_ms = max(self.engine.now_ms, self.started_ms + round(until_s * 1000))
 
     # The worker
 
@@ -186,16 +246,18 @@ class Cluster:
         """Does all that takes no time."""
         engine = self.engine
         while True:
-            engine.settle()
+            if engine.is_due:
+                engine.settle()
             if self.on_change is not None:
                 self.on_change()
             if not engine.deliveries:
                 return
-            scheduled = PollTaskResponse.FromString(engine.deliveries.pop(0).response()).result
-            name, arguments = scheduled.task_def_id.name, [_text(each.value) for each in scheduled.variables]
-            self.calls += (Call(engine.now_ms - self.started_ms, name, arguments, scheduled.attempt_number),)
+            delivery = engine.deliveries.pop(0)
+            scheduled, queue = PollTaskResponse.FromString(delivery.response()).result, delivery.task_run.queue
+            name, arguments = scheduled.task_def_id.name, arguments_of(scheduled.variables)
+            self.calls += (Call(engine.now_ms - self.started_ms, name, arguments, scheduled.attempt_number, queue),)
             self.task_runs += (scheduled.task_run_id,)
-            self._used_tickets += (name,)
+            self._used_tickets += () if queue else (name,)
             if self._used_tickets.count(name) == TICKETS - 1:
                 self._offer(self._used_tickets)
                 self._used_tickets = ()
@@ -204,8 +266,8 @@ class Cluster:
             else:
                 self._report(scheduled)
 
-    def _offer(self, names):
-        self.engine.offer(*names, revision=limits.TASK_DEF_REVISIONS_MAX)
+    def _offer(self, names, queue=""):
+        self.engine.offer(*names, revision=limits.TASK_DEF_REVISIONS_MAX, queue=queue)
 
     def _report(self, scheduled):
         name = scheduled.task_def_id.name
@@ -224,9 +286,9 @@ class Cluster:
     def _command(self, method, request):
         try:
             self.engine.call(method, request)
-            self.answers += ((method, "OK"),)
+            self.answers += ((self._stimulus, "OK"),)
         except Refused as refused:
-            self.answers += ((method, refused.code.name),)
+            self.answers += ((self._stimulus, refused.code.name),)
         self.work()
 
     def wait(self):
@@ -246,10 +308,11 @@ class Cluster:
         self._command("PutRequest", PutRequestRequest(wf_run_id=ROOT, **fields))
 
     def answer(self, fields):
-        """Completes the first open form."""
+        """Completes the first open form. Like the SDK, it sends only the fields that the form has."""
         forms = [each for run in self.runs() for each in self._forms(run) if each.status in (ASSIGNED, UNASSIGNED)]
-        results = {name: to_value(value) for name, value in fields.items()}
         for form in forms[:1]:
+            asked = self.engine.get("GetUserTaskDef", form.user_task_def_id, UserTaskDef).fields
+            results = {each.name: to_value(fields[each.name]) for each in asked if each.name in fields}
             request = CompleteUserTaskRunRequest(user_task_run_id=form.id, results=results, user_id="bob")
             self._command("CompleteUserTaskRun", request)
 
@@ -260,6 +323,27 @@ class Cluster:
             self.in_flight = tuple(left)
             self._report(scheduled)
             self.work()
+
+    def crash(self):
+        """Fails all attempts that are in flight."""
+        failed, self.in_flight = self.in_flight, ()
+        for scheduled in failed:
+            with suppress(Refused):  # The attempt has timed out.
+                self.engine.fail(scheduled)
+        self.work()
+
+    def queued(self):
+        found = self.engine.view.scan(keys.TASK_QUEUE, keys.after(keys.TASK_QUEUE))
+        return [self.engine.get("GetTaskRun", TASK_QUEUE.parse(raw).task_run_id, TaskRun) for _, raw in found]
+
+    def serve(self):
+        """Takes the attempts that wait in named queues."""
+        for each in self.queued():
+            self._offer([each.task_def_id.name], each.queue)
+        self.work()
+
+    def open(self, limit):
+        self._command("OverrideLimit", OverrideLimitRequest(name=limit, settings={"concurrent": 2}))
 
     def pause(self):
         self._command("StopWfRun", StopWfRunRequest(wf_run_id=ROOT))
@@ -274,7 +358,11 @@ class Cluster:
         self._command("RescueThreadRun", RescueThreadRunRequest(wf_run_id=ROOT, skip_current_node=skips))
 
     def assign(self, name, value):
-        action = RepairAction(assign={"variables": {name: to_value(value)}})
+        action = RepairAction(assign={"variables": {self._renamed(name): to_value(value)}})
+        self._command("RepairWfRun", RepairWfRunRequest(wf_run_id=ROOT, action=action))
+
+    def rewind(self, step):
+        action = RepairAction(rewind={"step": step, "compensate": True})
         self._command("RepairWfRun", RepairWfRunRequest(wf_run_id=ROOT, action=action))
 
     def upgrade(self, from_version):
@@ -285,6 +373,7 @@ class Cluster:
 
     def preview(self, id, migrate):
         """Returns the verdict of a dry run."""
+        self.engine.wait(0)  # A query reads the time of the latest entry.
         request = PreviewMigrationRequest(wf_run_id=id, migrate=migrate)
         while (page := self.engine.get("PreviewMigration", request, MigrationPreview)).HasField("bookmark"):
             request.bookmark = page.bookmark
@@ -296,8 +385,6 @@ class Cluster:
         request = RepairWfRunRequest(wf_run_id=id, action=RepairAction(migrate=migrate))
         while not (result := self.engine.call("RepairWfRun", request, RepairResult)).is_done:
             pass
-        if result.verdict.moves and id == ROOT:
-            self.engine.current = migrate.wf_spec_id
         return result.verdict
 
     def variables_at(self, step):
@@ -313,17 +400,13 @@ class Cluster:
         return self.engine.get("GetWfRun", id, WfRun)
 
     def runs(self):
-        """Returns the root run and its descendants, in an order that does not depend on their generated ids."""
-        searches = (SearchWfRunRequest(wf_spec_name=name, limit=PAGE) for name in sorted(self._children))
-        found = [self.run(id) for each in searches for id in self.engine.get_all("SearchWfRun", each, WfRunIdList)]
-        by_id = {each.id.id: each for each in found}
-
-        def path(run):
-            step = run.parent_trigger.triggering_node_run
-            parent = by_id.get(run.id.parent_wf_run_id.id)
-            return *(path(parent) if parent else ()), (step.thread_run_number, step.position)
-
-        return [self.run(), *sorted(found, key=path)]
+        """Returns the root run, and then its descendants."""
+        found, start = [], keys.WF_RUN
+        while (row := self.engine.view.first(start, keys.after(keys.WF_RUN))) is not None:
+            prefix = row[0][: keys.end_of_wf_run(row[0])]
+            found += [WfRun.FromString(row[1])] if row[0] == prefix + keys.PART_WF_RUN else []
+            start = keys.after(prefix)
+        return found
 
     def variables(self):
         found = self._list("ListVariables", ListVariablesRequest, VariableList, ROOT)
@@ -331,9 +414,6 @@ class Cluster:
 
     def steps(self, id=ROOT):
         return self._list("ListNodeRuns", ListNodeRunsRequest, NodeRunList, id)
-
-    def threads(self):
-        return self._list("ListThreadRuns", ListThreadRunsRequest, ThreadRunList, ROOT)
 
     def _forms(self, run):
         found = self._list("ListUserTaskRuns", ListUserTaskRunRequest, UserTaskRunList, run.id)
@@ -343,36 +423,20 @@ class Cluster:
         return self.engine.get_all(method, request(wf_run_id=id, limit=PAGE), page)
 
     def outcome(self):
-        """Returns all that the runs have done and that does not name their graph nodes, by subject."""
-        runs = self.runs()
-        published = [
-            (each.created_at.ToMilliseconds() - self.started_ms, _text(each.content))
-            for run in runs
-            for each in self._list("ListWorkflowEvents", ListWorkflowEventsRequest, WorkflowEventList, run.id)
-        ]
-        forms = [
-            (each.scheduled_time.ToMilliseconds() - self.started_ms, each.user_group, each.notes, each.status)
-            for run in runs
-            for each in self._forms(run)
-        ]
-        handlers = (
-            [each for each in self.threads() if each.type == INTERRUPT] if runs[0].greatest_threadrun_number else []
-        )
+        """Returns what the worker and the clients have seen, by subject. The records have the rest."""
         return {
             "calls": list(self.calls),
             "idempotency keys": [self.task_runs.index(each) for each in self.task_runs],
-            "runs": [self._ending(each, each.thread_runs[0].output) for each in runs],
-            "handlers": [self._ending(each, each.output) for each in handlers],
-            "published events": published,
-            "forms": forms,
-            "answers": list(self.answers),
+            "endings": [self._ending(each) for each in self.runs()],
             "variables": sorted(self.variables().items()),
+            "answers": [stimulus[:2] for stimulus, status in self.answers if status == "OK"],
         }
 
-    def _ending(self, run_or_thread, output):
-        failure, end_time = run_or_thread.failure, run_or_thread.end_time.ToMilliseconds()
+    def _ending(self, run):
+        output = run.thread_runs[0].output
+        failure, end_time = run.failure, run.end_time.ToMilliseconds()
         failed = failure.failure_name, failure.classes[:1], failure.text, _text(failure.content)
-        return LHStatus.Name(run_or_thread.status), end_time and end_time - self.started_ms, _text(output), failed
+        return LHStatus.Name(run.status), end_time and end_time - self.started_ms, _text(output), failed
 
 
 def is_live(run):
@@ -385,8 +449,17 @@ def has_failed(run):
 
 
 def has_just_failed(cluster, run):
-    held = [each for each in cluster.steps() if each.HasField("hold")][-run.threads_held :] if run.threads_held else []
+    held = (
+        [each for each in cluster.steps(run.id) if each.HasField("hold")][-run.threads_held :]
+        if run.threads_held
+        else []
+    )
     return has_failed(run) and all(each.end_time.ToMilliseconds() == cluster.engine.now_ms for each in held or [run])
+
+
+def arguments_of(variables):
+    """A parameter or a field named `optional` is new and has its default, so a task cannot tell whether it was sent."""
+    return [re.sub(r', ?"optional": ?0', "", _text(each.value)) for each in variables if each.var_name != "optional"]
 
 
 def _text(value):

@@ -1,21 +1,32 @@
-"""Moves a run to other code, and compares it with its oracle: a run that began on that code and got the same script.
+"""Moves a run to other code, and compares it with its twin: a run that began on that code and got the same script.
 
 All versions are registered in one cluster, and each run starts from the same snapshot. The runs therefore have the same
 id, start time and random values.
 """
 
+import inspect
 import traceback
 from collections import Counter
 from difflib import unified_diff
+from functools import cached_property
 from itertools import zip_longest
 from math import inf
 from typing import NamedTuple
 
-from konik.api.pb.enums_pb2 import HALTED
+from konik.api.pb.enums_pb2 import HALTED, TASK_PENDING, TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
 from konik.statemachine.version import KNOWN, PYTHON_WORKFLOWS, RETRACEABLE_HISTORY
-from tests.migrations import variables
-from tests.migrations.cluster import MOVE, Cluster, compiled, has_failed, has_just_failed, is_live
+from tests.migrations import laws, variables
+from tests.migrations.cluster import MOVE, Cluster, arguments_of, compiled, has_failed, has_just_failed, is_live
+from tests.migrations.parameters import CALLEES
+from tests.migrations.records import Records, differences, place
+
+DETAILS_MAX = 6
+_EDITS_OF_CALLS = {"change_task_argument"} | {
+    f"{callee}({name})" for callee in ("task", "Task.options") for name in CALLEES["Task.options"].values
+}
+"""An open call is changed in place, so these edits reach a run only through its past."""
+MASKED = repr("*****")
 
 
 class Version(NamedTuple):
@@ -40,22 +51,68 @@ class Case(NamedTuple):
         return "\nmoves to\n".join([source, *changes]) + f"\nscript: {list(self.script)}"
 
 
-_ACCEPTED_REQUEST = ("PutRequest", "OK")
-
-
 class Violation(Exception):
     def __init__(self, rule, detail):
         super().__init__(rule, detail)
         self.rule, self.detail = rule, detail
 
 
-class Oracle(NamedTuple):
-    snapshots: dict
-    variables: dict
-    """This and `snapshots` are by the index of a `MOVE` in the script. It has those that were needed so far."""
+class Moment:
+    """A run at a `MOVE`."""
+
+    def __init__(self, cluster):
+        self.snapshot, self.calls, self.answers = cluster.snapshot(), cluster.calls, cluster.answers
+
+    @cached_property
+    def records(self):
+        return Records(self.snapshot[0])
+
+    @cached_property
+    def past(self):
+        """What cannot be changed any more: the attempts, the forms that were shown, and the finished steps."""
+        forms = [
+            (each.user_task_def_id.name, each.user_id, each.user_group, each.notes)
+            for _, each in self.records.ordered("PART_USER_TASK_RUN")
+        ]
+        events = [(each.id.workflow_event_def_id, each.content) for each in self.records["PART_WORKFLOW_EVENT"]]
+        steps = [
+            (at[:2], kind, each.status, each.arrival_time, each.end_time, _subject(self.records, each))
+            for at, each in self.records.steps.items()
+            if each.HasField("end_time") and (kind := each.WhichOneof("node_type")) not in (None, "exit")
+        ]
+        return [each[:-1] for each in self.calls], forms, events, steps
+
+    @property
+    def rates(self):
+        return [(each.id, each.spent, each.spent_at_ms) for each in self.records["LIMIT_KEY"] if each.spent]
+
+
+def _subject(records, step):
+    if (call := records.call_of(step)) is not None:
+        return call.task_def_id, arguments_of(call.input_variables)
+    event, child = step.external_event, step.run_child_wf
+    inputs = [value for _, value in sorted(child.inputs.items())]
+    return (
+        event.external_event_def_id,
+        event.correlation_key,
+        child.wf_spec_id.name,
+        inputs,
+        step.send_event,
+        step.acquire,
+    )
+
+
+class Ending(NamedTuple):
     outcome: dict
-    requests: dict
-    """By the same index: how many requests the run has accepted."""
+    records: Records
+
+
+class Course(NamedTuple):
+    """A run that never moves."""
+
+    moments: dict[int, Moment]
+    """By the index of each `MOVE` in the script."""
+    ending: Ending
 
 
 class Comparison:
@@ -65,32 +122,56 @@ class Comparison:
         self.cluster, self.first, self._close = Cluster(active_version), first, close
         self.counts, self.failures = Counter(), []
         """How many cases have had each verdict or feature; and each case that has failed, with its Violation."""
-        flow = compiled(first.source)
-        self._request, self._specs = flow.request(*arguments), {first: self.cluster.register(flow)}
-        self._registered = self._script = None
-        self._oracles = {}
+        self.shares = Counter()
+        """The cases by an edit or a state, by whether the twin has the same past, and by whether the run has moved."""
+        self._codes = {first: self.cluster.register(flow := compiled(first.source))}
+        self._inputs = inspect.signature(flow.function).bind(*arguments).arguments
+        self._registered = self._declared = self._script = None
+        self._courses = {}
+
+    def has_a_wait(self):
+        """Whether a run of the first version is still there to be moved once it has started."""
+        empty = self.cluster.snapshot()
+        self.cluster.start(self._codes[self.first], self._inputs)
+        run = self.cluster.run()
+        self.cluster.restore(empty)
+        return is_live(run)
 
     def add(self, version):
-        """Registers a version before the first run. Returns whether its code is new. Raises WorkflowSyntaxError."""
-        specs = self.cluster.register(compiled(version.source))
-        is_new = specs not in self._specs.values()
-        self._specs[version] = specs
+        """Registers a version before the first run. Returns whether its code is new. Raises WorkflowError."""
+        code = self.cluster.register(compiled(version.source))
+        is_new = all(code.specs != each.specs for each in self._codes.values())
+        self._codes[version] = code
         return is_new
 
     def start(self, version):
-        self._registered = self._registered or self.cluster.snapshot()
-        self.cluster.restore(self._registered)
-        self.cluster.start(self._request, self._specs[version]["flow"])
+        self._reset(version)
+        self.cluster.start(self._codes[version], self._inputs)
+
+    def _reset(self, current):
+        """Empties the cluster. Each limit and event is as the earliest version has declared it."""
+        cluster = self.cluster
+        if self._registered is None:
+            declared = {
+                (method, it.name): (method, it)
+                for each in reversed(self._codes.values())
+                for method, it in each.declarations
+            }
+            self._declared = list(declared.values())
+            cluster.declare(self._declared)
+            self._registered = cluster.snapshot()
+        cluster.restore(self._registered)
+        cluster.make_current(self._codes[current].specs)
 
     def use(self, script):
         """Chooses the script of the next cases. Returns the indexes of its `MOVE`s."""
-        self._script, self._oracles = script, {}
+        self._script, self._courses = script, {}
         return [index for index, each in enumerate(script) if each[1] == MOVE]
 
     def check(self, *moves, is_thorough=True):
-        """Checks one case. A move is the index of a `MOVE` and a version. Returns whether the run has made them all.
+        """Checks one case. A move is the index of a `MOVE` and a version. Returns whether a further move can follow.
 
-        Unless `is_thorough`, it checks only how a moved run ends, and that a run which stays has the same state.
+        `is_thorough` adds a dry run, and the variables at past steps.
         """
         try:
             return self._check(moves, is_thorough)
@@ -116,90 +197,163 @@ class Comparison:
             script += [stimulus] * (stimulus[1] != MOVE or sum(index == each for each, _ in moves))
         self.failures.append((Case((self.first, *(version for _, version in moves)), tuple(script)), violation))
 
-    def _oracle(self, version):
-        if version not in self._oracles:
-            cluster, snapshots, requests = self.cluster, {}, {}
+    def _course(self, version):
+        if version not in self._courses:
             self.start(version)
+            moments = {}
             for index, stimulus in enumerate(self._script):
-                cluster.play([stimulus])
+                self.cluster.play([stimulus])
                 if stimulus[1] == MOVE:
-                    snapshots[index], requests[index] = cluster.snapshot(), cluster.answers.count(_ACCEPTED_REQUEST)
-            self._oracles[version] = Oracle(snapshots, {}, self._finish(len(self._script)), requests)
-        return self._oracles[version]
+                    moments[index] = Moment(self.cluster)
+            self._courses[version] = Course(moments, self._finish(len(self._script)))
+        return self._courses[version]
 
-    def _variables(self, version, index):
-        """Returns the variables of an oracle at a `MOVE`. It may replace the cluster's state."""
-        oracle = self._oracle(version)
-        if index not in oracle.variables:
-            self.cluster.restore(oracle.snapshots[index])
-            oracle.variables[index] = self.cluster.variables()
-        return oracle.variables[index]
-
-    def _finish(self, index):
+    def _finish(self, index, moment=None):
+        if moment is not None:
+            self.cluster.restore(moment.snapshot)
         self.cluster.play(self._script[index + 1 :])
         self._close(self.cluster)
-        return self.cluster.outcome()
+        return Ending(self.cluster.outcome(), self.cluster.records())
 
     def _check(self, moves, is_thorough):
         """Only the last move counts, because the earlier ones are cases of their own."""
         cluster, (_, old), (index, new) = self.cluster, *[(0, self.first), *moves][-2:]
-        before, after = self._variables(old, index), self._variables(new, index) if is_thorough else None
-        expected = self._oracle(new).outcome
-        self._reach(moves)
+        before, origin = self._reach(moves)
         runs = cluster.runs()
-        is_unreached = int(before.get("stage", 0)) < _first_changed_stage(old, new)
-        is_healthy = is_live(runs[0]) and not has_failed(runs[0])
-        must_move = is_unreached and is_healthy and not _may_lack_history(runs[0])
-        if not self._is_comparable(runs, new, must_move, moves) or not (migrations := self._migrations(runs, new)):
+        if not (is_live(runs[0]) or has_failed(runs[0])) or not (migrations := self._migrations(runs, new)):
             return False
-        features = self._features(runs, must_move, len(moves))
-        verdict = self._migrate(migrations, is_thorough)
-        self.counts.update(["cases", Verdict.Kind.Name(verdict.kind), *features])
+        twin, is_plain = self._twin(moves, before, origin)
+        cluster.restore(before.snapshot)
+        must_move, values = (
+            self._must_move(runs, old, new, before.past == twin.past),
+            cluster.variables() if is_thorough else {},
+        )
+        has_waited = any(has_failed(each) and not has_just_failed(cluster, each) for each in runs)
+        labels = [f"edit: {_edit_name(old, new)}", *self._states(before.records, must_move, len(moves))]
+        verdict = self._migrate(migrations, new, is_thorough)
+        self.counts.update(["cases", Verdict.Kind.Name(verdict.kind), *["moved"] * verdict.moves])
+        self.shares.update((label, before.past == twin.past, verdict.moves) for label in labels)
         if not verdict.moves:
+            if before.past == twin.past:
+                worst = max(verdict.findings, key=lambda each: each.kind)
+                self.counts[f"stay although no past step has changed: {worst.text}"] += 1
             if must_move:
                 raise Violation("a run that the edit has not reached moves", _reasons(verdict))
-            if is_thorough:
-                _require_equal("a run that stays is untouched", self._finish(index), self._oracle(old).outcome)
+            self._check_consents(migrations, before, index)
             return False
-        self.counts.update(["moved", *(f"moved {each}" for each in features)])
         cluster.work()
-        now = cluster.variables() if is_thorough else None
-        _require_equal("a moved run ends like its oracle", self._finish(index), expected)
-        if is_thorough:
-            _require_same_variables(now, after, before if verdict.kind == Verdict.SAME and is_healthy else {})
+        after = Moment(cluster)
+        broken = list(laws.at_the_move(cluster, before.records, after.records, ()))
+        if verdict.kind == Verdict.SAME and is_thorough and not has_failed(runs[0]) and before.past == after.past:
+            if changed := [
+                name for name, value in cluster.variables().items() if value not in (values.get(name, value), MASKED)
+            ]:
+                broken.append(("a verdict lists each change", f"it is SAME, although {changed} change"))
+        if reason := (after.past, after.rates) != (twin.past, twin.rates) and _why_no_twin(before, twin, has_waited):
+            self.counts[f"have no twin: {reason}"] += 1
+            if has_waited and verdict.kind == Verdict.SAME and before.past != after.past:
+                broken.append(("a verdict says that a failed run continues", _reasons(verdict)))
+            _require_none([*broken, *laws.at_the_end(cluster, self._finish(index).records)])
+            return False
+        if _running_options(before) != _running_options(twin):
+            # An attempt keeps the options with which it has started, so the two are alike only from the next one on.
+            after, twin, is_plain = self._after_crash(after), self._after_crash(twin), False
+        expected = self._course(new).ending if is_plain else self._finish(index, twin)
+        ending = self._finish(index, after)
+        broken += _unlike_twin(before, (after, ending), (twin, expected), verdict)
+        _require_none(
+            [*broken, *self._changed_by_refactoring(moves, ending), *laws.at_the_end(cluster, ending.records)]
+        )
+        if is_thorough and not cluster.has_done("rewind"):
             self.counts["steps whose variables were checked"] += variables.check_shown(cluster)
-        return True
+        return is_plain
+
+    def _changed_by_refactoring(self, moves, ending):
+        """A twin would lose an operator's value in the same way, so this compares with the run that has not moved."""
+        (index, new), *later = moves
+        is_assigned_later = any(each[1] == "assign" for each in self._script[index:])
+        if _first_changed_stage(self.first, new) == inf and not later and not is_assigned_later:
+            for subject, detail in _unequal(ending.outcome, self._course(self.first).ending.outcome):
+                if subject != "variables":
+                    yield "a refactoring changes nothing", f"{subject}: {detail}"
+
+    def _after_crash(self, moment):
+        self.cluster.restore(moment.snapshot)
+        self.cluster.crash()
+        return Moment(self.cluster)
+
+    def _new_declarations(self, version):
+        return [each for each in self._codes[version].declarations if each not in self._declared]
 
     def _reach(self, moves):
-        """Makes all moves but the last, and plays the script up to that one."""
-        cluster = self.cluster
-        cluster.restore(self._oracle(self.first).snapshots[moves[0][0]])
+        """Returns the run before its last move, and the version from which it has restarted, if it has."""
+        cluster, moment = self.cluster, self._course(self.first).moments[moves[0][0]]
+        cluster.restore(moment.snapshot)
+        origin = self.first if cluster.run().restarts else None
         for (index, version), (later, _) in zip(moves, moves[1:], strict=False):
-            for id, migrate in self._migrations(cluster.runs(), version):
-                cluster.migrate(id, migrate)
+            self._migrate(self._migrations(cluster.runs(), version), version, is_thorough=False)
             cluster.work()
             cluster.play(self._script[index + 1 : later + 1])
+            moment, origin = Moment(cluster), origin or (version if cluster.run().restarts else None)
+        if declarations := self._new_declarations(moves[-1][1]):
+            cluster.declare(declarations)
+            cluster.work()
+            moment = Moment(cluster)
+        return moment, origin
 
-    def _is_comparable(self, runs, new, must_move, moves):
-        """The oracle never waits for a fix. What a finished child has done stands, and so does all before a restart.
+    def _twin(self, moves, run, origin):
+        """Returns the twin at the time of the move, and whether that is simply the new version's course.
 
-        A request that the old code has refused has never reached the run, so its oracle has had other stimuli.
+        The twin is given what no move can change. It runs the old code up to a restart, and in the child workflows
+        that have finished. It gets no request that the run has refused, and no answer to a field that the run's form
+        has lacked. Its limits and events are declared again when the run's are.
         """
-        if self.cluster.answers.count(_ACCEPTED_REQUEST) < self._oracle(new).requests[moves[-1][0]]:
-            if ("PutRequest", "FAILED_PRECONDITION") in self.cluster.answers:
-                self.counts["left out because of a refused request"] += 1
-                return False
-        if runs[0].restarts and any(each.stage == 0 for _, version in moves for each in version.edits):
+        cluster, (index, new) = self.cluster, moves[-1]
+        code, plain = self._codes[new], self._course(new).moments[index]
+        finished = [each.wf_spec_id for each in list(run.records["PART_WF_RUN"])[1:] if not is_live(each)]
+        children = [(code.specs[each.name], each) for each in finished if code.specs.get(each.name, each) != each]
+        refused = [
+            it for it, status in run.answers if it[1] == "request" and status != "OK" and (it, "OK") in plain.answers
+        ]
+        fields = {
+            each.results["text"].str: each.results
+            for each in run.records["PART_USER_TASK_RUN"]
+            if "text" in each.results
+        }
+        script = [each for each in self._script[: index + 1] if each not in refused]
+        if "percent" in new.source:
+            script = [_as_answered(each, fields) for each in script]
+        declarations = self._new_declarations(new)
+        if not (origin or children or declarations) and script == list(self._script[: index + 1]):
+            return plain, True
+        self._reset(new)
+        with cluster.substituted(children):
+            cluster.start(self._codes[origin or new], self._inputs)
+            for stimulus in script:
+                cluster.advance(stimulus[0])
+                cluster.code = code if cluster.run().restarts else cluster.code
+                cluster.play([stimulus])
+        cluster.declare(declarations)
+        cluster.work()
+        for id, migrate in self._migrations(cluster.runs(), new):
+            cluster.migrate(id, migrate)
+        cluster.work()
+        return Moment(cluster), False
+
+    def _must_move(self, runs, old, new, has_same_past):
+        """A run may stay if the new code cannot take a value that an operator has set."""
+        root, cluster = runs[0], self.cluster
+        if cluster.has_done("assign") and {"rename", "extract_helper"} & {each.name for each in old.edits ^ new.edits}:
             return False
-        root, specs = runs[0], self._specs[new]
-        if (has_failed(root) or not is_live(root)) and not has_just_failed(self.cluster, root):
-            return False
-        finished = [each.wf_spec_id for each in runs[1:] if not is_live(each)]
-        return must_move or all(each == specs.get(each.name, each) for each in finished)
+        stage = inf if cluster.has_done("rewind") else int(cluster.variables().get("stage", 0))
+        is_unreached = stage < (changed := _first_changed_stage(old, new)) or changed == inf
+        is_unreached |= has_same_past and _edit_name(old, new) in _EDITS_OF_CALLS
+        is_healthy = is_live(root) and not any(map(has_failed, runs)) and not root.HasField("rewind")
+        return is_unreached and is_healthy and not _may_lack_history(root)
 
     def _migrations(self, runs, new):
         """Returns the id of each run that has other code than `new`, with its request. Children come first."""
-        specs = self._specs[new]
+        specs = self._codes[new].specs
         return [
             (run.id, RepairAction.Migrate(wf_spec_id=target, failed=not is_live(run)))
             for run in reversed(runs)
@@ -207,28 +361,37 @@ class Comparison:
             if (target := specs.get(run.wf_spec_id.name, run.wf_spec_id)) != run.wf_spec_id
         ]
 
-    def _features(self, runs, must_move, moves):
-        cluster, root = self.cluster, runs[0]
-        features = {
-            "that must move": must_move,
-            "with a task in flight": cluster.in_flight,
-            "with branches or handlers": root.greatest_threadrun_number,
-            "with a live child": any(map(is_live, runs[1:])),
+    def _states(self, records, must_move, moves):
+        root, *children = records["PART_WF_RUN"]
+        attempts = [each.attempts[-1] for each in records["PART_TASK_RUN"] if not each.cancelled]
+        kinds = {each.WhichOneof("node_type") for each in records.steps.values() if is_live(each)}
+        states = {
+            "any": True,
+            "not failed": not has_failed(root),
+            "must move": must_move,
+            "call not granted": any(each.awaits_permit for each in attempts),
+            "call queued": any(each.status == TASK_SCHEDULED for each in attempts),
+            "call running": any(each.status == TASK_RUNNING for each in attempts),
+            "call between retries": any(each.status == TASK_PENDING and each.HasField("due_time") for each in attempts),
+            "block not granted": "acquire" in kinds,
+            "open form": "user_task" in kinds,
+            "branches or handlers": root.greatest_threadrun_number,
+            "live child": any(map(is_live, children)),
             "restarted": root.restarts,
-            "with an assigned variable": ("RepairWfRun", "OK") in cluster.answers,
             "paused": root.status == HALTED,
-            "rescued": ("RescueThreadRun", "OK") in cluster.answers,
-            "aborted": ("AbortWfRun", "OK") in cluster.answers,
-            "after a failure": not is_live(root),
+            "failed": not is_live(root),
             "held": root.threads_held,
+            **{f"after {name}": self.cluster.has_done(name) for name in ("assign", "rescue", "rewind", "abort")},
             f"from version {root.machine_version or PYTHON_WORKFLOWS.version}": root.machine_version < KNOWN,
-            "for the second time": moves > 1,
+            "second move": moves > 1,
         }
-        return [name for name, is_true in features.items() if is_true]
+        return [f"state: {name}" for name, is_true in states.items() if is_true]
 
-    def _migrate(self, migrations, is_thorough):
+    def _migrate(self, migrations, new, is_thorough):
         """Moves all runs or none of them. Returns the worst verdict."""
         cluster, state = self.cluster, self.cluster.state()
+        cluster.code = self._codes[new]
+        cluster.make_current(cluster.code.specs)
         planned, verdicts = [(*each, None) for each in migrations], []
         if is_thorough or len(migrations) > 1:
             self.counts["dry runs"] += 1
@@ -246,20 +409,23 @@ class Comparison:
                 raise Violation("a run has the version that its verdict states", _reasons(verdict))
             if not verdict.moves and cluster.state() != state:
                 raise Violation("a run that stays is untouched", "the state has changed")
-            if is_thorough and verdict.kind == Verdict.DIFFERS:
-                self._check_consent(id, migrate, verdict)
         return max(verdicts, key=lambda each: each.kind)
 
-    def _check_consent(self, id, migrate, verdict):
-        """No oracle says how such a run ends. It must move, and continue without an internal error."""
-        cluster, snapshot = self.cluster, self.cluster.snapshot()
-        migrate.accept.extend(sorted({each.consent for each in verdict.findings if each.consent}))
-        if not (accepted := cluster.migrate(id, migrate)).moves:
-            raise Violation("the listed consents suffice", f"{_reasons(verdict)}, then {_reasons(accepted)}")
-        cluster.work()
-        self._close(cluster)
-        self.counts["moved with consent"] += 1
-        cluster.restore(snapshot)
+    def _check_consents(self, migrations, before, index):
+        """No twin says how such a run ends. It must move, keep the laws, and continue without an internal error."""
+        cluster, consents = self.cluster, []
+        for id, migrate in migrations:
+            if (verdict := cluster.migrate(id, migrate)).kind == Verdict.DIFFERS:
+                migrate.accept.extend(sorted({each.consent for each in verdict.findings if each.consent}))
+                if not (accepted := cluster.migrate(id, migrate)).moves:
+                    raise Violation("the listed consents suffice", f"{_reasons(verdict)}, then {_reasons(accepted)}")
+                consents += migrate.accept
+        if consents:
+            self.counts["moved with consent"] += 1
+            cluster.work()
+            broken = list(laws.at_the_move(cluster, before.records, cluster.records(), consents))
+            broken += laws.at_the_end(cluster, self._finish(index).records)
+            _require_none((rule, f"{detail}, with {consents}") for rule, detail in broken)
 
 
 def replayed(case, arguments, close):
@@ -290,18 +456,89 @@ def _reasons(verdict):
     return f"{Verdict.Kind.Name(verdict.kind)} ({'; '.join(findings)})"
 
 
-def _require_same_variables(moved, oracle, unchanged):
-    for name in sorted(moved.keys() | oracle.keys()):
-        if moved.get(name) != oracle.get(name):
-            raise Violation(
-                "a moved run has its oracle's variables", f"{name} is {moved.get(name)}, not {oracle.get(name)}"
-            )
-        if name in moved and unchanged.get(name, moved[name]) != moved[name]:
-            raise Violation("a verdict lists each change", f"it is SAME, although {name} changes")
+def _edit_name(old, new):
+    """A move to a version without an edit reverts that edit, so it also inlines what was extracted."""
+    names = [each.name + " reverted" * (each in old.edits and "(" not in each.name) for each in old.edits ^ new.edits]
+    return names[0] if len(names) == 1 else "several"
 
 
-def _require_equal(rule, found, expected):
-    for (subject, one), other in zip(found.items(), expected.values(), strict=True):
-        for index, (got, wanted) in enumerate(zip_longest(one, other)):
+def _as_answered(stimulus, fields):
+    if stimulus[1] != "answer" or (known := fields.get(stimulus[2].get("text"))) is None:
+        return stimulus
+    return *stimulus[:2], {name: value for name, value in stimulus[2].items() if name in known}
+
+
+def _attempt_options(call):
+    return call.timeout_seconds, call.queue, list(call.permits)
+
+
+def _running_options(moment):
+    return [
+        _attempt_options(each) for _, each in moment.records.ordered("PART_TASK_RUN") if each.status == TASK_RUNNING
+    ]
+
+
+def _terms(records, step):
+    """Returns what decides when a step ends and how, apart from its arguments and its timers."""
+    if (call := records.call_of(step)) is None:
+        event, limit = step.external_event, step.start_multiple_threads.group.limit
+        return (event.external_event_def_id, event.correlation_key, limit, list(step.acquire.limits))
+    retries = call.total_attempts - call.uncounted_attempts, call.exponential_backoff, list(call.non_retryable)
+    return *_attempt_options(call), *retries
+
+
+def _until(moment, time_ms):
+    """Returns the attempts up to a rewind, and the steps that are abandoned, which a move does not judge."""
+    records = moment.records
+    steps = [each for each in records["PART_NODE_RUN"] if place(each.id) in records.abandoned]
+    attempts = [each for each in moment.calls if each.time_ms <= time_ms]
+    return attempts, [(each.end_time, _subject(records, each)) for each in steps]
+
+
+def _why_no_twin(run, twin, has_waited):
+    """Returns why the twin may have had another past than a run that moves, or None. Only the laws apply then."""
+    if has_waited:
+        return "the failure has waited for its fix"
+    if rewinds := [time_s * 1000 for (time_s, name, *_), status in run.answers if (name, status) == ("rewind", "OK")]:
+        if _until(run, rewinds[-1]) != _until(twin, rewinds[-1]):
+            return "the steps before a rewind differ"
+    for thread in sorted({at[:2] for at in run.records.steps}):
+        ours, theirs = ([step for at, step in it.records.steps.items() if at[:2] == thread] for it in (run, twin))
+        for one, other in zip(ours, theirs, strict=False):
+            calls = run.records.call_of(one), twin.records.call_of(other)
+            if _terms(run.records, one) != _terms(twin.records, other):
+                if is_live(one) and one.WhichOneof("node_type") == other.WhichOneof("node_type"):
+                    return "an open step would have advanced at other times"
+                if all(calls) and arguments_of(calls[0].input_variables) == arguments_of(calls[1].input_variables):
+                    return "a finished call would have had other options"
+    return None
+
+
+def _unlike_twin(before, run, twin, verdict):
+    """`run` and `twin` are a Moment after the move, and an Ending. The rule is named after the first difference."""
+    stored = [
+        it
+        for one, other in zip(run, twin, strict=True)
+        for it in differences(one.records, other.records, before.records)
+    ]
+    seen = list(_unequal(run[1].outcome, twin[1].outcome, len(before.calls)))
+    if seen or stored:
+        details = [f"{name}: {detail}" for name, detail in seen + list(dict.fromkeys(stored))[:DETAILS_MAX]]
+        rule = f"law 11, {'seen' if seen else 'stored'}: {(stored or seen)[0][0]}"
+        yield rule, "\n".join([*details, _reasons(verdict)])
+
+
+def _unequal(found, expected, past_calls=0):
+    """Yields the first difference of each subject. An attempt from before the move may have had another queue."""
+    for subject, items in found.items():
+        for index, (got, wanted) in enumerate(zip_longest(items, expected[subject])):
+            if subject == "calls" and index < past_calls and wanted:
+                wanted = wanted._replace(queue=got.queue)
             if got != wanted:
-                raise Violation(rule, f"{subject}[{index}] is {got}, and should be {wanted}")
+                yield subject, f"number {index} is {got}, and should be {wanted}"
+                break
+
+
+def _require_none(broken):
+    for rule, detail in broken:
+        raise Violation(rule, detail)

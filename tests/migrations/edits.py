@@ -3,9 +3,11 @@
 import re
 from copy import deepcopy
 from dataclasses import replace
+from functools import partial
 from math import inf
 from typing import NamedTuple
 
+from tests.migrations.parameters import CALLEES, with_argument
 from tests.migrations.programs import PURE, Block, Statement
 
 ANY_STAGE, NO_STAGE = 0, inf
@@ -18,13 +20,12 @@ class Edit(NamedTuple):
     """The first stage whose behaviour it may change."""
 
 
-def edited(program, author):
-    """Returns a copy of the program with one more edit, and that edit."""
-    while True:
-        editor = Editor(deepcopy(program), author)
-        (kind,) = author.random.choices(list(WEIGHTS), list(WEIGHTS.values()))
-        if (stage := kind(editor)) is not None and editor.program.source != program.source:
-            return editor.program, Edit(author.new_id(), kind.__name__, stage)
+def edited(program, author, name):
+    """Returns a copy of the program with one more edit, and that edit. Returns None if the edit does not apply."""
+    editor = Editor(deepcopy(program), author)
+    if (stage := KINDS[name](editor)) is None or editor.program.source == program.source:
+        return None
+    return editor.program, Edit(author.new_id(), name, stage)
 
 
 class Editor:
@@ -60,26 +61,66 @@ class Editor:
     def _wrap(self, before, after=()):
         self.statements[self.index] = self._new(*before, Block(self.scope, [self.statement]), *after)
 
-    def _substitute(self, pattern, new):
-        """Replaces one match in the lines of one statement of the program. `new` is a function of the match."""
-        found = [
-            (statement.parts, index, match, stage)
-            for block, stage in self._blocks()
+    def _definitions(self):
+        """Returns the lines outside the blocks, like `_blocks`."""
+        program, source = self.program, self.program.source
+        used = [each for name, each in program.definitions.items() if re.search(rf"\b{name}\b", source)]
+        used += [program.decorator, program.secret, *program.functions.statements, *program.handlers.statements]
+        return [(Block(program.functions.scope, used), ANY_STAGE)]
+
+    def _matches(self, pattern, blocks):
+        return [
+            (statement.parts, index, match, stage, block.scope)
+            for block, stage in blocks
             for statement in block.statements
             for index, line in enumerate(statement.parts)
             if isinstance(line, str)
             for match in re.finditer(pattern, line)
         ]
+
+    def calls(self, callee):
+        return self._matches(rf"(?P<name>{callee.pattern})(?P<rest>\(.*)", self._blocks() + self._definitions())
+
+    def _substitute(self, pattern, new):
+        return self._replace(self._matches(pattern, self._blocks()), new)
+
+    def _replace(self, found, new):
+        """Replaces one of the matches. `new` is a function of the match."""
         if not found:
             return None
-        parts, index, match, stage = self.pick(*found)
+        parts, index, match, stage, self.scope = self.pick(*found)
         parts[index] = f"{match.string[: match.start()]}{new(match)}{match.string[match.end() :]}"
         return stage
+
+    def set_argument(self, callee, name):
+        def changed(call):
+            author, value = self.author, self.pick(*CALLEES[callee].values[name])
+            parts = {
+                "duration": author.duration(),
+                "number": author.number(self.scope),
+                "text": author.text(self.scope),
+            }
+            return call["name"] + with_argument(call["rest"], callee, name, value and value.format(**parts))
+
+        # A run moves only within its workflow's name.
+        calls = [each for each in self.calls(CALLEES[callee]) if name != "name" or '"flow"' not in each[2][0]]
+        if calls and callee[0].isupper() and "." not in callee or name in ("description", "concurrency"):
+            self.program.settings["result"] += "."  # A change of a definition alone may make no new version.
+        return self._replace(calls, changed)
 
     # Edits that change no behaviour
 
     def rename(self):
-        names = "total", "label", "items", "amount", "alias", r"(helper|branch|round|number|error)_\d+", r"on_[a-z]+"
+        names = (
+            "total",
+            "label",
+            "items",
+            "amount",
+            "alias",
+            "token",
+            r"(helper|branch|round|number|error)_\d+",
+            r"on_[a-z]+",
+        )
         self.program.renames.append((re.compile(rf'(?<![\w."])({self.pick(*names)})\b'), r"\1_renamed"))
         return NO_STAGE
 
@@ -111,9 +152,24 @@ class Editor:
         self.statements[self.index] = self._new(f"def {name}() -> None:", block, f"{name}()")
         return NO_STAGE
 
-    def change_unused_retries(self):
-        stage = self._substitute(r"\bcompute\(", lambda _: "compute.options(retries=5)(")
-        return None if stage is None else NO_STAGE
+    def extract_helper(self):
+        """The helper gets `count` as a parameter, so it no longer reads the workflow's variable."""
+        block, name = self.pick(*self.program.stages), f"extracted_{self.author.new_id()}"
+        if re.search(r'return f"early|count \+=|nonlocal .*count', "\n".join(block.lines())):
+            return None
+        scope = replace(block.scope, exit="", is_body=False)
+        body = Block(scope, block.statements, ("nonlocal total, label, amount, order, prices",))
+        block.statements = [self._new(f"def {name}(count: int) -> None:", body, f"{name}(count)")]
+        return NO_STAGE
+
+    def reorder_parameters(self):
+        settings = self.program.settings
+        settings["parameters"] = ", ".join(reversed(settings["parameters"].split(", ")))
+        return NO_STAGE
+
+    def add_task_parameter(self):
+        found = self._matches(r"def (flaky|slow)\(number: int(?=\))", self._definitions())
+        return None if self._replace(found, lambda old: f"{old[0]}, optional: int = 0") is None else NO_STAGE
 
     # Edits of statements
 
@@ -144,15 +200,32 @@ class Editor:
 
     def wrap_in_block(self):
         limit, condition = f"with timeout({self.author.duration()}):", f"if {self.author.condition(self.scope)}:"
-        self._wrap([self.pick(limit, limit, condition, f"for round_{self.author.new_id()} in range(2):")])
+        self._wrap(
+            [self.pick(limit, limit, "with lock():", condition, f"for round_{self.author.new_id()} in range(2):")]
+        )
         return self.stage
 
     def unwrap(self):
-        if self.statement.parts[0] != "try:" and not self.statement.parts[0].startswith(("with timeout", "if ")):
+        if self.statement.parts[0] != "try:" and not self.statement.parts[0].startswith(
+            ("with timeout", "with lock", "with barrier", "if ")
+        ):
             return None
         self.statements[self.index : self.index + 1] = [
             each for block in self.statement.blocks[:1] for each in block.statements
         ]
+        return self.stage
+
+    def move_boundary(self):
+        """Moves a statement into or out of the start or the end of a block."""
+        if not self.statement.blocks or self.statement.parts[0].startswith("def "):
+            return None
+        is_end = self.pick(False, True)
+        inner, outer = self.statement.blocks[self.pick(0, -is_end)].statements, self.statements
+        neighbour = self.index + (1 if is_end else -1)
+        if 0 <= neighbour < len(outer) and self.pick(False, True):
+            inner.insert(len(inner) * is_end, outer.pop(neighbour))
+        elif inner:
+            outer.insert(self.index + is_end, inner.pop(-is_end))
         return self.stage
 
     def add_branch(self):
@@ -175,10 +248,11 @@ class Editor:
     def change_duration(self):
         return self._substitute(r"timedelta\(minutes=\d+\)", lambda _: self.author.duration())
 
-    def change_wait_limit(self):
-        limits = "", f", timeout={self.author.duration()}"
-        pattern = r"(wait\(key|signals >= \d+)(, timeout=timedelta\(minutes=\d+\))?"
-        return self._substitute(pattern, lambda old: old[1] + self.pick(*limits))
+    def change_task_argument(self):
+        return self._substitute(r"(flaky|slow|compute)\.options\(.*?\)\(", lambda old: f"{old[0]}{self.pick(1, 3)} + ")
+
+    def delete_payment(self):
+        return self._substitute(r"^pay\(.*", lambda _: "pass")
 
     def change_word(self):
         return self._substitute(r"\b(red|green|blue|sales)\b", lambda _: self.pick("amber", "pink"))
@@ -189,15 +263,11 @@ class Editor:
         return self._substitute(pattern, lambda _: f"{self.pick('paid', 'queued', 'own')}.wait({self.pick(*keys)}")
 
     def fix_error(self):
-        fixes = {"12 // ": "12 * ", "raise ValueError(": "note(", "flaky(": "compute("}
+        fixes = {"12 // ": "12 * ", "raise ValueError(": "note(", "flaky.": "compute."}
         return self._substitute("|".join(map(re.escape, fixes)), lambda old: fixes[old[0]])
 
     def change_exception(self):
         return self._substitute(r"(?<=^except )\w+", lambda _: self.author.exception())
-
-    def change_concurrency(self):
-        pattern = r"(?<=parallel\()(range\(\d+\)|items\[:\d+\])(, limit=\d+)?"
-        return self._substitute(pattern, lambda old: old[1] + self.pick("", ", limit=1", ", limit=2"))
 
     # Edits of the whole workflow
 
@@ -210,20 +280,31 @@ class Editor:
         return ANY_STAGE
 
     def add_field(self):
-        self.program.settings["field"] = "    is_gift: bool = False"
+        self.program.definitions["Line"].parts[4:] = ["    optional: int = 0"]
         return len(self.program.stages) + 1
 
+    def add_form_field(self):
+        self.program.definitions["Approval"].parts[3:] = ["    percent: int = 100"]
+        return ANY_STAGE
+
     def add_parameter(self):
-        self.program.settings["parameter"] = ", extra: int = 4"
+        self.program.settings["parameters"] += ", extra: int = 4"
         self.program.settings["result"] += " {extra}"
         return len(self.program.stages) + 1
 
-    def rename_parameter(self):
-        self.program.renames.append((re.compile(r"\bgiven\b"), "taken"))
+    def change_default(self):
+        """The run is started with a currency, and without a tip."""
+        settings = self.program.settings
+        settings["parameters"] = settings["parameters"].replace(*self.pick(("EUR", "CHF"), ("= 5", "= 6")))
         return ANY_STAGE
 
-    def change_deadline(self):
-        self.program.settings["deadline"] = self.pick("", f", deadline=3 * {self.author.duration()}")
+    def rename_parameter(self):
+        name = self.pick("given", "count", "currency", "currency", "tip")
+        self.program.renames.append((re.compile(rf"\b{name}\b"), f"{name}_renamed"))
+        return ANY_STAGE
+
+    def rename_and_unmask(self):
+        self.program.secret.parts = ['plain = "secret " + key']
         return ANY_STAGE
 
     def add_or_remove_handler(self):
@@ -234,12 +315,6 @@ class Editor:
         )
         return ANY_STAGE
 
-    def change_pausing(self):
-        for parts in (each.parts for each in self.program.handlers.statements[:1]):
-            event, is_concurrent, _ = parts[0].removesuffix(")").partition(",")
-            parts[0] = f"{event})" if is_concurrent else f"{event}, pauses=False)"
-        return ANY_STAGE
-
 
 WEIGHTS = {
     Editor.rename: 3,
@@ -248,9 +323,11 @@ WEIGHTS = {
     Editor.add_dead_code: 2,
     Editor.wrap_without_effect: 2,
     Editor.extract_function: 3,
-    Editor.change_unused_retries: 1,
+    Editor.extract_helper: 4,
+    Editor.reorder_parameters: 1,
+    Editor.add_task_parameter: 2,
     Editor.insert: 6,
-    Editor.insert_without_step: 14,
+    Editor.insert_without_step: 8,
     Editor.delete: 6,
     Editor.rewrite: 3,
     Editor.swap: 4,
@@ -260,19 +337,31 @@ WEIGHTS = {
     Editor.add_branch: 10,
     Editor.change_number: 9,
     Editor.change_duration: 7,
-    Editor.change_wait_limit: 4,
+    Editor.change_task_argument: 8,
+    Editor.delete_payment: 3,
     Editor.change_word: 2,
     Editor.change_event: 2,
     Editor.fix_error: 14,
     Editor.change_exception: 3,
-    Editor.change_concurrency: 4,
+    Editor.move_boundary: 20,
     Editor.change_result: 1,
     Editor.change_constant: 2,
     Editor.add_field: 1,
     Editor.add_parameter: 1,
-    Editor.rename_parameter: 1,
-    Editor.change_deadline: 2,
+    Editor.rename_parameter: 2,
+    Editor.change_default: 2,
+    Editor.rename_and_unmask: 1,
     Editor.add_or_remove_handler: 2,
-    Editor.change_pausing: 3,
+    Editor.add_form_field: 4,
 }
 """An edit that rarely applies has a higher weight."""
+
+KINDS = {each.__name__: each for each in WEIGHTS} | {
+    f"{callee}({name})": partial(Editor.set_argument, callee=callee, name=name)
+    for callee, each in CALLEES.items()
+    for name in each.values
+}
+
+
+def drawn_kind(random):
+    return random.choices(list(KINDS), [WEIGHTS.get(each, 2) for each in KINDS.values()])[0]

@@ -1,18 +1,14 @@
-"""What every generated workflow imports. The result of a task depends only on its arguments and its attempt."""
+"""The definitions that no edit changes. The result of a task depends only on its arguments and its attempt."""
 
 from dataclasses import dataclass
-from datetime import timedelta
 from decimal import Decimal
 
-from konik.sdk import Event, Failure, Request, WorkflowEvent, task, task_context
+from konik.sdk import Event, Failure, task, workflow
 
 paid = Event("paid", str)
-queued = Event("queued", str, queue=5)
 own = Event("own", str)
-"""It is sent to the run, and the two above to the key."""
+"""It is sent to the run, and `paid` to the key."""
 poked, nudged = Event("poked", str), Event("nudged", str)
-asked = Request("asked", str, reply=int)
-progress = WorkflowEvent("progress", str)
 
 
 class Declined(Failure):
@@ -27,7 +23,7 @@ class Order:
 
 
 @dataclass
-class Approval:
+class Review:
     text: str
 
 
@@ -65,15 +61,11 @@ def check(number: int) -> int:
     return number % 7
 
 
-@task(retries=1, backoff=timedelta(minutes=2), jitter=0)
-def flaky(number: int) -> int:
-    """It succeeds at once, after its retry, or only after a rescue."""
-    if task_context().attempt_number < number % 3:
-        raise ConnectionError(f"no answer for {number}")
-    return number % 5
+@task
+def pay(key: str) -> None:
+    """Its argument is a fresh draw."""
 
 
-@task(retries=0, timeout=timedelta(minutes=45))
-def slow(number: int) -> int:
-    """It stays in flight until the script reports it."""
-    return number % 4
+@workflow
+def idle(key: str, given: int) -> int:
+    return given

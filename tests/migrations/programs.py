@@ -14,10 +14,38 @@ import random
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
+from typing import Annotated
 from uuid import uuid4
 from konik.sdk import Aborted, Failure, ask, first, interrupt, parallel, reminder, sleep, spawn, timeout, undo
-from konik.sdk import restart, wait_until, workflow
+from konik.sdk import Limit, Rate, Request, Var, WorkflowEvent, restart, run_id, task_context, wait_until
 from tests.migrations.library import *
+"""
+
+DEFINITIONS = {
+    "crm": 'crm = Limit("crm", concurrent=1, rate=Rate(2, per=timedelta(minutes=10)))',
+    "gate": 'gate = Limit("gate", concurrent=0)',
+    "lock": 'lock = Limit("lock", concurrent=1)',
+    "barrier": 'barrier = Limit("barrier", concurrent=0)',
+    "queued": 'queued = Event("queued", str, queue=5)',
+    "asked": 'asked = Request("asked", str, reply=int)',
+    "progress": 'progress = WorkflowEvent("progress", str)',
+    "Approval": "@dataclass\nclass Approval:\n    text: str",
+    "Line": "@dataclass\nclass Line:\n    name: str\n    units: int",
+    "ship": "@task()\ndef ship(line: Line) -> None:\n    return None",
+    "flaky": """\
+@task(retries=1, backoff=timedelta(minutes=2), jitter=0)
+def flaky(number: int) -> int:
+    if task_context().attempt_number < number % 3:
+        raise ConnectionError(f"no answer for {number}")
+    return number % 5""",
+    "slow": """\
+@task(retries=0, timeout=timedelta(minutes=45))
+def slow(number: int) -> int:
+    return number % 4""",
+}
+"""The definitions that edits change. `gate` and `barrier` are closed until a script opens them.
+
+`flaky` succeeds at once, after its retry, or only after a rescue. `slow` stays in flight until a script reports it.
 """
 
 LOCALS = (
@@ -87,8 +115,11 @@ class Block:
 
 @dataclass
 class Program:
+    definitions: dict[str, Statement]
+    decorator: Statement
     functions: Block
     """The definitions of helpers and child workflows. Each calls only earlier ones."""
+    secret: Statement
     handlers: Block
     prologue: Block
     """It is empty, or runs before the one restart of the run."""
@@ -108,25 +139,24 @@ class Program:
             "stage, total, signals = 0, 2, 0",
             *LOCALS,
             "line = Line(key, count)",
+            *self.secret.lines(),
             *self.handlers.lines(),
-            *(["if lap == 0:", *(f"    {line}" for line in self.prologue.lines())] if self.prologue.last else []),
+            *(["if lap == 0:", *(f"    {line}" for line in self.prologue.lines())] if self.prologue.statements else []),
             *(line for block in self.stages for line in block.lines()),
             f"stage = {len(self.stages) + 1}",
             f'return f"{{total}} {{label}} {{amount}} {{alias}} {{order}} {{count}} {{prices}} {settings["result"]}"',
         ]
         lines = [
             f"FEE = {settings['fee']}",
-            "@dataclass",
-            "class Line:",
-            "    name: str",
-            "    units: int",
-            *filter(None, [settings["field"]]),
             *self.functions.lines(),
-            f'@workflow(name="flow"{settings["deadline"]}{settings["hold"]})',
-            f"def flow(key: str, count: int, prices: list[Decimal], lap: int = 0{settings['parameter']}) -> str:",
+            *self.decorator.lines(),
+            f"def flow(key: str, count: int, prices: list[Decimal], lap: int = 0, {settings['parameters']}) -> str:",
             *(f"    {line}" for line in body),
         ]
         text = "".join(f"{line}\n" for line in lines)
+        for name, definition in reversed(self.definitions.items()):
+            if re.search(rf"\b{name}\b", text):
+                text = "\n".join([*definition.lines(), text])
         for pattern, name in self.renames:
             text = pattern.sub(name, text)
         return text
@@ -149,22 +179,35 @@ class Author:
         for _ in range(self.pick(0, 1, 1, 2)):
             name = f"{self.pick('helper', 'child')}_{self.new_id()}"
             block = self.block(scope, first=("total = given", *LOCALS), last=("return total + len(label)",))
-            decorator = ["@workflow"] if name.startswith("child") else []
+            decorator = ["@workflow()"] if name.startswith("child") else []
             header = f"def {name}(key: str, given: int) -> int:"
             functions.append(Statement(self.new_id(), [*decorator, header, block]))
             scope = replace(scope, callees=(*scope.callees, name))
-        numbers = (*scope.numbers, "count", "signals", "line.units", "len(prices)")
+        numbers = (*scope.numbers, "count", "signals", "line.units", "len(prices)", "len(currency)", "tip")
         scope = replace(scope, numbers=numbers, is_root=True, exit="")
         events = self.random.sample(("poked", "nudged", "asked"), self.pick(0, 0, 1, 1, 2))
         handlers = Block(scope, [self.handler(scope, event) for event in events])
         scope = replace(scope, is_body=True, has_signals=bool(events), exit='return f"early {total}"')
-        stages = [self.block(scope, first=(f"stage = {number + 1}",)) for number in range(self.pick(2, 3, 3, 4))]
-        restart = self.pick((), (), (), ("restart(key, total, prices, 1)",))
-        prologue = self.block(scope, last=restart) if restart else Block(scope, [])
-        deadline = self.pick(*[""] * 7, ", deadline=timedelta(minutes=40)")
-        settings = {"fee": "3", "field": "", "parameter": "", "result": "{line}", "deadline": deadline}
-        settings["hold"] = self.pick("", "", ", hold_failures=timedelta(minutes=30)")
-        return Program(Block(Scope(), functions), handlers, prologue, stages, settings)
+        stages = [self.block(scope, first=(f"stage = {number + 1}",)) for number in range(self.pick(1, 2, 2, 3))]
+        for each in stages:  # Operators set `count`, so each stage reads it.
+            each.statements.append(self._parsed("items.append(count)"))
+        prologue = Block(scope, [])
+        if self.random.random() < 0.15:
+            prologue.statements = [self.statement(scope), self._parsed("restart(key, total, prices, 1)")]
+        options = self.pick(*[""] * 7, ", deadline=timedelta(minutes=40)")
+        options += self.pick("", ", hold_failures=timedelta(minutes=30)")
+        decorator = self._parsed(f'@workflow(name="flow"{options})')
+        definitions = {name: self._parsed(source) for name, source in DEFINITIONS.items()}
+        secret = self._parsed(f'token: Annotated[str, Var(masked={self.pick(True, True, False)})] = "secret " + key')
+        settings = {
+            "fee": "3",
+            "parameters": 'currency: str = "EUR", tip: int = 5',
+            "result": "{line} {currency} {tip}",
+        }
+        return Program(definitions, decorator, Block(Scope(), functions), secret, handlers, prologue, stages, settings)
+
+    def _parsed(self, source):
+        return Statement(self.new_id(), source.splitlines())
 
     def handler(self, scope, event):
         options = self.pick("", ", pauses=False")
@@ -254,18 +297,38 @@ class Author:
 
     def task(self, scope):
         options = [f"{scope.number} = compute({self.number(scope)})", f"note({self.text(scope)})"]
-        options += ["store(order, amount)", *["show(total, label, items, order)"] * scope.is_root]
+        options += ["store(order, amount)", *["show(total, label, items, order)", "ship(line)"] * scope.is_root]
         return self.pick(*options, *[f"order = fetch({self.text(scope)})"] * scope.owns_objects)
 
+    def payment(self, scope):
+        pay = "pay(str(uuid4()))"
+        return self.pick([pay], [pay, self.sleep(scope), pay]) if scope.is_root else None
+
+    def options(self):
+        """A call in a named queue stays queued until the script serves it."""
+        chosen = self.pick("", "", "", 'queue="gpu"', "limit=crm()", "limit=gate(key)", "retries=2")
+        return f".options({chosen})"
+
+    def waiting_task(self, scope):
+        options = self.pick('queue="gpu"', "limit=gate()", "limit=[crm(key), gate]")
+        return f"{scope.number} = compute.options({options})({self.number(scope)})"
+
     def slow_task(self, scope):
-        return f"{scope.number} += slow({self.number(scope)})"
+        return f"{scope.number} += slow{self.options()}({self.number(scope)})"
 
     def failing_task(self, scope):
-        return f"{scope.number} += {self.pick('check', 'flaky', 'flaky')}({self.number(scope)})"
+        return f"{scope.number} += {self.pick('check', 'flaky', 'flaky')}{self.options()}({self.number(scope)})"
 
     def wait(self, scope):
         limit = self.pick("", "", f", timeout={self.duration()}")
         return f"{scope.text} = {self.pick('paid', 'paid', 'queued', 'own')}.wait(key{limit})"
+
+    def batch(self, scope):
+        option = self.pick("quiet", "within", "timeout")
+        return f"{scope.text} = queued.collect(key, up_to=2, {option}={self.duration()})[-1]"
+
+    def send(self, scope):
+        return f"{self.pick('queued.send(key', 'own.interrupt(run_id()')}, {self.text(scope)})"
 
     def sleep(self, scope):
         computed = f"timedelta(minutes=1 + {self.number(scope)} % 5)"
@@ -274,7 +337,7 @@ class Author:
     def form(self, scope):
         reminders = f", reminders=[reminder({self.duration()}, note, {self.text(scope)})]"
         options = self.pick("", reminders, f", deadline={self.duration()}")
-        return f'{scope.text} = ask(Approval, group="sales", notes={self.text(scope)}{options}).text'
+        return f'{scope.text} = str(ask(Approval, group="sales", notes={self.text(scope)}{options}))[-9:]'
 
     def until(self, scope):
         limit = self.pick("", f", timeout={self.duration()}")
@@ -289,6 +352,7 @@ class Author:
         name, number = self.pick(*scope.callees), self.number(scope)
         if name.startswith("child") and self.random.random() < 0.15:
             return f"spawn({name}, key, {number})"
+        name += ".options()" * name.startswith("child")
         return f"{scope.number} = {name}(key, {number})"
 
     # Statements with blocks
@@ -316,6 +380,9 @@ class Author:
             return limited
         body = Block(scope, [Statement(self.new_id(), limited)])
         return ["try:", body, "except TimeoutError:", self.inner(scope)]
+
+    def permit(self, scope):
+        return [f"with {self.pick('lock()', 'lock(key)', 'barrier()')}:", self.inner(scope)]
 
     def branch(self, scope, owns_objects=False, parameter=""):
         """Returns the name and the definition of a function that has variables of its own."""
@@ -348,8 +415,12 @@ SIMPLE = PURE | {
     Author.jump: 1.5,
     Author.division: 0.7,
     Author.task: 8,
+    Author.payment: 4,
+    Author.waiting_task: 3,
+    Author.batch: 1,
+    Author.send: 1,
     Author.slow_task: 4,
-    Author.failing_task: 3,
+    Author.failing_task: 5,
     Author.wait: 7,
     Author.sleep: 4,
     Author.form: 2,
@@ -357,5 +428,13 @@ SIMPLE = PURE | {
     Author.publish: 2,
     Author.call: 6,
 }
-COMPOUND = {Author.if_: 3, Author.loop: 3, Author.try_: 5, Author.timeout: 3, Author.group: 5, Author.fan_out: 2}
+COMPOUND = {
+    Author.if_: 3,
+    Author.loop: 3,
+    Author.try_: 5,
+    Author.timeout: 3,
+    Author.group: 5,
+    Author.fan_out: 2,
+    Author.permit: 3,
+}
 """This and the two tables above have the weight of each kind of statement."""

@@ -7,7 +7,7 @@ import pytest
 from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Version, replayed
-from tests.migrations.programs import HEADER
+from tests.migrations.programs import DEFINITIONS, HEADER
 
 FAILING_HANDLER = """\
 @interrupt(nudged, pauses=False)
@@ -59,7 +59,8 @@ STAYING = [name for name in CASES if name.startswith("a failed")]
 
 
 def version(body, options):
-    return Version(f"{HEADER}@workflow({options})\ndef flow(key: str) -> None:\n{indent(body, '    ')}\n")
+    tasks = f"{DEFINITIONS['flaky']}\n{DEFINITIONS['slow']}\n"
+    return Version(f"{HEADER}{tasks}@workflow({options})\ndef flow(key: str) -> None:\n{indent(body, '    ')}\n")
 
 
 @pytest.mark.parametrize("name", CASES)

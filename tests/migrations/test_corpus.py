@@ -21,7 +21,8 @@ def checked(name):
                 comparison.check((index, version))
         if "keep_steps" not in source:
             comparison.check_variables()
-    assert not [f"{violation}\n{case.described()}" for case, violation in comparison.failures]
+    for case, violation in comparison.failures:
+        pytest.fail("\n".join([*violation.args, case.described()]), pytrace=False)
     return comparison.counts
 
 

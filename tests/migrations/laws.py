@@ -1,0 +1,79 @@
+"""What holds for every move, also with a consent or without a twin. Each check yields rules with their details."""
+
+from konik.api.pb.enums_pb2 import COMPLETED, TASK_PENDING, TASK_SCHEDULED
+from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from tests.migrations.records import is_seen, place
+
+
+def at_the_move(cluster, before, after, consents):
+    yield from _repeated_calls(before, after, consents)
+    yield from _changed_forms(before, after)
+    yield from _removed_masks(cluster, before)
+    yield from _old_options(cluster, after)
+
+
+def at_the_end(cluster, records):
+    arguments, keys = {}, {}
+    for call, id in zip(cluster.calls, cluster.task_runs, strict=True):
+        key = id.wf_run_id.id, id.task_guid
+        if arguments.setdefault(key, (call.task, call.arguments)) != (call.task, call.arguments):
+            yield "law 2: a key has one call", f"{arguments[key]}, then {call}"
+        # A rewind repeats its step with the arguments that it had.
+        if call.task == "pay" and keys.setdefault(call.arguments[0], key) != key and not cluster.has_done("rewind"):
+            yield "no draw is given out twice", str(call)
+    yield from _lost_events(cluster, records)
+
+
+def _repeated_calls(before, after, consents):
+    for at in sorted(after.abandoned & before.steps.keys()):
+        if (call := before.call_of(before.steps[at])) is not None and is_seen(call):
+            name = call.task_def_id.name
+            later = [after.call_of(step) for it, step in after.steps.items() if it[:2] == at[:2] and it > at]
+            is_repeated = any(each and each.task_def_id.name == name and each.id != call.id for each in later[:1])
+            if is_repeated and not {f"again:{name}", f"extra:{name}"} & set(consents):
+                yield "law 12: a seen call keeps its key", f"{name} starts again"
+
+
+def _changed_forms(before, after):
+    for key, old in before.rows["PART_USER_TASK_RUN"].items():
+        new = after.rows["PART_USER_TASK_RUN"].get(key, old)
+        shown = [(each.user_task_def_id.name, each.user_id, each.user_group, each.notes) for each in (old, new)]
+        if new.status in (ASSIGNED, UNASSIGNED) and shown[0] != shown[1]:
+            yield "law 12: a form stays the one that was shown", f"{shown[0]}, then {shown[1]}"
+
+
+def _removed_masks(cluster, before):
+    if any(each.masked and each.id.name.startswith("token") for each in before["PART_VARIABLE"]):
+        yield from (("law 9: no mask is removed", name) for name, it in cluster.variables().items() if "secret" in it)
+
+
+def _old_options(cluster, after):
+    for step in after.steps.values():
+        if not step.HasField("end_time") and (call := after.call_of(step)) is not None:
+            if call.status in (TASK_PENDING, TASK_SCHEDULED) and not call.cancelled:
+                spec = cluster.engine.get("GetWfSpec", step.wf_spec_id, WfSpec)
+                node = spec.thread_specs[step.thread_spec_name].nodes[step.node_name].task
+                for name in ("exponential_backoff", "non_retryable", *["timeout_seconds"] * (node.timeout_seconds > 0)):
+                    if getattr(call, name) != getattr(node, name):
+                        yield "a waiting call has the options of its code", name
+
+
+def _lost_events(cluster, records):
+    """Each event has its own content. It must be at its key, or in a run and not taken by an abandoned step."""
+    if any(each.restarts for each in records["PART_WF_RUN"]) or cluster.has_expiring_events:
+        return  # Both delete events.
+    kept = {each.content.str for each in records["CORRELATED_EVENT"]}
+    taken = {
+        each.external_event.external_event_id.guid
+        for each in records["PART_NODE_RUN"]
+        if records.abandoned and place(each.id) in records.abandoned and each.status == COMPLETED
+    }
+    taken -= {each.external_event.external_event_id.guid for each in records.steps.values()} if taken else set()
+    for each in records["PART_EXTERNAL_EVENT"]:
+        if not each.claimed or each.dropped_reason or each.id.guid not in taken:
+            kept.add(each.content.str)
+    for (_, name, *arguments), status in cluster.answers:
+        if name in ("send", "interrupt") and status == "OK" and isinstance(content := arguments[1], str):
+            if content not in kept and not any(content.encode() in raw for _, raw in records["EVENT_QUEUE"]):
+                yield "law 1: no event is lost", content

@@ -1,0 +1,292 @@
+"""Compares all that is stored for a run and for its twin. A table or a field may differ only if it is listed here."""
+
+import re
+from collections import defaultdict
+from functools import cached_property, lru_cache
+from itertools import zip_longest
+
+from google.protobuf.message import Message
+
+from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.statemachine.storage import keys, tables
+
+
+def _listed(reasons):
+    return frozenset(" ".join(reasons.values()).split())
+
+
+IGNORED = _listed(
+    {
+        "they count log entries, and a move is one": "META SESSION SESSION_RESULT NodeRun.sequence NodeRun.turn "
+        "PendingInterrupt.turn CorrelatedEvent.arrival ExternalEventNodeRun.offered_arrival AttemptRef.place",
+        "they belong to the test's worker": "TICKET TICKET_PLACE",
+        "they derive from the compared records, and name the versions of past steps": "INDEX COUNT METRIC_COUNT",
+        "they point to timers, which are compared": "PART_TIMER",
+        "the run and its twin are given the same ones": "LIMIT_DEF EXTERNAL_EVENT_DEF",
+        "they record the move": "WfRun.old_wf_spec_versions WfRun.repairs_made NodeRun.repairs",
+        "they name the version that has created the record": "Variable.wf_spec_id TaskRunSource.wf_spec_id",
+        "a move notes where a failure's classes come from, for the new code": "Failure.origins",
+        "it is a hint to look for interrupts": "WfRun.has_stored_interrupts",
+        "a move creates the variables that are new": "Variable.created_at",
+        "a move neither writes nor deletes past log lines": "NodeRun.logs",
+        "they quote a line of the code that has raised": "Failure.place Failure.message NodeRun.error_message "
+        "ThreadRun.error_message",
+    }
+)
+PAST = _listed(
+    {
+        "they name the code that has run": "NodeRun.wf_spec_id NodeRun.node_name NodeRun.thread_spec_name "
+        "ThreadRun.wf_spec_id ThreadRun.thread_spec_name StartMultipleThreadsRun.thread_spec_name "
+        "RunChildWfNodeRun.wf_spec_id ExitRun.restarted_in UserTaskRun.user_task_def_id TaskRun.task_def_revision",
+        "they are the options with which the step has run": "NodeRun.timeout NodeRun.deadline FailureHold.until "
+        "SleepNodeRun.maturation_time GroupRun.limit TaskRun.timeout_seconds TaskRun.total_attempts "
+        "TaskRun.exponential_backoff TaskRun.unlimited_retries TaskRun.non_retryable TaskRun.permits TaskRun.queue",
+    }
+)
+"""These may differ in a record that had finished at the time of the move."""
+SEEN = _listed(
+    {"a call keeps its inputs; the worker compares them": "TaskRun.input_variables TaskRun.task_def_revision"}
+)
+"""These may differ in a call that a worker had seen by then."""
+GRANTED = _listed({"they have decided its place in line": "Permit.cost Permit.priority Permit.share Permit.weight"})
+"""These may differ in the permits of a claim that had been granted by then."""
+COUNTED = _listed(
+    {
+        "their keys have ids or log indexes, and they point to compared records": "PART_UNCLAIMED_EVENT "
+        "PART_QUEUED_TASK PART_HELD_TASK PART_THREAD_SET PART_INCIDENT_CAUSE CORRELATION_WAITER EVENT_QUEUE PERMIT "
+        "LIMIT_BACKLOG",
+        "an incident is named after the line at which the run has failed": "INCIDENT PART_INCIDENT_MEMBERSHIP",
+    }
+)
+"""Of these tables, only the number of rows is compared."""
+POSITIONS = frozenset(
+    "NodeRunId.position ThreadRun.current_node_position ThreadRun.group_position ExternalEvent.node_run_position "
+    "Compensation.node_run_position WfRun.first_position KeptRepair.abandoned_from KeptRepair.abandoned_through".split()
+)
+"""A move may abandon NodeRuns, so these are compared without counting those."""
+IDS = frozenset(
+    "TaskRunId.task_guid UserTaskRunId.user_task_guid ExternalEventId.guid ExternalEventNodeRun.offered_guid "
+    "ExternalEventNodeRun.offered_broadcast Permit.id WfRun.incarnation".split()
+)
+"""These are generated. Each value in the run must stand for one value in the twin."""
+
+_NAMES = {
+    (name.startswith("PART_"), value): name
+    for name, value in vars(keys).items()
+    if isinstance(value, bytes) and len(value) == 1
+}
+_TYPES = {_NAMES[True, part]: table.message for part, table in tables.PARTS.items()} | {
+    "PART_KEPT_REPAIR": KeptRepair,
+    "TIMER": tables.TIMERS.message,
+    "TASK_QUEUE": tables.TASK_QUEUE.message,
+    "ASSIGNED": tables.ASSIGNED.message,
+    "CORRELATED_EVENT": tables.CORRELATED_EVENTS.message,
+    "LIMIT_KEY": tables.LIMIT_KEYS.message,
+}
+"""The rows of any other table are compared as bytes."""
+_PLACES = re.compile(rb'flows\.py:\d+|"b0a[0-9a-f]+"')
+"""What quotes a line in a cell: the place of an exception, and the copy of its Failure."""
+
+
+def step_of(record):
+    """Returns the NodeRunId of a TaskRun or a UserTaskRun."""
+    if hasattr(record, "source"):
+        record = getattr(record.source, record.source.WhichOneof("task_run_source"))
+    return record.node_run_id
+
+
+def place(id):
+    return id.wf_run_id.id, id.thread_run_number, id.position
+
+
+def _table(key):
+    if key[:1] != keys.WF_RUN:
+        return _NAMES[False, key[:1]]
+    start = keys.end_of_wf_run(key)
+    return _NAMES[True, key[start : start + 1]]
+
+
+@lru_cache(50_000)
+def _row(key, raw):
+    table = _table(key)
+    return table, _TYPES[table].FromString(raw) if table in _TYPES else (key, raw)
+
+
+class Records:
+    """The state of a cluster at one time."""
+
+    def __init__(self, pairs):
+        self.rows = defaultdict(dict)
+        for key in sorted(key for key in pairs if _NAMES[False, key[:1]] not in IGNORED):
+            table, record = _row(key, pairs[key])
+            self.rows[table][key] = record
+
+    def __getitem__(self, table):
+        return self.rows[table].values()
+
+    @cached_property
+    def abandoned(self):
+        """The places of the NodeRuns that repairs have given up or added, and of those that only hold log lines."""
+        found = set()
+        for each in self["PART_NODE_RUN"]:
+            is_log = each.logs and not each.failures and each.WhichOneof("node_type") in (None, "entrypoint")
+            if (is_log and each.id.position) or each.HasField("abandoned") or each.HasField("continuation"):
+                run, thread, first = place(each.id)
+                found |= {(run, thread, it) for it in (first, *range(first, each.abandoned.resumes_at))}
+        return found
+
+    @cached_property
+    def steps(self):
+        """The other NodeRuns, by their places."""
+        return {at: each for each in self["PART_NODE_RUN"] if (at := place(each.id)) not in self.abandoned}
+
+    @cached_property
+    def calls(self):
+        return {(each.id.wf_run_id.id, each.id.task_guid): each for each in self["PART_TASK_RUN"]}
+
+    def call_of(self, step):
+        return self.calls.get((step.id.wf_run_id.id, step.task.task_run_id.task_guid))
+
+    @cached_property
+    def _heap(self):
+        """The cells that names reach. Addresses depend on when cells were written, so objects get new numbers."""
+        objects, reached, numbers, rows = defaultdict(list), [], {}, []
+        for key, cell in self["PART_HEAP"]:
+            start = keys.end_of_wf_run(key) + 1
+            run, name = key[:start], key[start:]
+            if name[:1] == b"n":
+                reached.append((run, name, cell))
+            elif name[:1] == b"o" and name[7:8] != b"c":
+                objects[run, b"%d" % int.from_bytes(name[1:7])].append((run, name[7:], cell))
+            elif name == b"h":
+                rows += [(key, (key, "draws", draws)) for draws in cell.split()[4:5] if draws != b"0"]
+        for run, name, cell in reached:
+            addresses, _, content = cell.partition(b"|")
+            for address in addresses.split():
+                if (run, address) not in numbers:
+                    numbers[run, address] = len(numbers)
+                    reached += objects[run, address]
+                content = content.replace(b"[%s]" % address, b"<%d>" % numbers[run, address])
+            rows.append((run, (name, _PLACES.sub(b"", content))))
+        return rows
+
+    def ordered(self, table):
+        """Returns the keys and records of a table, in an order that does not depend on generated ids."""
+        rows = self.rows[table].items()
+        if table == "PART_HEAP":
+            return self._heap
+        if table == "PART_NODE_RUN" and self.abandoned:
+            return [row for row in rows if place(row[1].id) not in self.abandoned]
+        if table in ("PART_TASK_RUN", "PART_USER_TASK_RUN"):
+            placed = sorted((place(step_of(each)), key, each) for key, each in rows)
+            return [row for at, *row in placed if at not in self.abandoned]
+        if table == "PART_EXTERNAL_EVENT":
+            return sorted(rows, key=lambda row: (row[1].id.wf_run_id.id, row[1].content.str, row[1].thread_run_number))
+        return [(key, each) for key, each in rows if not self._is_leftover(table, key, each)]
+
+    def _is_leftover(self, table, key, record):
+        """Whether a row has no effect on the run any more, so that only one of the two may have it."""
+        if table == "TIMER":
+            if record.HasField("sleep"):  # A sleep ignores the timer of an end that was changed.
+                step = self.steps.get(place(record.sleep))
+                return not step or step.sleep.maturation_time.ToMilliseconds() != int.from_bytes(key[1:9])
+            if record.HasField("user_task_action"):  # A closed form ignores its reminders.
+                step = self.steps.get(place(record.user_task_action.node_run_id))
+                return not step or step.HasField("end_time")
+            if record.HasField("wf_run_retention"):  # A repaired run ignores the timer of its earlier end.
+                return record.subject_created_ms not in [it.end_time.ToMilliseconds() for it in self["PART_WF_RUN"]]
+            return record.WhichOneof("subject") in ("metric_minute", "wf_run_deadline")  # See `watched_deadlines`.
+        if table not in ("PART_KEPT_VALUE", "PART_VARIABLE", "PART_THREAD_SET"):
+            return False
+        run, rest = key[: (end := keys.end_of_wf_run(key))], key[end + 1 :]
+        if table == "PART_THREAD_SET":  # The threads that are to look at their steps again after a handler.
+            return rest[:1] == b"\x03"
+        if table == "PART_KEPT_VALUE":  # The first value of an input that still has it, or that the code lacks.
+            variable = self.rows["PART_VARIABLE"].get(run + rest)
+            return rest[:1] == keys.PART_VARIABLE and (variable is None or variable.value == record.value)
+        # A finished branch or handler keeps the variables of its own version.
+        thread = self.rows["PART_INACTIVE_THREAD_RUN"].get(run + keys.PART_INACTIVE_THREAD_RUN + rest[:4])
+        return thread is not None and thread.thread_run.HasField("end_time")
+
+    def watched_deadlines(self):
+        """A workflow's deadline needs its own timer only during a pause or a handler. Further ones do nothing."""
+        held = [each.id for each in self["PART_WF_RUN"] if each.thread_runs[0].halt_reasons or each.concurrent_handlers]
+        return {key for key, each in self.rows["TIMER"].items() if each.wf_run_deadline in held}
+
+    def exempt(self, table, key, now):
+        """Returns the further fields that may differ in a record, given that this was the state before the move."""
+        if (before := self.rows[table].get(key)) is None:
+            return frozenset()
+        if table == "PART_TASK_RUN":
+            is_over = before.attempts == now.attempts and (before.cancelled or now.attempts[-1].HasField("end_time"))
+            return PAST | SEEN if is_over else SEEN if is_seen(before) else frozenset()
+        if table == "PART_CLAIM" and before.permits[0].is_granted and before.permits[0].id == now.permits[0].id:
+            return GRANTED
+        if table == "PART_USER_TASK_RUN":
+            before = self.steps.get(place(before.node_run_id))
+        before = getattr(before, "thread_run", before)
+        is_over = table != "PART_WF_RUN" and hasattr(before, "end_time") and before.HasField("end_time")
+        return PAST if is_over else frozenset()
+
+
+def is_seen(call):
+    return any(each.HasField("start_time") for each in call.attempts)
+
+
+def differences(run, twin, before):
+    """Yields the name of each table or field that differs, with the details. `before` is the run before its move."""
+    ids = {}
+    if missing := twin.watched_deadlines() - run.watched_deadlines():
+        yield "Timer.wf_run_deadline", f"the run lacks {missing}"
+    for table in sorted((run.rows.keys() | twin.rows.keys()) - IGNORED):
+        ours, theirs = run.ordered(table), twin.ordered(table)
+        if len(ours) != len(theirs) or (table not in _TYPES and table not in COUNTED and ours != theirs):
+            ours, theirs = [each for _, each in ours], [each for _, each in theirs]
+            only = [[each for each in one if each not in other] for one, other in ((ours, theirs), (theirs, ours))]
+            yield table, f"only the run has {_brief(only[0])}, and only the twin {_brief(only[1])}"
+            continue
+        for (key, one), (other_key, other) in (
+            zip(ours, theirs, strict=True) if table in _TYPES and table not in COUNTED else ()
+        ):
+            if table == "TIMER" and key[:9] != other_key[:9]:
+                yield table, f"{_brief(one)} is due {int.from_bytes(key[:9]) - int.from_bytes(other_key[:9])} ms later"
+            elif one is not other:
+                for name, found, expected in _fields(one, other, before.exempt(table, key, one)):
+                    if name in IDS and found and expected and ids.setdefault((name, found), expected) == expected:
+                        continue
+                    if name in POSITIONS and _is_same_position(run, twin, found, expected):
+                        continue
+                    yield name, f"it is {_brief(found)}, and the twin has {_brief(expected)}, in {key}"
+
+
+def _is_same_position(run, twin, found, expected):
+    if any(at[2] == found for at in run.abandoned) and any(at[2] == expected for at in twin.abandoned):
+        return True
+    return any((one[2], other[2]) == (found, expected) for one, other in zip(run.steps, twin.steps, strict=False))
+
+
+def _fields(one, other, exempt):
+    """Yields the innermost fields that differ."""
+    ours, theirs = dict(one.ListFields()), dict(other.ListFields())
+    for field in ours | theirs:
+        if (name := _name(field)) in IGNORED or name in exempt:
+            continue
+        if (found := ours.get(field)) == (expected := theirs.get(field)):
+            continue
+        for pair in zip_longest(found, expected or ()) if hasattr(found, "add") else [(found, expected)]:
+            if all(isinstance(each, Message) for each in pair) and field.message_type.name not in _VALUES:
+                yield from _fields(*pair, exempt)
+            elif pair[0] != pair[1]:
+                yield name, *pair
+
+
+_VALUES = ("Timestamp", "VariableValue", "WfSpecId")
+
+
+@lru_cache(None)
+def _name(field):
+    return f"{field.containing_type.name}.{field.name}"
+
+
+def _brief(value):
+    return " ".join(str(value).split())[:400]
