@@ -1,6 +1,7 @@
 from konik.api.pb import node_run_pb2 as _node_run_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
 from konik.api.pb import values_pb2 as _values_pb2
+from konik.api.pb import wf_spec_pb2 as _wf_spec_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
@@ -144,7 +145,7 @@ class Trace(_message.Message):
     def __init__(self, cursors: _Optional[_Mapping[int, TraceCursor]] = ..., failures: _Optional[_Mapping[int, _node_run_pb2.Failure]] = ..., assigned: _Optional[_Mapping[str, str]] = ..., draws: _Optional[_Mapping[str, Trace.Draws]] = ...) -> None: ...
 
 class TraceCursor(_message.Message):
-    __slots__ = ("thread_spec", "node", "state", "position", "failure", "alarms", "cut", "has_crashed")
+    __slots__ = ("thread_spec", "node", "state", "position", "failure", "alarms", "cut", "has_crashed", "request", "replaces")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         AT_STEP: _ClassVar[TraceCursor.State]
@@ -215,6 +216,8 @@ class TraceCursor(_message.Message):
     ALARMS_FIELD_NUMBER: _ClassVar[int]
     CUT_FIELD_NUMBER: _ClassVar[int]
     HAS_CRASHED_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    REPLACES_FIELD_NUMBER: _ClassVar[int]
     thread_spec: str
     node: str
     state: TraceCursor.State
@@ -223,4 +226,6 @@ class TraceCursor(_message.Message):
     alarms: _containers.RepeatedCompositeFieldContainer[TraceCursor.Alarm]
     cut: TraceCursor.Cut
     has_crashed: bool
-    def __init__(self, thread_spec: _Optional[str] = ..., node: _Optional[str] = ..., state: _Optional[_Union[TraceCursor.State, str]] = ..., position: _Optional[int] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[TraceCursor.Alarm, _Mapping]]] = ..., cut: _Optional[_Union[TraceCursor.Cut, _Mapping]] = ..., has_crashed: bool = ...) -> None: ...
+    request: _wf_spec_pb2.Node
+    replaces: bool
+    def __init__(self, thread_spec: _Optional[str] = ..., node: _Optional[str] = ..., state: _Optional[_Union[TraceCursor.State, str]] = ..., position: _Optional[int] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[TraceCursor.Alarm, _Mapping]]] = ..., cut: _Optional[_Union[TraceCursor.Cut, _Mapping]] = ..., has_crashed: bool = ..., request: _Optional[_Union[_wf_spec_pb2.Node, _Mapping]] = ..., replaces: bool = ...) -> None: ...

@@ -1188,6 +1188,7 @@ export interface Node {
   shieldedIf?: VariableAssignment;
   source?: string;
   blocks?: AcquireNode[];
+  defaults?: number;
 }
 
 export interface NodeLoad {
@@ -2403,6 +2404,7 @@ export interface TaskRun {
   permits?: Permit[];
   queue?: string;
   isQueueMasked?: boolean;
+  nextAttempt?: TaskRun;
 }
 
 export interface TaskRunId {

@@ -229,7 +229,15 @@ def _definition(node: Node, flow: Dataflow) -> Any:
     """Returns what a step does, apart from its position in the graph."""
     step = Node()
     step.CopyFrom(node)
-    for field in ("outgoing_edges", "failure_edges", "places", "source", "shielded_if", "wait_for_child_wf"):
+    for field in (
+        "outgoing_edges",
+        "failure_edges",
+        "places",
+        "source",
+        "defaults",
+        "shielded_if",
+        "wait_for_child_wf",
+    ):
         step.ClearField(field)
     for _, part in walk(step, ""):
         if isinstance(part, VariableAssignment) and part.program:

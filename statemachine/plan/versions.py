@@ -62,6 +62,7 @@ def _without_sources(spec: WfSpec) -> WfSpec:
     for node in _nodes(bare).values():
         node.ClearField("places")
         node.ClearField("source")
+        node.ClearField("defaults")
     return bare
 
 
@@ -74,6 +75,7 @@ def copy_sources(spec: WfSpec, stored: WfSpec) -> bool:
     stored.sources.extend(spec.sources)
     for name, node in kept.items():
         node.places[:], node.source = given[name].places, given[name].source
+        node.defaults = given[name].defaults
     return True
 
 

@@ -89,6 +89,11 @@ class Session:
 
         return self._guarded(evaluate, expression.frames, thread, places)
 
+    def reread(self, expression: Expression, value: VariableValue) -> VariableValue:
+        """Decodes a value with the expression's type, and encodes it again. Raises ProgramFailed."""
+        declared, runtime = expression.type, self._runtime
+        return self._guarded(lambda _: declared.encode(declared.decode(value, runtime), runtime), 0, 0, ())
+
     def _guarded(self, action: Callable[[Frame], T], frames: int, thread: int, places: Sequence[str]) -> T:
         runtime = self._runtime
         runtime.frame = Frame(runtime, thread, places)

@@ -66,6 +66,13 @@ def set_assignee(context: Context, task: UserTaskRun, user_id: str | None, user_
     task.status = UNASSIGNED if user_id is None else ASSIGNED
 
 
+def correct_assignee(context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:
+    """Replaces the assignment that the workflow has made. One that a person has made since then stays."""
+    if task.epoch == _FIRST_EPOCH and (task.user_id, task.user_group) != (user_id or "", user_group or ""):
+        set_assignee(context, task, user_id, user_group)
+        task.epoch = _FIRST_EPOCH
+
+
 def cancel(context: Context, task: UserTaskRun) -> None:
     """Ends the task without a result. Its graph node fails when the thread next runs."""
     task.status = CANCELLED

@@ -251,6 +251,7 @@ def fingerprints(workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
         for node in nodes_of(request):
             node.ClearField("places")
             node.ClearField("source")
+            node.ClearField("defaults")
             node.ClearField("shielded_if")  # This and the deadline follow from the code, and release 0.2.0 had neither.
         for thread in request.thread_specs.values():
             thread.ClearField("deadline")

@@ -53,6 +53,8 @@ class TaskCall:
 
     configured: Configured
     arguments: list[Code]
+    defaults: int = 0
+    """How many of the last arguments the call leaves to their defaults."""
 
 
 def is_task(value: object) -> TypeGuard[Task[Any] | Configured]:
@@ -113,7 +115,9 @@ def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translato
                 node, f"{subject} must be declared as {named(operand.type)}, so that the worker validates it"
             )
         to.check_type(operand, annotation, node, subject)
-    return TaskCall(configured, [to.code(bound[name], node) for name in annotations])
+    named_last = max((place for place, name in enumerate(annotations, 1) if name in arguments.keywords), default=0)
+    defaults = len(annotations) - max(len(arguments.positional), named_last)
+    return TaskCall(configured, [to.code(bound[name], node) for name in annotations], defaults)
 
 
 def _annotations(task: Task[Any]) -> dict[str, Annotation]:
@@ -178,6 +182,7 @@ def call_task(called: object, node: ast.Call, to: Translator) -> Operand:
     task = call.configured.task
     step = to.step(task.name, Node(task=TaskNode()), node)
     fill(step, step.node.task, call, node, to)
+    step.node.defaults = call.defaults
     given = map(marked, call.arguments, _annotations(task).values())
     return output(hints_of(task.function).get("return"), node, to, list(given))
 

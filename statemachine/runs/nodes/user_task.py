@@ -16,8 +16,8 @@ from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.text import json_text
 
 
-def _arrive(at: At) -> None:
-    node, context = at.plan.node.user_task, at.run.context
+def arguments(at: At) -> tuple[str | None, str | None, str | None]:
+    """Returns the user, the group and the notes. Raises NodeFailure."""
     user_id, user_group, notes = _evaluated(at)
     if user_id is None and user_group is None:
         raise NodeFailure("VAR_ERROR", "Invalid user task assignment")
@@ -25,6 +25,12 @@ def _arrive(at: At) -> None:
         raise NodeFailure("VAR_ERROR", "Invalid user task assignment. UserId can't be empty")
     if user_group is not None and not user_group.strip():
         raise NodeFailure("VAR_ERROR", "Invalid group task assignment. UserGroup can't be empty")
+    return user_id, user_group, notes
+
+
+def _arrive(at: At) -> None:
+    node, context = at.plan.node.user_task, at.run.context
+    user_id, user_group, notes = arguments(at)
     task = UserTaskRun(node_run_id=at.node_run.id, notes=notes)
     task.id.wf_run_id.CopyFrom(at.run.wf_run.id)
     task.id.user_task_guid = at.run.guid(at.node_run.id)

@@ -4,6 +4,8 @@ A claim asks for its permits one after the other. All claims order their limits 
 """
 
 from collections.abc import Sequence
+from itertools import takewhile
+from operator import attrgetter
 
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
 from konik.api.pb.internal_pb2 import PermitUpdate
@@ -55,6 +57,21 @@ def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask
         context.save(CLAIMS, key, claim)
         context.send(protocol.ACQUIRE, Permit.FromString(awaited.SerializeToString()))
     return awaited is None
+
+
+def revise(context: Context, owner: Owner, wanted: Sequence[Permit]) -> None:
+    """Releases the permits from the first one whose terms change, so that `require` asks with the new ones."""
+    held = (find(context, owner) or Claim()).permits
+    kept = takewhile(lambda pair: _serves(*pair), zip(held, wanted, strict=False))
+    require(context, owner, [permit for _, permit in kept], may_ask=False)
+
+
+def _serves(held: Permit, wanted: Permit) -> bool:
+    """After a grant only the cost matters, and only until a rate has taken it."""
+    if held.is_granted:
+        return held.limit == wanted.limit and (held.cost == wanted.cost or held.has_started or not held.is_metered)
+    terms = attrgetter("limit", "cost", "priority", "share", "weight", "masked")
+    return terms(held) == terms(wanted)
 
 
 def release(context: Context, owner: Owner) -> None:

@@ -89,7 +89,7 @@ def end(task: Task, status: TaskStatus, ended_ms: int, delay_ms: int | None = No
     if delay_ms is not None and not task.task_run.cancelled:
         _add_uncounted_attempt(task)
         task.attempt.delay_ms = delay_ms
-        _start_backoff(task, delay_ms)
+        start_backoff(task, delay_ms)
     elif status in RETRIED and _may_retry(task):
         _schedule_retry(task)
     else:
@@ -219,10 +219,10 @@ def _schedule_retry(task: Task) -> None:
         return
     delay_ms = backoff_ms(task, task.number)
     task.add_attempt()
-    _start_backoff(task, delay_ms)
+    start_backoff(task, delay_ms)
 
 
-def _start_backoff(task: Task, delay_ms: int) -> None:
+def start_backoff(task: Task, delay_ms: int) -> None:
     due_ms = task.context.now_ms + delay_ms
     task.set_status(TASK_PENDING)
     if version.RETRY_DUE_TIME.is_active(task.context.txn):

@@ -29,16 +29,24 @@ def create(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope, *, may_be_
     Raises NodeFailure or EvaluationError if the TaskDef does not exist or an input cannot be evaluated, and Rejection
     if the inputs are too large to store.
     """
+    fill_call(run, task_run, node, scope)
+    fill_route(run, task_run, node, scope)
+    schedule(run, task_run, may_be_held=may_be_held)
+
+
+def fill_call(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None:
     task_def = _task_def(run, node, scope)
     task_run.task_def_id.CopyFrom(task_def.id)
     task_run.id.wf_run_id.CopyFrom(run.wf_run.id)
     _fill_inputs(run, task_run, node, task_def, scope)
+
+
+def fill_route(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None:
     if node.permits:
         requests.require_limits(run, node.permits)
         task_run.permits.extend(requests.permits(run, node.permits, scope))
     if node.HasField("queue") and (queue := requests.text(node.queue, scope, "the queue")) not in ("", DEFAULT_QUEUE):
         task_run.queue, task_run.is_queue_masked = queue, run.masks(node.queue)
-    schedule(run, task_run, may_be_held=may_be_held)
 
 
 def inputs(run: Run, node: TaskNode, scope: Scope) -> list[VariableValue]:

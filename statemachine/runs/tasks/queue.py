@@ -60,7 +60,7 @@ def offer(task: Task, *, first: bool) -> None:
     attempt.task_run_id.CopyFrom(task.task_run.id)
     attempt.attempt_number = task.number
     attempt.place = (keys.long(0) if first else b"") + _next_position(task.context)
-    _offer(task, attempt)
+    offer_at(task, attempt)
 
 
 def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
@@ -97,6 +97,15 @@ def remove(task: Task) -> None:
     """Removes the attempt of a cancelled or held TaskRun from the queue, if it is there."""
     forget(task)
     task.context.txn.delete(_pointer_key(task))
+
+
+def take_out(task: Task) -> AttemptRef:
+    """Removes a queued attempt, and returns it for `offer_at`."""
+    txn = task.context.txn
+    attempt = TASK_QUEUE.parse(txn.get(txn.get(_pointer_key(task)) or b"") or b"")
+    assert attempt.place, "a scheduled attempt is in no queue"
+    remove(task)
+    return attempt
 
 
 def forget(task: Task) -> None:
@@ -167,7 +176,7 @@ def requeue(context: Context, process: Process, ticket: TicketRef) -> None:
     if holds.hold(task):
         return
     task.set_status(TASK_SCHEDULED)
-    _offer(task, attempt)
+    offer_at(task, attempt)
     task.save()
 
 
@@ -230,7 +239,8 @@ def undelivered(context: Context, process: Process) -> list[Delivery]:
     return found
 
 
-def _offer(task: Task, attempt: AttemptRef) -> None:
+def offer_at(task: Task, attempt: AttemptRef) -> None:
+    """Like `offer`, for an attempt that has its place in line."""
     context, task_def = task.context, queue_name(task.task_def, task.task_run.queue)
     prefix = _queue(keys.TICKET, context.tenant, task_def)
     revision = revisions.key_part(task.task_run.task_def_revision)

@@ -63,6 +63,16 @@ FINAL = frozenset(
 )
 RETRIED = frozenset((TASK_FAILED, TASK_TIMEOUT))
 
+ROUTE: Final = ("timeout_seconds", "permits", "queue", "is_queue_masked")
+"""The fields of a TaskRun on which a running attempt depends."""
+
+
+def copy_fields(source: TaskRun, target: TaskRun, names: tuple[str, ...]) -> TaskRun:
+    for name in names:
+        target.ClearField(name)
+    target.MergeFrom(TaskRun(**{field.name: value for field, value in source.ListFields() if field.name in names}))
+    return target
+
 
 class Task:
     """A loaded TaskRun, with its most used fields cached. It has at least one attempt, and `attempt` is the latest."""
@@ -110,6 +120,9 @@ class Task:
 
     def add_attempt(self) -> None:
         """Appends an attempt. The caller sets its status."""
+        if self.task_run.HasField("next_attempt"):
+            self.release_permits()
+            copy_fields(self.task_run.next_attempt, self.task_run, ROUTE).ClearField("next_attempt")
         self.task_run.attempts.add()
         history.trim(self.task_run)
         self.attempt = self.task_run.attempts[-1]

@@ -111,8 +111,7 @@ def test_a_wait_for_the_wrong_key_is_replaced():
     cluster, run = started(wrong)
     cluster.send(paid, "key", 5)
     deploy(cluster, right)
-    assert findings(run.migrate()) == ["arguments:paid"]
-    run.migrate(accept=["arguments:paid"])
+    assert findings(run.migrate()) == ["the open step paid gets another key"]
     assert run.result == 5
 
 

@@ -183,8 +183,8 @@ def test_a_failed_call_with_corrected_arguments_is_a_new_call():
 
     cluster, run = started(charging(-1), hold_failures=DAY)
     deploy(cluster, charging(7), hold_failures=DAY)
-    assert run.migrate().moved == 0
-    run.migrate(accept=["arguments:charge"])
+    assert run.migrate(accept=["arguments:charge"]).moved == 0
+    run.migrate(accept=["again:charge"])
     assert (run.result, len(set(keys))) == (7, 2)
 
 

@@ -15,6 +15,7 @@ const CONSENTS = new Map<string, (step: string) => string>([
   ["skip", (step) => `Continue without the step ${step}, which the new code would already have taken`],
   ["extra", (step) => `Ignore the past step ${step}, which the new code does not have`],
   ["arguments", (step) => `Keep the result of ${step}, although the new code passes other arguments`],
+  ["again", (step) => `Start ${step} again, although it may already have had its effect`],
   ["timing", (step) => `Keep the outcome of ${step}, although the new code waits for another time`],
   ["rescued", (step) => `Keep the outcome of the rescued step ${step}`],
   ["unchecked", () => "Hand over the variables without checking the run's past"],

@@ -1,8 +1,14 @@
-"""What the code asks of a step: its arguments, and the times at which it ends or reminds.
+"""What the code asks of a step.
 
-A task's retries, limits, queue and timeout for one attempt do not count. The result of a past call stands.
+The whole request is the step's graph node with values in place of its programs (`whole`), so no option can be missing
+from it. A live step computes those values as it reads them, and starts in the same way from either form.
+
+For a past step only a part counts (`of`): the arguments, and the times at which it ends or reminds. Its outcome stands,
+whatever its retries, limits or queue would have been.
 """
 
+from copy import deepcopy
+from dataclasses import replace
 from hashlib import blake2b
 from typing import Final, NamedTuple
 
@@ -15,11 +21,17 @@ from konik.statemachine.engines.python.kernel.flow import Interpreter
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.values.walk import walk
 
 Alarm: Final = TraceCursor.Alarm
 
+_PLACE_IN_CODE: Final = ("outgoing_edges", "failure_edges", "places", "source", "defaults")
+_EVALUATED_LATER: Final = ("shielded_if", "wait_for_condition.", "user_task.actions", "exit.")
+
 
 class Request(NamedTuple):
+    """The part that counts for a past step."""
+
     arguments: list[object]
     alarms: list[TraceCursor.Alarm]
     failure: Failure | None = None
@@ -39,6 +51,33 @@ def of(node: NodePlan, programs: Interpreter, ms: int, *, is_refused: bool = Fal
     return request
 
 
+def whole(step: NodePlan, programs: Interpreter) -> Node:
+    """Raises NodeFailed. A step's programs change nothing, so their order does not matter."""
+    request = deepcopy(step.node)
+    for name in _PLACE_IN_CODE:
+        request.ClearField(name)
+    for path, part in list(walk(request, "")):
+        if isinstance(part, VariableAssignment) and part.program and not path.startswith(_EVALUATED_LATER):
+            part.literal_value.CopyFrom(programs.evaluate(part))
+    return request
+
+
+def as_step(step: NodePlan, request: Node) -> NodePlan:
+    """Returns a whole request in the form from which a live step starts or changes."""
+    return replace(step, node=request)
+
+
+def changes(old: Node, new: Node) -> list[str]:
+    """Returns the fields in which two whole requests of one kind differ. Those of the kind have no prefix."""
+    kind = new.WhichOneof("node") or ""
+    return [
+        name
+        for one, other in ((old, new), (getattr(old, kind), getattr(new, kind)))
+        for name in sorted(other.DESCRIPTOR.fields_by_name)
+        if name != kind and getattr(one, name) != getattr(other, name)
+    ]
+
+
 def value(assignment: VariableAssignment, programs: Interpreter) -> VariableValue:
     return programs.evaluate(assignment) if assignment.program else assignment.literal_value
 
@@ -50,27 +89,36 @@ def _add_limit(
         request.alarms.append(Alarm(kind=kind, due_ms=milliseconds(time.utc_timestamp)))
 
 
-def _add_work(request: Request, plan: NodePlan, programs: Interpreter, ms: int) -> None:
-    node, arguments = plan.node, request.arguments
-    match plan.kind:
+def given(step: NodePlan) -> list[VariableAssignment]:
+    """Returns the expressions of the first `Request.arguments`."""
+    node = step.node
+    match step.kind:
         case "task":
-            arguments += _call(node.task, programs)
+            return _call(node.task)
         case "external_event":
-            arguments.append(value(node.external_event.correlation_key, programs))
+            return [node.external_event.correlation_key]
         case "acquire":
-            arguments += [value(each.key, programs) for each in node.acquire.permits]
+            return [each.key for each in node.acquire.permits]
         case "throw_event":
-            arguments.append(value(node.throw_event.content, programs))
+            return [node.throw_event.content]
         case "send_event":
-            send = node.send_event
-            arguments += [value(each, programs) for each in (send.correlation_key, send.wf_run_id, send.content)]
+            return [node.send_event.correlation_key, node.send_event.wf_run_id, node.send_event.content]
+        case "user_task":
+            return [node.user_task.user_id, node.user_task.user_group, node.user_task.notes]
         case "exit":
-            arguments.append(value(node.exit.return_content, programs))
-            arguments += [value(node.exit.restart.inputs[name], programs) for name in sorted(node.exit.restart.inputs)]
+            return [node.exit.return_content, *(each for _, each in sorted(node.exit.restart.inputs.items()))]
         case "run_child_wf":
             child = node.run_child_wf
-            arguments += [(name, value(child.inputs[name], programs)) for name in sorted(child.inputs)]
-            arguments += [value(child.wf_spec_var, programs), value(child.child_id, programs), child.detached]
+            return [*(each for _, each in sorted(child.inputs.items())), child.wf_spec_var, child.child_id]
+    return []
+
+
+def _add_work(request: Request, plan: NodePlan, programs: Interpreter, ms: int) -> None:
+    node, arguments = plan.node, request.arguments
+    arguments += [value(each, programs) for each in given(plan)]
+    match plan.kind:
+        case "run_child_wf":
+            arguments += [sorted(node.run_child_wf.inputs), node.run_child_wf.detached]
         case "start_multiple_threads":
             group = node.start_multiple_threads.group
             counts = [value(each, programs).int for each in group.counts]
@@ -83,9 +131,8 @@ def _add_work(request: Request, plan: NodePlan, programs: Interpreter, ms: int) 
             _add_form(request, node, programs, ms)
 
 
-def _call(task: TaskNode, programs: Interpreter) -> list[VariableValue]:
-    given = [task.dynamic_task, *task.variables] if task.HasField("dynamic_task") else task.variables
-    return [value(each, programs) for each in given]
+def _call(task: TaskNode) -> list[VariableAssignment]:
+    return [task.dynamic_task, *task.variables] if task.HasField("dynamic_task") else task.variables[:]
 
 
 def _add_sleep(request: Request, node: Node, programs: Interpreter, ms: int) -> None:
@@ -100,14 +147,12 @@ def _add_sleep(request: Request, node: Node, programs: Interpreter, ms: int) -> 
 
 
 def _add_form(request: Request, node: Node, programs: Interpreter, ms: int) -> None:
-    form = node.user_task
-    request.arguments.extend(value(each, programs) for each in (form.user_id, form.user_group, form.notes))
-    for number, action in enumerate(form.actions):
+    for number, action in enumerate(node.user_task.actions):
         if not action.HasField("task") or action.hook != action.ON_ARRIVAL:
             request.arguments.append((number, action))
             continue
         call = blake2b(action.task.task.task_def_id.name.encode(), digest_size=16)
-        for each in _call(action.task.task, programs):
+        for each in (value(argument, programs) for argument in _call(action.task.task)):
             call.update(b"%d " % each.ByteSize() + each.SerializeToString(deterministic=True))
         due_ms = min(ms + value(action.delay_seconds, programs).int * 1000, 2**62)
         request.alarms.append(Alarm(kind=Alarm.REMINDER, due_ms=due_ms, action=number, call=call.digest()))

@@ -50,10 +50,12 @@ def may_start(run: Run, thread: ThreadRun, step: NodePlan) -> bool:
 
 def hold(run: Run, thread: ThreadRun, blocks: Iterable[AcquireNode], *, may_ask: bool = True) -> bool:
     """Makes the thread's claim that of these blocks, and returns whether it is granted."""
-    scope, wanted = Scope(run, thread), list[Permit]()
-    for block in blocks:
-        wanted += requests.permits(run, block.permits, scope)
+    wanted = permits(run, thread, blocks)
     return claims.require(run.context, run.id_of(thread), wanted, may_ask=may_ask and thread.status != HALTED)
+
+
+def permits(run: Run, thread: ThreadRun, blocks: Iterable[AcquireNode]) -> list[Permit]:
+    return [each for block in blocks for each in requests.permits(run, block.permits, Scope(run, thread))]
 
 
 def may_continue(at: At) -> bool:

@@ -31,7 +31,7 @@ class Difference(Enum):
 def explain(plan: Plan, asked: NodePlan, taken: PastStep) -> Difference | None:
     """Returns None if the code and the run have gone different ways."""
     is_new = (label(asked.node), asked.node.source) not in taken.version.programs.statements_of_steps
-    is_gone = (label(taken.plan.node), taken.plan.node.source) not in plan.programs.statements_of_steps
+    is_gone = lacks(plan, taken)
     if is_gone and not is_new and _can_drop(taken, is_gone=True):
         return Difference.EXTRA
     if is_new and not is_gone and _can_skip(asked, is_new=True):
@@ -41,6 +41,11 @@ def explain(plan: Plan, asked: NodePlan, taken: PastStep) -> Difference | None:
     if _can_drop(taken, is_gone=is_gone) and (is_gone or _follows(asked, taken)):
         return Difference.EXTRA
     return Difference.MISSING if _can_skip(asked, is_new=is_new) else None
+
+
+def lacks(plan: Plan, taken: PastStep) -> bool:
+    """Returns whether the version no longer has the step's statement."""
+    return (label(taken.plan.node), taken.plan.node.source) not in plan.programs.statements_of_steps
 
 
 def _can_skip(node: NodePlan, *, is_new: bool) -> bool:

@@ -14,6 +14,7 @@ from konik.statemachine.engines.python.retrace import (
     findings,
     history,
     matching,
+    open_steps,
     outcomes,
     passes,
     readers,
@@ -110,6 +111,9 @@ class VersionComparison(Pass):
                 self.add(finding)
         if before.request is not None and after.request is not None:
             self._compare_shields(record, self.own.node(own), self.new.node(new))
+            if open_steps.is_open(record):
+                for finding in open_steps.compare(record, self.own, self.new, self.progress.findings):
+                    self.add(finding)
 
     def on_repair(self, repair: KeptRepair) -> None:
         super().on_repair(repair)
@@ -194,10 +198,10 @@ def awaits_repair(last: PastStep) -> bool:
 
 
 def is_waiting(last: PastStep) -> bool:
-    """Returns whether the thread stands at a wait that is not over."""
+    """Returns whether the thread stands at a wait or a call that is not over."""
     node_run = last.node_run
     is_over = node_run.status in TERMINAL or node_run.HasField("cancellation") or node_run.turn
-    return last.plan.kind in alignment.WAITS and not is_over
+    return (last.plan.kind in alignment.WAITS and not is_over) or open_steps.is_unfinished_call(last)
 
 
 def _can_give_up(record: PastStep) -> bool:

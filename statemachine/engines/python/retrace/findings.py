@@ -4,7 +4,8 @@ from typing import Final
 
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.repairs_pb2 import Finding, Verdict
-from konik.statemachine.engines.python.retrace.history import Untraceable
+from konik.statemachine import version
+from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.labels import label
 
@@ -24,6 +25,11 @@ _DONE: Final = {
     "wait_for_condition": "waited for a condition",
     "start_multiple_threads": "started branches",
     "exit": "returned",
+}
+
+_BUT: Final = {
+    "start_multiple_threads": "and the new code has more or fewer of them",
+    "exit": "in a cancelled branch to which the new code gives other compensations",
 }
 
 
@@ -51,6 +57,21 @@ def extra(node: NodePlan) -> Finding:
 def arguments(node: NodePlan) -> Finding:
     other = {"exit": "another reply", "external_event": "another key"}.get(node.kind, "other arguments")
     return _difference("arguments", node, f"it has {done(node)} with {other}")
+
+
+def again(node: NodePlan) -> Finding:
+    return _difference("again", node, f"it has {done(node)}, and the new code would do so again as a new step")
+
+
+def unstarted(node: NodePlan) -> Finding:
+    return _difference("extra", node, f"it has queued {label(node.node).name}, which the new code would not call")
+
+
+def replaced(old: NodePlan, new: NodePlan) -> Finding:
+    before, after = label(old.node).name, label(new.node).name
+    other = {"task": "other arguments", "user_task": "another assignee, unless a person has chosen one"}
+    text = f"gets {other.get(new.kind, 'another key')}" if before == after else f"is replaced by {after}"
+    return change(f"the open step {before} {text}", place_of(new))
 
 
 def timing(node: NodePlan) -> Finding:
@@ -84,8 +105,28 @@ def staying(text: str, place: str = "") -> Verdict:
     return Verdict(kind=Verdict.STAYS, findings=[Finding(kind=Verdict.STAYS, text=text, place=place)])
 
 
-def other_way(asked: NodePlan, taken: NodePlan) -> Untraceable:
-    return Untraceable(f"it has {done(taken)} where the new code would have {done(asked)}", place_of(asked))
+def would_fail(failure: Failure) -> Untraceable:
+    return Untraceable(f"the new code would have failed with {error_class(failure)}", failure.place)
+
+
+def other_way(asked: NodePlan, taken: PastStep, failure: Failure | None = None) -> Untraceable:
+    """`failure` is what the arguments of the step `asked` have raised."""
+    old, new = done(taken.plan), done(asked)
+    if version.WHOLE_REQUESTS.is_active(taken.run.context.txn):
+        if failure is not None:
+            return would_fail(failure)
+        old, new = _done_exactly(taken.plan), _done_exactly(asked)
+        if old == new:
+            text = f"it has {old}, {_BUT.get(asked.kind, 'but at another statement than the new code')}"
+            return Untraceable(f"{text}. Let it finish, or change only the code after that step", place_of(asked))
+    return Untraceable(f"it has {old} where the new code would have {new}", place_of(asked))
+
+
+def _done_exactly(node: NodePlan) -> str:
+    name = label(node.node).name
+    if node.kind == "start_multiple_threads":
+        return f"started the branches of `{name}`"
+    return f"compensated with {name}" if node.node.compensates else done(node)
 
 
 def error_class(failure: Failure) -> str:

@@ -2,6 +2,7 @@
 
 from functools import partial
 
+from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
@@ -9,7 +10,7 @@ from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.kernel.requests import Request
 from konik.statemachine.engines.python.live import kept
 from konik.statemachine.engines.python.live.steps import task
-from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes
+from konik.statemachine.engines.python.retrace import alignment, arguments, findings, history, open_steps, outcomes
 from konik.statemachine.engines.python.retrace.alignment import Difference
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, FAILED, Tracer, Turn
@@ -27,6 +28,7 @@ def follow(tracer: Tracer, record: PastStep, reference: Request | None = None, *
     turn, cursor = Turn(), tracer.cursor(record.thread)
     if cursor is None or record.is_a_note:
         return turn
+    cursor.ClearField("request")
     tracer.run_to_step(record, cursor, turn)
     if record.is_abandoned or record.plan.kind in ("nop", "entrypoint"):
         return turn
@@ -35,7 +37,7 @@ def follow(tracer: Tracer, record: PastStep, reference: Request | None = None, *
             if record.plan.kind == "wait_for_child_wf" and tracer.reacts_to_rescued_child(record):
                 turn.findings.append(findings.rescued(tracer.node(cursor)))
             return turn
-    raise findings.other_way(tracer.node(cursor), record.plan)
+    raise findings.other_way(tracer.node(cursor), record)
 
 
 def _match(
@@ -49,20 +51,27 @@ def _match(
     if cursor.state == FAILED:
         if record.plan.kind == "exit" and record.thread.number == 0 and reference is not None:
             raise Untraceable("it has reached its end")
-        error = findings.error_class(cursor.failure)
-        raise Untraceable(f"the new code would have failed with {error}", cursor.failure.place)
+        raise findings.would_fail(cursor.failure)
     request = _request(tracer, record, node)
     difference = None
     if not _is_same(tracer, record, node, request, reference):
         difference = alignment.explain(tracer.plan, node, record)
-        if may_cut and (difference in (Difference.ARGUMENTS, Difference.EXTRA) or record.failure is not None):
+        is_gone = alignment.lacks(tracer.plan, record)
+        if (is_gone or difference is Difference.ARGUMENTS) and _can_replace(record, node, request, reference):
+            difference, cursor.replaces = None, True
+        elif may_cut and (
+            difference in (Difference.ARGUMENTS, Difference.EXTRA)
+            or record.failure is not None
+            or (is_gone and record.plan.kind == "task")
+        ):
             if outcomes.has_started(record):
-                is_same_step = label(node.node) == label(record.plan.node)
-                turn.findings.append(findings.arguments(node) if is_same_step else findings.extra(record.plan))
+                turn.findings.append(_given_up(tracer, record, node))
             cursor.cut.position = cursor.cut.through = record.position
             return True
-        if difference is None or request.failure is not None or not _may_differ(record, difference, request, reference):
-            raise findings.other_way(node, record.plan)
+        elif (
+            difference is None or request.failure is not None or not _may_differ(record, difference, request, reference)
+        ):
+            raise findings.other_way(node, record, request.failure)
     if difference is Difference.MISSING:
         turn.findings.append(findings.missing(node))
         tracer.host.load_output, cursor.node = partial(_refuse_output, node), node.edges[0].sink
@@ -80,6 +89,25 @@ def _match(
     del cursor.alarms[:]
     cursor.alarms.extend(request.alarms)
     return True
+
+
+def _can_replace(record: PastStep, node: NodePlan, request: Request, reference: Request | None) -> bool:
+    """Returns whether an open step can become the one that the code asks for, in its place and with its start time."""
+    old, new = label(record.plan.node), label(node.node)
+    if reference is None or request.failure is not None or (old.kind, old.compensates) != (new.kind, new.compensates):
+        return False
+    if node.kind == "user_task" and (old != new or request.arguments[2:] != reference.arguments[2:]):
+        return False  # An answer must reach only the form that the person has seen.
+    return open_steps.is_open(record) and open_steps.is_unseen(record)
+
+
+def _given_up(tracer: Tracer, record: PastStep, node: NodePlan) -> Finding:
+    is_same_step = label(node.node) == label(record.plan.node)
+    if open_steps.is_repeated(record, tracer.plan):
+        return findings.again(node if is_same_step else record.plan)
+    if open_steps.is_unfinished_call(record) and open_steps.is_unseen(record):
+        return findings.unstarted(record.plan)
+    return findings.arguments(node) if is_same_step else findings.extra(record.plan)
 
 
 def _request(tracer: Tracer, record: PastStep, node: NodePlan) -> Request:
@@ -106,10 +134,11 @@ def _is_same(tracer: Tracer, record: PastStep, node: NodePlan, request: Request,
         return node.node.shielded == record.plan.node.shielded
     if label(node.node) != label(record.plan.node):
         return False
-    if reference is not None and request.arguments == reference.arguments:
+    if reference is not None and arguments.are_same(tracer, node, request.arguments, reference.arguments):
         return True
     if record.node_run.task.HasField("task_run_id"):
-        return request.arguments == [each.value for each in task.task_of(record).task_run.input_variables]
+        passed = [each.value for each in task.task_of(record).task_run.input_variables]
+        return arguments.are_same(tracer, node, request.arguments, passed)
     return reference is None
 
 

@@ -3,6 +3,8 @@
 A move to the run's own version runs its failed code again.
 """
 
+from itertools import chain
+
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, Verdict
@@ -18,6 +20,7 @@ from konik.statemachine.engines.python.retrace import (
     comparison,
     findings,
     history,
+    open_steps,
     passes,
     readers,
     switch,
@@ -100,10 +103,16 @@ def _refusal(run: Run, plan: Plan, request: RepairAction.Migrate) -> Verdict | N
 
 
 def _is_outdated(run: Run, space: Workspace) -> bool:
-    """A thread has moved on from what an earlier slice has decided to abandon."""
+    """A thread has moved on from what an earlier slice has decided to abandon, or a step to replace has been seen."""
     cursors = space.progress.traces[1].cursors if space.progress.traces else {}
-    cut = ((run.active_thread(number), each.cut) for number, each in cursors.items() if each.HasField("cut"))
-    return any(thread is None or thread.current_node_position != each.through for thread, each in cut)
+    for number, cursor in sorted(cursors.items()):
+        if cursor.HasField("cut") or cursor.replaces:
+            thread = run.active_thread(number)
+            if thread is None or thread.current_node_position != (cursor.cut.through or cursor.position):
+                return True
+            if cursor.replaces and not open_steps.is_unseen(history.last_record(run, thread)):
+                return True
+    return False
 
 
 def _judge(
@@ -189,6 +198,10 @@ def _conclude(compared: VersionComparison) -> None:
         _check_ending(compared, lasts)
     if not continuing and compared.new.plan.spec.id == run.wf_run.wf_spec_id:
         raise Untraceable("it has this version already")
+    if version.WHOLE_REQUESTS.is_active(run.context.txn):
+        holds = (open_steps.compare_hold(last, compared.new.plan) for last in lasts if last not in continuing)
+        for finding in chain(*holds, open_steps.moved_calls(compared.own, compared.new, compared.progress.findings)):
+            compared.add(finding)
     _compare_interrupts(compared)
     _compare_values(compared, present)
 
@@ -322,7 +335,7 @@ def _move(compared: VersionComparison) -> None:
     switch.install(new, present)
     for last in lasts:
         if not cursors[last.thread.number].HasField("cut"):
-            switch.carry_over(last, new, compared.own.cursors[last.thread.number])
+            switch.carry_over(last, compared.own, new)
     continuing = [thread for thread in present if cursors[thread.number].HasField("cut")]
     for thread in continuing:
         switch.continue_thread(run, thread, cursors[thread.number])

@@ -1,11 +1,14 @@
 """Makes a finished trace the state of its run, within one transaction."""
 
 from collections.abc import Iterable
+from dataclasses import replace
 
 from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.node_run_pb2 import Continuation
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.statemachine import version
+from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.kernel.requests import Alarm
 from konik.statemachine.engines.python.live import (
     blocks,
@@ -13,17 +16,22 @@ from konik.statemachine.engines.python.live import (
     migration,
     mirror,
     node_runs,
+    rescue,
     threads,
     timeouts,
     transitions,
 )
 from konik.statemachine.engines.python.live.control import failure_holds, handler_failures
 from konik.statemachine.engines.python.live.steps import STEPS
-from konik.statemachine.engines.python.retrace import history, outcomes, workspace
+from konik.statemachine.engines.python.retrace import findings, history, outcomes, workspace
 from konik.statemachine.engines.python.retrace.history import PastStep
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, FAILED, Tracer
-from konik.statemachine.runs import indexed_inputs, user_tasks
+from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.plan.labels import label
+from konik.statemachine.rejection import failed_precondition
+from konik.statemachine.runs import failures, indexed_inputs, user_tasks
 from konik.statemachine.runs.events import external_events
+from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.nodes import sleep
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
@@ -74,9 +82,10 @@ def _aim(continuation: Continuation, cursor: TraceCursor) -> None:
         continuation.failure.CopyFrom(cursor.failure)
 
 
-def carry_over(last: PastStep, new: Tracer, own: TraceCursor) -> None:
-    """Gives a thread's current NodeRun the new version. Its work continues, and its timers keep their start."""
-    cursor, node_run = new.cursors[last.thread.number], last.node_run
+def carry_over(last: PastStep, old: Tracer, new: Tracer) -> None:
+    """Gives a thread's current NodeRun the new version. Its work continues as the new code asks."""
+    cursor, node_run, hold_ms = new.cursors[last.thread.number], last.node_run, old.plan.hold_ms
+    own = old.cursors[last.thread.number]
     node, entrypoint = new.node(cursor), new.plan.threads[cursor.thread_spec].entrypoint
     if (
         node_run.failures
@@ -90,7 +99,30 @@ def carry_over(last: PastStep, new: Tracer, own: TraceCursor) -> None:
     migration.relabel(last.run, node_run, cursor.thread_spec, node.name if is_there else entrypoint)
     if node_run.status not in TERMINAL and cursor.state == AT_STEP and own.alarms != cursor.alarms:
         _set_alarms(last, own.alarms, cursor.alarms)
+    if cursor.HasField("request"):
+        _change(last, requests.as_step(node, cursor.request))
+    if failure_holds.is_held(last) and version.WHOLE_REQUESTS.is_active(last.run.context.txn):
+        _change_hold(current_node(last.run, last.thread), cursor, hold_ms)
     last.run.save_node_run(node_run)
+
+
+def _change(last: PastStep, request: NodePlan) -> None:
+    change = STEPS[request.kind].change
+    assert change is not None, "a request was noted for a step that cannot change"
+    try:
+        change(last, replace(last, plan=request))
+    except failures.NODE_ERRORS as error:
+        name, cause = label(request.node).name, findings.error_class(failures.of(error, last.run.plan))
+        raise failed_precondition(f"the new code's options or arguments for {name} fail with {cause}") from None
+
+
+def _change_hold(at: At, cursor: TraceCursor, old_hold_ms: int) -> None:
+    at.node_run.ClearField("deadline")
+    for alarm in cursor.alarms if cursor.state == AT_STEP else ():
+        if alarm.kind == Alarm.DEADLINE:
+            set_timestamp(at.node_run.deadline, alarm.due_ms)
+    rescuable = failure_holds.is_of_code(at) or rescue.is_possible(at)
+    failure_holds.retime(at, failure_holds.start_of(at, old_hold_ms), rescuable=rescuable)
 
 
 def _set_alarms(step: PastStep, old: Iterable[TraceCursor.Alarm], new: Iterable[TraceCursor.Alarm]) -> None:

@@ -18,7 +18,7 @@ from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import flow, task_groups
 from konik.statemachine.engines.python.live import node_runs, threads, turns, wakeups
@@ -142,11 +142,10 @@ def _set_unwinding(at: At, is_unwinding: bool) -> None:
 # The start and the end of a hold
 
 
-def begin(at: At, *, rescuable: bool) -> None:
+def begin(at: At, *, rescuable: bool, since_ms: int = 0) -> None:
     """Holds the NodeRun's failure until the workflow's period is over, or until a deadline if that is earlier."""
     run = at.run
-    times = [run.now_ms + run.plan.hold_ms, limits.TIME_MS_MAX, deadline.due_ms_of(run), *_deadlines(at)]
-    until_ms = max(min(each for each in times if each is not None), run.now_ms + 1)
+    until_ms = max(_until_ms(at, since_ms or run.now_ms), run.now_ms + 1)
     at.node_run.hold.Clear()
     set_timestamp(at.node_run.hold.until, until_ms)
     run.save_node_run(at.node_run)
@@ -156,6 +155,24 @@ def begin(at: At, *, rescuable: bool) -> None:
     holds.join(at, rescuable=rescuable)
     if run.may_have_blocks:
         claims.release(run.context, run.id_of(at.thread))
+
+
+def _until_ms(at: At, since_ms: int) -> int:
+    times = [since_ms + at.run.plan.hold_ms, limits.TIME_MS_MAX, deadline.due_ms_of(at.run), *_deadlines(at)]
+    return min(each for each in times if each is not None)
+
+
+def start_of(at: At, hold_ms: int) -> int:
+    """Returns when a hold with that period has begun. A pause can have delayed it, and a deadline shortened it."""
+    return max(milliseconds(at.node_run.end_time), milliseconds(at.node_run.hold.until) - hold_ms)
+
+
+def retime(at: At, since_ms: int, *, rescuable: bool) -> None:
+    """Gives a hold the period and the deadlines of the run's new version."""
+    if _until_ms(at, since_ms) != milliseconds(at.node_run.hold.until):
+        lift(at)
+        if at.run.plan.hold_ms:
+            begin(at, rescuable=rescuable, since_ms=since_ms)
 
 
 def _deadlines(at: At) -> Iterator[int]:
@@ -239,8 +256,17 @@ def _on_timer(context: Context, id: NodeRunId, created_ms: int) -> None:
     if _raises_deadline(at):
         node_runs.fail(at, failures.deadline_reached())
         end(at, FailureHold.CANCELLED)
+    elif _has_lost_deadline(at):
+        retime(at, milliseconds(at.node_run.end_time), rescuable=True)
     elif not _will_be_aborted(at):
         end(at, FailureHold.EXPIRED)
+
+
+def _has_lost_deadline(at: At) -> bool:
+    """Returns whether the hold was shortened for a deadline of the parent run, which a move has since postponed."""
+    run = at.run
+    is_active = version.WHOLE_REQUESTS.is_active(run.context.txn)
+    return is_active and _until_ms(at, milliseconds(at.node_run.end_time)) > run.now_ms
 
 
 def _raises_deadline(at: At) -> bool:

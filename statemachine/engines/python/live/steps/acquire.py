@@ -9,7 +9,13 @@ from konik.statemachine.runs.permits import claims, requests
 
 def _arrive(at: At) -> None:
     requests.require_limits(at.run, at.plan.node.acquire.permits)
-    at.node_run.acquire.limits.extend(sorted({each.limit for each in at.plan.node.acquire.permits}))
+    at.node_run.acquire.limits[:] = sorted({each.limit for each in at.plan.node.acquire.permits})
+
+
+def _change(old: At, at: At) -> None:
+    run, node = at.run, at.plan.node
+    _arrive(at)
+    claims.revise(run.context, run.id_of(at.thread), blocks.permits(run, at.thread, (*node.blocks, node.acquire)))
 
 
 def _is_granted(at: At) -> bool:
@@ -25,4 +31,4 @@ def _begin_block(at: At) -> None:
     claims.set_started(at.run.context, at.run.id_of(at.thread))
 
 
-ACQUIRE = StepType(_arrive, _is_granted, _begin_block)
+ACQUIRE = StepType(_arrive, _is_granted, _begin_block, change=_change)

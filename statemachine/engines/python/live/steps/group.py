@@ -33,8 +33,18 @@ def _arrive(at: At) -> None:
         raise NodeFailed(failures.limit_exceeded(f"a group exceeded the limit of {limits.GROUP_THREADS_MAX:,} threads"))
     if node.group.first and count == 0:
         raise NodeFailed(failures.value_error("there is nothing to wait for"))
-    limit = optional_int(at, node.group.limit, "limit", 1, 2**63 - 1) or count
-    started.group.CopyFrom(GroupRun(count=count, limit=min(limit, count), counts=counts))
+    started.group.CopyFrom(GroupRun(count=count, limit=_limit(at, count), counts=counts))
+
+
+def _limit(at: At, count: int) -> int:
+    return min(optional_int(at, at.plan.node.start_multiple_threads.group.limit, "limit", 1, 2**63 - 1) or count, count)
+
+
+def _change(old: At, at: At) -> None:
+    """The members that have started continue, even beyond a lower limit."""
+    started = at.node_run.start_multiple_threads
+    started.thread_spec_name = at.plan.node.start_multiple_threads.thread_spec_name
+    started.group.limit = _limit(at, started.group.count)
 
 
 def _count(at: At, assignment: VariableAssignment) -> int:
@@ -142,4 +152,4 @@ def _cancel(at: At) -> bool:
     return not _has_unfinished(at)
 
 
-GROUP = StepType(_arrive, _proceed, _winner, _cancel, has_children=True)
+GROUP = StepType(_arrive, _proceed, _winner, _cancel, has_children=True, change=_change)

@@ -27,6 +27,8 @@ class StepType:
     """Asks the work to stop, and returns whether it has. Called each time the thread is woken until it has."""
     has_children: bool = False
     """The work is other threads or a child workflow. Cancelling it runs their code, so that waits during a pause."""
+    change: Callable[[At, At], None] | None = None
+    """Makes started work match another request. It gets the thread with the old node, and with the new one."""
 
 
 def value_of(at: At, assignment: VariableAssignment) -> VariableValue:

@@ -1,5 +1,6 @@
 """TASK: a worker runs a task, and its exception becomes the node's failure."""
 
+from contextlib import suppress
 from typing import Final
 
 from konik.api.pb.enums_pb2 import (
@@ -17,7 +18,7 @@ from konik.statemachine.engines.python.live.steps.step import StepType, optional
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.tasks import attempts, creation, task_runs
+from konik.statemachine.runs.tasks import attempts, changes, creation, task_runs
 from konik.statemachine.runs.tasks.task_runs import OPEN, Task
 from konik.statemachine.runs.variables import Scope
 
@@ -27,6 +28,12 @@ _NAMES: Final = {TASK_OUTPUT_SERDE_ERROR: "VAR_MUTATION_ERROR", TASK_INPUT_VAR_S
 
 
 def _arrive(at: At) -> None:
+    task_run = _with_policy(at)
+    creation.create(at.run, task_run, at.plan.node.task, Scope(at.run, at.thread))
+    at.node_run.task.task_run_id.CopyFrom(task_run.id)
+
+
+def _with_policy(at: At) -> TaskRun:
     node, task_run = at.plan.node.task, _new_task_run(at)
     retries = optional_int(at, node.retries_from, "retries", 0, _INT32_MAX - 1)
     if retries is not None:
@@ -34,20 +41,41 @@ def _arrive(at: At) -> None:
     timeout = optional_int(at, node.timeout_from, "the task's timeout in seconds", 1, _INT32_MAX)
     if timeout is not None:
         task_run.timeout_seconds = timeout
-    creation.create(at.run, task_run, node, Scope(at.run, at.thread))
-    at.node_run.task.task_run_id.CopyFrom(task_run.id)
+    return task_run
+
+
+def _change(old: At, at: At) -> None:
+    """An argument without a value keeps that of the call."""
+    task, arguments = task_of(at), at.plan.node.task.variables
+    for argument, stored in zip(arguments, task.task_run.input_variables, strict=False):
+        stored.masked |= argument.masked
+        task.task_run.masked |= argument.masked
+        if argument.WhichOneof("source") is None:
+            argument.literal_value.CopyFrom(stored.value)
+    if task.task_run.status != TASK_SUCCESS:
+        _adapt(at, task, with_call=changes.is_unseen(task))
+
+
+def _adapt(at: At, task: Task, *, with_call: bool = False) -> None:
+    """Gives the task the node's options."""
+    wanted, node, scope = _with_policy(at), at.plan.node.task, Scope(at.run, at.thread)
+    if with_call:
+        creation.fill_call(at.run, wanted, node, scope)
+    creation.fill_route(at.run, wanted, node, scope)
+    task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
+    changes.apply(task, wanted)
 
 
 def repeat_or_replace(at: At, earlier: TaskRun) -> None:
     """Like `repeat`, after an operator has set variables. If they change the inputs, it is a new call."""
     inputs = creation.inputs(at.run, at.plan.node.task, Scope(at.run, at.thread))
     if inputs == [each.value for each in earlier.input_variables]:
-        repeat(at, earlier)
+        repeat(at, earlier, is_recomputed=True)
     else:
         _arrive(at)
 
 
-def repeat(at: At, earlier: TaskRun) -> None:
+def repeat(at: At, earlier: TaskRun, *, is_recomputed: bool = False) -> None:
     """Starts a rescued task again, as the same call: its TaskRun passes to the new NodeRun, and gets more attempts.
 
     It therefore keeps its idempotency key and its checkpoints, with any worker. It also keeps its inputs, because
@@ -60,6 +88,12 @@ def repeat(at: At, earlier: TaskRun) -> None:
     task = task_of(at)
     assert task.task_run.status not in OPEN, "a step has failed before its task has ended"
     task.task_run.source.task_node.node_run_id.CopyFrom(at.node_run.id)
+    if version.WHOLE_REQUESTS.is_active(at.run.context.txn):
+        if is_recomputed:
+            _adapt(at, task)
+        elif earlier.source.wf_spec_id != at.node_run.wf_spec_id:
+            with suppress(NodeFailed):  # An unchecked handover requires the same options, and drops their temporaries.
+                _adapt(at, task)
     task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
     if task.task_run.status != TASK_SUCCESS:
         attempts.reopen(task)
@@ -134,4 +168,4 @@ def _cancel(at: At) -> bool:
     return task.task_run.status not in OPEN
 
 
-TASK = StepType(_arrive, _proceed, _output, _cancel)
+TASK = StepType(_arrive, _proceed, _output, _cancel, change=_change)

@@ -5,7 +5,7 @@ from datetime import timedelta
 from konik.api.pb.enums_pb2 import TASK_RUNNING
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits, version
+from konik.statemachine import limits, messages, version
 from konik.statemachine.engines.python.live import external_events, node_runs, races, turns, wakeups
 from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.evaluation import evaluator
@@ -15,11 +15,13 @@ from konik.statemachine.runs import user_tasks
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import remote_waits
 from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.nodes import user_task
 from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
 from konik.statemachine.runs.nodes.sleep import SLEEP_NODE
 from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.variables import Scope
+from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition
@@ -68,6 +70,27 @@ def _expect_event(at: At) -> None:
     finally:
         at.node_run.external_event.mask_correlation_key |= at.run.masks(at.plan.node.external_event.correlation_key)
     races.on_wait_began(at)
+
+
+def _change_event(old: At, at: At) -> None:
+    node, waiting = at.plan.node.external_event, at.node_run.external_event
+    waiting.mask_correlation_key |= node.mask_correlation_key or node.correlation_key.masked
+    wanted = node.external_event_def_id, node.correlation_key.literal_value.str
+    if wanted != (waiting.external_event_def_id, waiting.correlation_key) and is_unanswered(old):
+        external_events.stop_waiting(old)
+        waiting.Clear()
+        _expect_event(at)
+
+
+def is_unanswered(at: At) -> bool:
+    """Returns whether a wait is still open, and no event has reached it."""
+    context, node_run = at.run.context, at.node_run
+    is_over = node_run.status in TERMINAL or node_run.HasField("cancellation")
+    if is_over or events.next_for(at.run, node_run) is not None:
+        return False
+    # The copy of an event that its key keeps does not name the key, and may be among the deferred messages.
+    config = events.config_of(context, node_run.external_event.external_event_def_id.name)
+    return bool(config.delete_after_first_correlation or config.queue_limit) or not messages.first_deferred(context.txn)
 
 
 def next_event(at: At) -> events.Unclaimed | None:
@@ -121,6 +144,15 @@ def _open_form(at: At) -> None:
         if form.HasField("notes"):
             form.notes = MASK.str
             user_tasks.save(at.run.context, form)
+
+
+def _change_form(old: At, at: At) -> None:
+    context, node = at.run.context, at.plan.node.user_task
+    form = user_tasks.require(context, at.node_run.user_task.user_task_run_id)
+    if form.status in user_tasks.OPEN:
+        form.user_task_def_id.version = node.user_task_def_version
+        user_tasks.correct_assignee(context, form, *user_task.arguments(at)[:2])
+        user_tasks.save(context, form)
 
 
 def _is_answered(at: At) -> bool:
@@ -180,6 +212,6 @@ def _holds(at: At) -> bool:
 
 
 SLEEP = StepType(_begin_sleep, _has_slept)
-EXTERNAL_EVENT = StepType(_expect_event, _claim_event, _event_content, _cancel_event)
-USER_TASK = StepType(_open_form, _is_answered, _answer, _cancel_form)
+EXTERNAL_EVENT = StepType(_expect_event, _claim_event, _event_content, _cancel_event, change=_change_event)
+USER_TASK = StepType(_open_form, _is_answered, _answer, _cancel_form, change=_change_form)
 CONDITION = StepType(proceed=_holds)

@@ -1,0 +1,58 @@
+"""Decides whether a step's arguments differ from earlier ones only in what the new code adds by default."""
+
+from collections.abc import Sequence
+
+from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
+from konik.statemachine.engines.python.kernel import requests
+from konik.statemachine.engines.python.retrace.tracer import Tracer
+from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.programs.session import ProgramFailed, Session
+from konik.statemachine.values.text import json_text
+
+
+def are_same(tracer: Tracer, step: NodePlan, new: Sequence[object], old: Sequence[object]) -> bool:
+    """A new optional parameter or a new field is no difference while it has its default."""
+    if new == old or not version.WHOLE_REQUESTS.is_active(tracer.run.context.txn):
+        return new == old
+    if step.kind == "start_multiple_threads":
+        return new[:2] == old[:2]  # The limit is an option: no result can depend on the order of the branches.
+    given = requests.given(step)
+    if not 0 <= len(new) - len(old) <= step.node.defaults or new[len(given) :] != old[len(given) :]:
+        return False
+    return all(_reads_as(tracer, *each) for each in zip(given, old, new, strict=False))
+
+
+def _reads_as(tracer: Tracer, argument: VariableAssignment, old: object, new: object) -> bool:
+    if old == new or not (argument.program and isinstance(old, VariableValue) and isinstance(new, VariableValue)):
+        return old == new
+    if not _is_part(_document(old), _document(new)):
+        return False
+    session = Session(tracer.plan.programs.module, tracer.host)  # It is not committed, so a default changes nothing.
+    try:
+        return session.reread(tracer.plan.programs.expression(argument.program), old) == new
+    except ProgramFailed:
+        return False
+    finally:
+        tracer.run.context.fuel += session.meter.used
+
+
+def _document(value: VariableValue) -> object:
+    match value.WhichOneof("value"):
+        case "json_obj" | "json_arr":
+            return json_text.document(value)
+        case "struct":
+            return {name: _document(field.value) for name, field in value.struct.struct.fields.items()}
+        case "array":
+            return [_document(each) for each in value.array.items]
+    return value
+
+
+def _is_part(old: object, new: object) -> bool:
+    """Returns whether `new` has only gained fields. Reading alone would also drop fields and convert values."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        return all(name in new and _is_part(each, new[name]) for name, each in old.items())
+    if isinstance(old, list) and isinstance(new, list):
+        return len(old) == len(new) and all(map(_is_part, old, new))
+    return old == new

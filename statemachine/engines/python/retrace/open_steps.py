@@ -1,0 +1,168 @@
+"""Compares the step at which a thread stands with all that the new code asks of it. `switch.py` then changes it.
+
+| the open step                                     | with the same arguments | with other arguments        |
+|---------------------------------------------------|-------------------------|-----------------------------|
+| a wait, or a call that no worker has got          | gets the new options    | gets those too              |
+| a call that may have had its effect               | gets the new options    | starts `again`, on consent  |
+| a form, whose only argument is its notes          | gets fields and people  | starts `again`, on consent  |
+| a group or a child workflow, or any finished work | continues               | differs like a past step    |
+"""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from konik.api.pb.repairs_pb2 import Finding
+from konik.api.pb.wf_spec_pb2 import Node
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python.kernel import requests
+from konik.statemachine.engines.python.live import migration
+from konik.statemachine.engines.python.live.control import failure_holds
+from konik.statemachine.engines.python.live.steps import STEPS, task, waits
+from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes
+from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer
+from konik.statemachine.plan.compiled import NodePlan, Plan
+from konik.statemachine.plan.dataflow import branches_of
+from konik.statemachine.plan.labels import label
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.tasks import changes
+from konik.statemachine.runs.tasks.task_runs import OPEN
+from konik.statemachine.runs.wf_runs import TERMINAL
+
+_COMPARED: Final = (
+    "task_def_id variables external_event_def_id correlation_key wf_run_id content event_def_id notes inputs child_id "
+    "deadline timeout raw_seconds timestamp actions blocks"
+)
+"""As arguments, as times, or by `_require_blocks`."""
+_READ_AGAIN: Final = (
+    "shielded shielded_if gives_way condition return_content restart on_cancellation_exception_name "
+    "child_wf_run_id child_wf_run_source_node"
+)
+"""The step takes them from its run's current version whenever it needs them."""
+_CHANGED: Final = (
+    "task_def_revision user_task_def_version mask_correlation_key user_id user_group thread_spec_name group"
+)
+"""`StepType.change` applies these and the options, but the report does not list them."""
+OPTIONS: Final = (
+    "retries retries_from unlimited_retries exponential_backoff non_retryable timeout_seconds timeout_from "
+    "permits queue"
+).split()
+RECONCILED: Final = frozenset((*OPTIONS, *f"{_COMPARED} {_READ_AGAIN} {_CHANGED}".split()))
+"""The fields of a request that a move handles. If any other differs, the run stays."""
+
+_EFFECTS: Final = ("task", "send_event", "throw_event", "user_task")
+
+
+def is_open(record: PastStep) -> bool:
+    """Returns whether a move reconciles the step. A failed one counts while a rescue could start it again."""
+    if not record.is_last or not version.WHOLE_REQUESTS.is_active(record.run.context.txn):
+        return False
+    return history.is_present(record.run, record.thread) and outcomes.has_started(record)
+
+
+def is_unseen(record: PastStep) -> bool:
+    """Returns whether the arguments of an open step have had no effect. For a form, that means its assignee."""
+    if record.plan.kind == "task":
+        return changes.is_unseen(task.task_of(record))
+    if record.plan.kind == "external_event":
+        return waits.is_unanswered(record)
+    is_over = record.node_run.status in TERMINAL or record.node_run.HasField("cancellation")
+    return record.plan.kind in ("acquire", "user_task") and not is_over and not migration.is_answered(record)
+
+
+def is_unfinished_call(record: PastStep) -> bool:
+    """Returns whether it is a call that a move can give up. A compensation is always made exactly once."""
+    if record.plan.kind != "task" or record.plan.node.compensates or not is_open(record):
+        return False
+    return task.task_of(record).task_run.status in OPEN and not record.node_run.HasField("cancellation")
+
+
+def is_repeated(record: PastStep, plan: Plan) -> bool:
+    """Returns whether giving up the step could make the new code repeat its effect."""
+    if record.plan.kind not in _EFFECTS or not is_open(record) or (record.plan.kind == "task" and is_unseen(record)):
+        return False
+    own = label(record.plan.node)
+    return any(each == own for each, _ in plan.programs.statements_of_steps)
+
+
+def compare(record: PastStep, own: Tracer, new: Tracer, earlier: Sequence[Finding]) -> Iterator[Finding]:
+    """Notes the new request in its cursor, and yields what changes. Both tracers have just reached the step."""
+    number = record.thread.number
+    cursor, step = new.cursors[number], new.node(new.cursors[number])
+    name, place = label(record.plan.node).name, findings.place_of(step)
+    try:
+        old, request = (requests.whole(each.node(each.cursors[number]), each.evaluator(number)) for each in (own, new))
+    except NodeFailed as error:
+        raise findings.would_fail(error.failure) from None
+    changed = requests.changes(old, request)
+    if unknown := [each for each in changed if each not in RECONCILED]:
+        raise Untraceable(f"it has {findings.done(step)} with another `{unknown[0]}`; try again after that step", place)
+    _require_blocks(old, request, earlier if step.kind in alignment.WAITS else (), place)
+    if cursor.replaces:
+        yield findings.replaced(record.plan, step)
+    elif not set(changed).isdisjoint(OPTIONS):
+        yield findings.change(f"the open step {name} gets other options", place)
+    if step.kind == "task":
+        _drop_kept_arguments(record, request)
+    if STEPS[step.kind].change is not None:
+        cursor.request.CopyFrom(request)
+        new.run.context.fuel += request.ByteSize()
+        if cursor.replaces and new.trace.ByteSize() > limits.HEAP_BYTES_RETRACED_MAX:
+            raise Untraceable("it has too many open calls with large arguments that change", place)
+
+
+def _drop_kept_arguments(record: PastStep, request: Node) -> None:
+    """Many branches can pass the same large value, and the workspace must not store it for each."""
+    call, is_kept = task.task_of(record).task_run, not is_unseen(record)
+    for argument, stored in zip(request.task.variables, call.input_variables, strict=False):
+        if is_kept or argument.literal_value == stored.value:
+            argument.ClearField("literal_value")
+
+
+def _require_blocks(old: Node, new: Node, earlier: Sequence[Finding], place: str) -> None:
+    """Work that has started cannot wait for a permit. A wait may get it late, if a consent must name that limit."""
+    held = [(each.limit, each.key.literal_value) for block in old.blocks for each in block.permits]
+    named = {name for each in earlier for name in each.consent.partition(":")[2].split("+")}
+    for each in (each for block in new.blocks for each in block.permits):
+        if (each.limit, each.key.literal_value) not in held and each.limit not in named:
+            text = f"it has no permit of {each.limit}, under which the new code takes its open step; try again later"
+            raise Untraceable(text, place)
+
+
+def compare_hold(last: PastStep, plan: Plan) -> Iterator[Finding]:
+    run = last.run
+    if failure_holds.is_held(last) and plan.hold_ms != run.plan.hold_ms:
+        is_over = failure_holds.start_of(last, run.plan.hold_ms) + plan.hold_ms <= run.now_ms
+        yield findings.change("the held failure is released" if is_over else "the failure is held for another time")
+
+
+def moved_calls(own: Tracer, new: Tracer, earlier: Sequence[Finding]) -> Iterator[Finding]:
+    """Finds the ignored steps that the new code has only moved, and has yet to take."""
+    if consents := {each.consent for each in earlier if each.consent.startswith("extra:")}:
+        expected = Counter(label(each.node) for each in _steps_ahead(own))
+        for step in _steps_ahead(new):
+            expected[name := label(step.node)] -= 1
+            if expected[name] < 0 and f"extra:{name.name}" in consents and not name.compensates:
+                yield findings.again(step)
+
+
+def _steps_ahead(tracer: Tracer) -> list[NodePlan]:
+    """Returns the steps with an effect that the threads can still reach. An open one counts only in a loop."""
+    threads, reached, pending = tracer.plan.threads, set[tuple[str, str]](), []
+
+    def following(spec: str, step: NodePlan) -> list[tuple[str, str]]:
+        sinks = [each.sink for each in step.edges] + [each.sink_node_name for each in step.node.failure_edges]
+        return [(spec, each) for each in sinks] + [(each, threads[each].entrypoint) for each in branches_of(step.node)]
+
+    for cursor in tracer.cursors.values():
+        has_started = cursor.state == AT_STEP and not cursor.replaces
+        pending += (
+            following(cursor.thread_spec, tracer.node(cursor)) if has_started else [(cursor.thread_spec, cursor.node)]
+        )
+    while pending:
+        if (found := pending.pop()) not in reached:
+            reached.add(found)
+            pending += following(found[0], threads[found[0]].nodes[found[1]])
+    tracer.run.context.fuel += limits.FUEL_PER_PROGRAM * len(reached)
+    return [step for spec, name in sorted(reached) if (step := threads[spec].nodes[name]).kind in _EFFECTS]

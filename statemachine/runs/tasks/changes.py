@@ -1,0 +1,72 @@
+"""Changes a TaskRun in place, for a repair. It keeps its id, its checkpoints and its place in line."""
+
+from typing import Final
+
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.statemachine import limits
+from konik.statemachine.runs.permits import claims
+from konik.statemachine.runs.tasks import attempts, queue
+from konik.statemachine.runs.tasks.task_runs import ROUTE, Task, copy_fields
+from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.tables import TASK_RUNS
+
+_CALL: Final = ("task_def_id", "task_def_revision", "input_variables")
+_POLICY: Final = ("unlimited_retries", "non_retryable", "exponential_backoff")
+
+
+def is_unseen(task: Task) -> bool:
+    """Returns whether no worker can have got the call. An attempt that a lost node had may have reached one."""
+    made = task.task_run.attempts
+    return task.number < len(made) and not any(each.HasField("start_time") for each in made)
+
+
+def apply(task: Task, wanted: TaskRun) -> None:
+    """Gives the task the options of a new TaskRun, and also its call if `wanted` names a TaskDef."""
+    task_run = task.task_run
+    _set_policy(task, wanted)
+    task_run.ClearField("next_attempt")
+    has_other_call = wanted.HasField("task_def_id") and _differ(task_run, wanted, _CALL)
+    assert not has_other_call or is_unseen(task), "a call changes after a worker has got it"
+    if has_other_call or _differ(task_run, wanted, ROUTE):
+        if task_run.status == TASK_RUNNING:
+            copy_fields(wanted, task_run.next_attempt, ROUTE)
+        else:
+            _reroute(task, wanted, has_other_call=has_other_call)
+    task.save()
+
+
+def _differ(one: TaskRun, other: TaskRun, names: tuple[str, ...]) -> bool:
+    return any(getattr(one, name) != getattr(other, name) for name in names)
+
+
+def _set_policy(task: Task, wanted: TaskRun) -> None:
+    """A retry that has been decided on is still made, after the new backoff."""
+    task_run, attempt = task.task_run, task.attempt
+    is_waiting = attempt.HasField("due_time") and not attempt.HasField("delay_ms")
+    old_ms = attempts.backoff_ms(task, task.number - 1) if is_waiting else 0
+    copy_fields(wanted, task_run, _POLICY)
+    task_run.total_attempts = min(task_run.uncounted_attempts + wanted.total_attempts, limits.TASK_ATTEMPTS_MAX)
+    if is_waiting and (new_ms := attempts.backoff_ms(task, task.number - 1)) != old_ms:
+        due_ms = milliseconds(attempt.due_time) - old_ms + new_ms
+        attempts.stop_backoff(task)
+        attempts.start_backoff(task, max(due_ms - task.context.now_ms, 0))
+
+
+def _reroute(task: Task, wanted: TaskRun, *, has_other_call: bool) -> None:
+    context, task_run = task.context, task.task_run
+    queued = queue.take_out(task) if task_run.status == TASK_SCHEDULED else None
+    if has_other_call:
+        context.remove(TASK_RUNS, task.key)
+        context.flush()  # Its index entries and its count are under its TaskDef.
+        task.task_def = copy_fields(wanted, task_run, _CALL).task_def_id.name
+        task_run.masked |= any(each.masked for each in task_run.input_variables)
+        context.create(TASK_RUNS, task.key, task_run, grows_by=limits.TASK_RUN_MARGIN_BYTES)
+    copy_fields(wanted, task_run, ROUTE)
+    claims.revise(context, task_run.id, task_run.permits)
+    if queued is not None and claims.require(context, task_run.id, task_run.permits):
+        queue.offer_at(task, queued)
+    elif queued is not None or task.attempt.awaits_permit:
+        task.attempt.awaits_permit = False
+        task.attempt.ClearField("schedule_time")
+        attempts.schedule_unless_held(task)
