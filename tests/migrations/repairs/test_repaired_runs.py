@@ -1,0 +1,23 @@
+"""A run that is repaired continues like CPython with the same assignments. See `cases.py` for the rules."""
+
+import pytest
+
+from tests.campaigns import FIRST_SEED, sized
+from tests.migrations.repairs import cases
+
+
+def checked(seeds):
+    counts, violations = cases.check(seeds)
+    if violations:
+        pytest.fail(min((described for _, described in violations), key=len), pytrace=False)
+    return counts
+
+
+def test_a_sample_of_repaired_runs_continues_like_python():
+    counts = checked([39])
+    assert all(counts[each] for each in ("set", "rescue of a task", "rewind with consent", "moved to renamed"))
+
+
+@pytest.mark.thorough
+def test_many_repaired_runs_continue_like_python():
+    assert checked(range(FIRST_SEED, FIRST_SEED + sized(40, 200)))["rescue of code"]
