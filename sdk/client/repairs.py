@@ -36,6 +36,7 @@ Step: TypeAlias = "Task[Any] | Event[Any] | Callee | type | str | int"
 
 _POSITION_MAX: Final = 2**31 - 1
 _PAGE: Final = 1_000
+_TOO_LATE: Final = "`%s` is set, but run %s has passed the code that reads it. Rewind the run to repeat that code."
 
 log = logger(__name__)
 
@@ -47,7 +48,7 @@ async def repair(client: "ApiClient", run: WfRunId, action: RepairAction) -> Rep
     while not (result := await client.call("RepairWfRun", request, RepairResult)).is_done:
         pass
     for name in result.unread:
-        log.warning("`%s` is set, but run %s will not read that value unless you rewind it", name, wf_run_id_text(run))
+        log.warning(_TOO_LATE, name, wf_run_id_text(run))
     return result
 
 

@@ -211,6 +211,9 @@ class ProbingSession(Session):
         runtime.frame, runtime.stack = Frame(runtime, thread, ()), 0
         return type(variable_types.type_of(runtime, thread, name)) is not type(runtime.definitions.any_type)
 
+    def inferred_type(self, name: str) -> object:
+        return self._look(0, name, lambda value: variable_types.inferred(self._runtime, name, value))
+
     def show(self, thread: int, name: str) -> VariableValue | None:
         """Like `render`, but within this session, and also for an input that is still unread."""
         definitions = self._runtime.definitions

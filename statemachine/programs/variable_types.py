@@ -46,9 +46,7 @@ def type_of(runtime: Runtime, thread: int, name: str) -> WireType:
     definitions = runtime.definitions
     if name in definitions.variables:
         return definitions.variables[name]
-    table = definitions.local_types
-    described = table.get(name, "any") if isinstance(table, dict) else "any"
-    if _has_gaps(described):
+    if _has_gaps(described := _compiled(runtime, name)):
         held = runtime.heap.read_name(thread, name)
         if type(held) is Deque:
             return _DequeType(runtime, held)
@@ -59,6 +57,17 @@ def type_of(runtime: Runtime, thread: int, name: str) -> WireType:
         return definitions.codec.link(described)
     except InvalidProgram:
         return definitions.any_type
+
+
+def inferred(runtime: Runtime, name: str, value: Value) -> Any:
+    """Returns the type JSON that a variable's value shows. None if the compiler knows its type."""
+    is_known = name in runtime.definitions.variables or not _has_gaps(_compiled(runtime, name))
+    return None if is_known else _describe(runtime, value, 0)
+
+
+def _compiled(runtime: Runtime, name: str) -> Any:
+    table = runtime.definitions.local_types
+    return table.get(name, "any") if isinstance(table, dict) else "any"
 
 
 def readable(runtime: Runtime, value: Value) -> Value:

@@ -6,7 +6,7 @@ from typing import Annotated
 import pytest
 
 from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
-from konik.sdk import KonikError, Var, interrupt, parallel, sleep, wait_until
+from konik.sdk import KonikError, Var, interrupt, parallel, sleep, wait_until, workflow
 from konik.statemachine import version
 from konik.statemachine.entry import Accepted, Command
 from konik.statemachine.security import audit
@@ -266,11 +266,37 @@ def test_an_unchecked_run_stays_if_the_new_code_would_not_read_the_value():
     assert (report.moved, findings(report)) == (0, ["unchecked", "overwrite:price"])
 
 
-def test_a_value_that_the_code_cannot_read_is_reported(caplog):
-    started(billing, 100)[1].set(price=5)
-    assert caplog.messages == []
-    started(extracted, 100)[1].set(price=5)
-    assert "will not read that value" in caplog.text
+child = workflow(billing)
+
+
+def delegating(price: int) -> int:
+    return child(price * 2) + price
+
+
+@pytest.mark.parametrize("flow", [billing, constant, extracted_and_read_later, delegating])
+def test_a_value_that_comes_too_late_is_reported(flow, caplog):
+    started(flow, 100)[1].set(price=5)
+    assert ("has passed the code that reads it" in caplog.text) == (flow is not billing)
+
+
+def test_held_code_does_not_get_a_value_without_its_type():
+    def untyped(cents):
+        return Decimal(cents)
+
+    def old(seats: int) -> str:
+        price = untyped(check("ab"))
+        return str(price * (2 // seats))
+
+    def new(seats: int) -> str:
+        price: Decimal = untyped(check("ab"))
+        return str(price * (2 // seats))
+
+    cluster, run = started(old, 0, hold_failures=DAY)
+    run.set(price=Decimal(5), seats=1)
+    with pytest.raises(KonikError, match="annotate `price`"):
+        run.rescue()
+    deploy(cluster, new, hold_failures=HOUR)
+    assert (run.migrate().moved, run.result) == (1, "10")
 
 
 def test_a_value_follows_its_renamed_variable_and_no_other():

@@ -23,7 +23,7 @@ from konik.statemachine.values.value import MASK
 
 
 def assign(run: Run, request: RepairAction.Assign) -> list[str]:
-    """Returns the variables that the code cannot read any more. Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
+    """Returns the variables whose new values come too late. Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
     values = request.variables
     declared, names = run.plan.entrypoint.variables, sorted(values)
     if run.wf_run.status == COMPLETED or rewinds.was_stopped(run):
@@ -64,21 +64,23 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
 
 def _unread(run: Run, names: list[str]) -> list[str]:
     """Raises FAILED_PRECONDITION if a step that is to start again could not use the values."""
-    unread = set(names)
+    unread, passed_on = set(names), set[str]()
     for last in (cleanups.failed_step(each) or each for each in history.last_records(run)):
+        if last.node_run.wf_spec_id != run.wf_run.wf_spec_id:
+            return []  # The run has moved during its clean-up, so only retracing finds that step in the present code.
         spec, continuation = last.thread.thread_spec_name, last.node_run.continuation
         node = run.plan.threads[spec].nodes[continuation.node_name or last.plan.name]
         is_retried = last.failure is not None and node.kind != "nop" and not STEPS[node.kind].has_children
         starts = is_retried or (bool(continuation.node_name) and node.kind != "nop")
         unread -= readers.needed(run.plan, spec, node.name, starts=starts)
-        if starts and not (again := Recomputation(run, run.plan, spec, node.name, names)).is_possible(
-            last.thread.number
-        ):
+        passed_on |= readers.passed_on(last, names)
+        again = Recomputation(run, run.plan, spec, node.name, names if starts else ())
+        if not again.is_possible(last.thread.number):
             raise failed_precondition(
                 f"the arguments of {label(node.node).name} cannot be computed again from `{again.names[0]}`: "
                 "that would fail, change a value twice, or need an earlier result. Rewind further, or deploy a fix"
             )
-    return sorted(unread)
+    return sorted(unread | passed_on)
 
 
 def _is_masked(run: Run, name: str) -> bool:

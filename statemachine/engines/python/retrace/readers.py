@@ -6,10 +6,12 @@ from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import kept
-from konik.statemachine.engines.python.retrace.history import Untraceable
+from konik.statemachine.engines.python.live.steps import STEPS
+from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.tracer import Tracer
 from konik.statemachine.plan import pairing
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.dataflow import local_name
 from konik.statemachine.runs.wf_runs import Run
 
 
@@ -25,12 +27,27 @@ def needed(plan: Plan, thread_spec: str, node: str, *, starts: bool) -> set[str]
     return {*flow.live_during(node), *(flow.sources(node) if starts or kind == "wait_for_condition" else ())}
 
 
+def passed_on(last: PastStep, names: list[str]) -> set[str]:
+    """Returns the variables with whose earlier values a helper function, a group or a child workflow is working."""
+    if (flow := last.run.plan.programs.dataflow_of(last.thread.thread_spec_name)) is None or last.plan.kind == "nop":
+        return set()
+    of_helpers = list(filter(local_name, flow.live(last.plan.name)))
+    found = {name for name in names if flow.copies(last.plan.name, name, of_helpers)}
+    for node in last.run.thread_plan(last.thread).nodes.values() if STEPS[last.plan.kind].has_children else ():
+        if node is last.plan or (node.kind == "run_child_wf" and node.edges[0].sink == last.plan.name):
+            found |= flow.sources(node.name).intersection(names)
+    return found
+
+
 def compare(own: Tracer, new: Tracer, assigned: str) -> Iterator[Finding]:
     """At a `set` in the history: the new code must read the variable too, and hold no further copy of its old value."""
     run = own.run
     old_name, name = (kept.name_in(each.plan, run, assigned) for each in (own, new))
     if own.plan.programs.usages.name_in(new.plan.programs.usages, old_name) != name:
         raise Untraceable(f"an operator has set `{old_name}`, and the new code gives that name to another variable")
+    types = own.session.inferred_type(old_name), new.session.inferred_type(name)
+    if None not in types and types[0] != types[1]:
+        raise Untraceable(f"the value that was set for `{name}` would lose its type; annotate `{name}`, and migrate")
     for number in sorted(new.cursors):
         run.context.fuel += limits.FUEL_PER_WAKEUP
         before, after = own.cursors[number], new.cursors[number]
