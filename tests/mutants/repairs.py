@@ -122,8 +122,8 @@ MUTANTS = (
     Mutant(
         "each step of a finally block needs its consent",
         ENGINE + "retrace.cleanups",
-        "return since(step, step.position + 1)",
-        "return since(step, step.position + 1)[:1]",
+        "+= since(step, step.position + 1)",
+        "+= since(step, step.position + 1)[:1]",
         TESTS + "test_cleanups.py::test_a_rescue_needs_a_consent_for_each_step_and_repeats_the_same_call",
     ),
     Mutant(
@@ -132,5 +132,12 @@ MUTANTS = (
         "continuation.repeats = True",
         "pass",
         TESTS + "test_cleanups.py::test_a_rescue_needs_a_consent_for_each_step_and_repeats_the_same_call",
+    ),
+    Mutant(
+        "a new call after a finally block needs the consent to repeat it",
+        ENGINE + "retrace.cleanups",
+        "turn.findings[-1] = findings.again(step.plan)",
+        "pass",
+        TESTS + "test_cleanups.py::test_a_call_with_corrected_arguments_needs_its_own_consent",
     ),
 )

@@ -59,9 +59,9 @@ def test_failed_code_continues_on_the_fix(options):
 def test_a_call_with_corrected_arguments_needs_its_own_consent():
     cluster, run = started(billing(), -1, "a")
     deploy(cluster, billing(factor=-1))
-    report = run.migrate(accept=BOTH)
-    assert (report.moved, findings(report)[0]) == (0, "arguments:charge")
-    run.migrate(accept=[*BOTH, "arguments:charge"])
+    report = run.migrate(accept=[*BOTH, "arguments:charge"])
+    assert (report.moved, findings(report)[0]) == (0, "again:charge")
+    run.migrate(accept=[*BOTH, "again:charge"])
     assert (made(cluster)[-1], len(set(keys))) == ("charge 1", 2)
 
 

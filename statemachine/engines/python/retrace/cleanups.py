@@ -9,9 +9,9 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live.steps import STEPS
-from konik.statemachine.engines.python.retrace import findings, history, outcomes
+from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep
-from konik.statemachine.engines.python.retrace.tracer import Tracer
+from konik.statemachine.engines.python.retrace.tracer import AT_STEP, BEFORE_STEP, Tracer, Turn
 from konik.statemachine.plan.labels import label
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs.wf_runs import Run
@@ -71,17 +71,18 @@ def has_failed_at(record: PastStep) -> bool:
     return step is not None and step.position == record.position and bool(since(record, record.position + 1))
 
 
-def repeat(step: PastStep, new: Tracer) -> list[Finding]:
+def repeat(step: PastStep, new: Tracer, turn: Turn) -> None:
     """Cuts the trace, which has just followed that record, unless its code catches the failure after the clean-up."""
     cursor = new.cursors[step.thread.number]
     if not cursor.HasField("cut"):
-        if (cursor.state, cursor.position) != (TraceCursor.AT_STEP, step.position) or new.catches(
-            cursor, outcomes.failure(step, new.plan)
-        ):
-            return []
-        cursor.state, cursor.cut.position, cursor.cut.repeats = TraceCursor.BEFORE_STEP, step.position, True
+        if cursor.state != AT_STEP or new.catches(cursor, outcomes.failure(step, new.plan)):
+            return
+        cursor.state, cursor.cut.position, cursor.cut.repeats = BEFORE_STEP, step.position, True
+    elif step.plan.kind not in alignment.WAITS and outcomes.has_started(step):
+        if any(each == label(step.plan.node) for each, _ in new.plan.programs.statements_of_steps):
+            turn.findings[-1] = findings.again(step.plan)  # The step was matched as one that is over.
     cursor.cut.through = step.thread.current_node_position
-    return since(step, step.position + 1)
+    turn.findings += since(step, step.position + 1)
 
 
 def is_past(record: PastStep, cut: TraceCursor.Cut) -> bool:

@@ -102,7 +102,7 @@ class VersionComparison(Pass):
         is_retried = self.own.is_faithful and cleanups.has_failed_at(record)
         after = matching.follow(self.new, record, before.request, may_cut=is_retried or _can_give_up(record))
         if is_retried:
-            after.findings += cleanups.repeat(record, self.new)
+            cleanups.repeat(record, self.new, after)
         if after.has_clause != before.has_clause:
             raise Untraceable("the new code would have caught the failure of a handler elsewhere")
         accepted = {each.consent for each in before.findings}
