@@ -48,6 +48,7 @@ export interface Abandonment {
   sequence?: string;
   time?: string;
   assignments?: Record<string, number>;
+  followsFailedCode?: boolean;
 }
 
 export interface AbortWfRunRequest {
@@ -1245,6 +1246,7 @@ export interface NodeRun {
   keepsResult?: boolean;
   abandoned?: Abandonment;
   continuation?: Continuation;
+  changedVariables?: string[];
   recomputedFrom?: string[];
   hold?: FailureHold;
 }
@@ -1682,12 +1684,14 @@ export interface RepairAction_Rewind {
   position?: number;
   step?: string;
   compensate?: boolean;
+  accept?: string[];
 }
 
 export interface RepairResult {
   isDone?: boolean;
   steps?: string;
   verdict?: Verdict;
+  unread?: string[];
 }
 
 export interface RepairWfRunRequest {
@@ -1762,6 +1766,7 @@ export interface RunChildWfNode {
   detached?: boolean;
   revision?: number;
   prefersCurrent?: boolean;
+  passedInputs?: Record<string, boolean>;
 }
 
 export interface RunChildWfNodeRun {
@@ -2973,6 +2978,7 @@ export interface WfRun {
   firstPosition?: number;
   earlierThreads?: number;
   hasEarlierHeap?: boolean;
+  passedInputs?: Record<string, boolean>;
 }
 
 export interface WfRunId {

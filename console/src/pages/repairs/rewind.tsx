@@ -12,18 +12,27 @@ const NAMED = ["task", "event", "form", "workflow", "publish", "send"];
 export function Rewind(props: { name: string; target: Target; to: RepairAction_Rewind; children?: ComponentChildren }) {
   const { target, to } = props;
   const [compensate, choose] = useState(false);
+  const [consents, consent] = useState("");
+  const accept = consents.split(/[\s,]+/).filter((each) => each.includes(":"));
   return (
     <Action
       name={props.name}
       question={`${target.name} will continue from this step, with the variables as they were then. It and all later steps run again, as new calls.`}
       obstacle={target.obstacle}
-      opened={() => choose(false)}
-      act={() => target.apply({ rewind: { ...to, compensate } })}
+      opened={() => {
+        choose(false);
+        consent("");
+      }}
+      act={() => target.apply({ rewind: { ...to, compensate, accept } })}
     >
       {props.children}
       <label class="check">
         <input type="checkbox" checked={compensate} onChange={() => choose(!compensate)} /> First run the compensations
         that were registered since this step
+      </label>
+      <label>
+        Consents, if a refusal has asked for any
+        <input value={consents} placeholder="discard:paid" onInput={(event) => consent(event.currentTarget.value)} />
       </label>
       <Retracing of={target} />
     </Action>
