@@ -26,14 +26,18 @@ BULK_JOB_FAILED: BulkJobStatus
 class BulkJob(_message.Message):
     __slots__ = ("id", "created_at", "status", "bulk_delete_wf_run", "incident_resolution", "bulk_migration", "subprocesses", "total_subprocesses", "reason", "is_cancelled")
     class Subprocess(_message.Message):
-        __slots__ = ("id", "status", "last_seen_key")
+        __slots__ = ("id", "status", "last_seen_key", "recovery_term", "last_batch_ms")
         ID_FIELD_NUMBER: _ClassVar[int]
         STATUS_FIELD_NUMBER: _ClassVar[int]
         LAST_SEEN_KEY_FIELD_NUMBER: _ClassVar[int]
+        RECOVERY_TERM_FIELD_NUMBER: _ClassVar[int]
+        LAST_BATCH_MS_FIELD_NUMBER: _ClassVar[int]
         id: int
         status: BulkJobStatus
         last_seen_key: _timestamp_pb2.Timestamp
-        def __init__(self, id: _Optional[int] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., last_seen_key: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+        recovery_term: int
+        last_batch_ms: int
+        def __init__(self, id: _Optional[int] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., last_seen_key: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., recovery_term: _Optional[int] = ..., last_batch_ms: _Optional[int] = ...) -> None: ...
     ID_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]

@@ -458,7 +458,7 @@ class BulkBatch(_message.Message):
     def __init__(self, job: _Optional[_Union[_bulk_job_pb2.BulkJob, _Mapping]] = ..., work: _Optional[_Union[BulkWork, _Mapping]] = ..., repair: _Optional[_Union[BulkRepair, _Mapping]] = ...) -> None: ...
 
 class BulkBatchResult(_message.Message):
-    __slots__ = ("work", "reached", "next", "last_start", "judged", "fuel", "outcome", "is_busy", "failure")
+    __slots__ = ("work", "reached", "next", "last_start", "judged", "fuel", "outcome", "is_busy", "failure", "time_ms")
     WORK_FIELD_NUMBER: _ClassVar[int]
     REACHED_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
@@ -468,6 +468,7 @@ class BulkBatchResult(_message.Message):
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
     IS_BUSY_FIELD_NUMBER: _ClassVar[int]
     FAILURE_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
     work: BulkWork
     reached: int
     next: bytes
@@ -477,7 +478,8 @@ class BulkBatchResult(_message.Message):
     outcome: IncidentOutcome
     is_busy: bool
     failure: str
-    def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., judged: _Optional[_Union[_bulk_migration_pb2.MigrationReport, _Mapping]] = ..., fuel: _Optional[int] = ..., outcome: _Optional[_Union[IncidentOutcome, _Mapping]] = ..., is_busy: bool = ..., failure: _Optional[str] = ...) -> None: ...
+    time_ms: int
+    def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., judged: _Optional[_Union[_bulk_migration_pb2.MigrationReport, _Mapping]] = ..., fuel: _Optional[int] = ..., outcome: _Optional[_Union[IncidentOutcome, _Mapping]] = ..., is_busy: bool = ..., failure: _Optional[str] = ..., time_ms: _Optional[int] = ...) -> None: ...
 
 class BulkRepair(_message.Message):
     __slots__ = ("action", "latest", "latest_fingerprint")
@@ -566,14 +568,18 @@ class BulkDeletion(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ...) -> None: ...
 
 class MigrationWork(_message.Message):
-    __slots__ = ("plan", "begin", "asked_ms")
+    __slots__ = ("plan", "begin", "asked_ms", "latest", "latest_fingerprint")
     PLAN_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     ASKED_MS_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     plan: _ids_pb2.WorkflowMigrationPlanId
     begin: bytes
     asked_ms: int
-    def __init__(self, plan: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., begin: _Optional[bytes] = ..., asked_ms: _Optional[int] = ...) -> None: ...
+    latest: _ids_pb2.WfSpecId
+    latest_fingerprint: str
+    def __init__(self, plan: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., begin: _Optional[bytes] = ..., asked_ms: _Optional[int] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., latest_fingerprint: _Optional[str] = ...) -> None: ...
 
 class MigrationStart(_message.Message):
     __slots__ = ("work", "plan_created_ms", "partitions")

@@ -28,7 +28,7 @@ from konik.api.pb import internal_pb2 as konik_dot_v1_dot_internal__pb2
 from konik.api.pb import schedules_pb2 as konik_dot_v1_dot_schedules__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/reviews.proto\x12\x08konik.v1\x1a\x16konik/v1/courier.proto\x1a\x12konik/v1/ids.proto\x1a\x17konik/v1/internal.proto\x1a\x18konik/v1/schedules.proto\"+\n\x0bReviewScope\x12\r\n\x05terms\x18\x01 \x03(\x04\x12\r\n\x05slots\x18\x02 \x01(\x0c\"T\n\x06Review\x12$\n\x05scope\x18\x01 \x01(\x0b\x32\x15.konik.v1.ReviewScope\x12\x10\n\x08\x66inished\x18\x02 \x03(\r\x12\x12\n\nexpired_ms\x18\x03 \x01(\x03\"C\n\x0cReviewCursor\x12$\n\x05scope\x18\x01 \x01(\x0b\x32\x15.konik.v1.ReviewScope\x12\r\n\x05\x62\x65gin\x18\x02 \x01(\x0c\"\xb4\x02\n\x0e\x44\x65liveryRecord\x12\x0c\n\x04slot\x18\x01 \x01(\r\x12\x0f\n\x07time_ms\x18\x02 \x01(\x03\x12,\n\x06\x61nswer\x18\x03 \x01(\x0b\x32\x1a.konik.v1.EventOfferAnswerH\x00\x12#\n\x04sent\x18\x04 \x01(\x0b\x32\x13.konik.v1.SentEventH\x00\x12)\n\x07receipt\x18\x05 \x01(\x0b\x32\x16.konik.v1.EventReceiptH\x00\x12(\n\x07\x63losing\x18\x06 \x01(\x0b\x32\x15.konik.v1.WaitClosingH\x00\x12\x30\n\tscheduled\x18\x07 \x01(\x0b\x32\x1b.konik.v1.ScheduledRunCheckH\x00\x12\x1e\n\x04loss\x18\x08 \x01(\x0b\x32\x0e.konik.v1.LossH\x00\x42\t\n\x07subject\"f\n\x11ScheduledRunCheck\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12+\n\x0cscheduled_by\x18\x02 \x01(\x0b\x32\x15.konik.v1.ScheduledBy\"O\n\x13ScheduledRunFinding\x12(\n\x03run\x18\x01 \x01(\x0b\x32\x1b.konik.v1.ScheduledRunCheck\x12\x0e\n\x06\x65xists\x18\x02 \x01(\x08\"\xf1\x01\n\x04Loss\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12!\n\x04kind\x18\x02 \x01(\x0e\x32\x13.konik.v1.Loss.Kind\x12\n\n\x02id\x18\x03 \x01(\t\x12\r\n\x05\x65vent\x18\x04 \x01(\t\"\x84\x01\n\x04Kind\x12\x08\n\x04NONE\x10\x00\x12\x0e\n\nEVENT_LOST\x10\x01\x12\x15\n\x11\x45VENT_TAKEN_TWICE\x10\x02\x12\x12\n\x0eSEND_FORGOTTEN\x10\x03\x12\x10\n\x0cSEND_REFUSED\x10\x04\x12\x11\n\rSTARTED_TWICE\x10\x05\x12\x12\n\x0eWAIT_UNCERTAIN\x10\x06\"G\n\x0cWaiterCursor\x12(\n\x04lost\x18\x01 \x01(\x0b\x32\x1a.konik.v1.EventOfferAnswer\x12\r\n\x05\x62\x65gin\x18\x02 \x01(\x0c\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/reviews.proto\x12\x08konik.v1\x1a\x16konik/v1/courier.proto\x1a\x12konik/v1/ids.proto\x1a\x17konik/v1/internal.proto\x1a\x18konik/v1/schedules.proto\"@\n\x0bReviewScope\x12\r\n\x05terms\x18\x01 \x03(\x04\x12\r\n\x05slots\x18\x02 \x01(\x0c\x12\x13\n\x0bsurvived_ms\x18\x03 \x03(\x03\"T\n\x06Review\x12$\n\x05scope\x18\x01 \x01(\x0b\x32\x15.konik.v1.ReviewScope\x12\x10\n\x08\x66inished\x18\x02 \x03(\r\x12\x12\n\nexpired_ms\x18\x03 \x01(\x03\"C\n\x0cReviewCursor\x12$\n\x05scope\x18\x01 \x01(\x0b\x32\x15.konik.v1.ReviewScope\x12\r\n\x05\x62\x65gin\x18\x02 \x01(\x0c\"\xd7\x02\n\x0e\x44\x65liveryRecord\x12\x0c\n\x04slot\x18\x01 \x01(\r\x12\x0f\n\x07time_ms\x18\x02 \x01(\x03\x12,\n\x06\x61nswer\x18\x03 \x01(\x0b\x32\x1a.konik.v1.EventOfferAnswerH\x00\x12#\n\x04sent\x18\x04 \x01(\x0b\x32\x13.konik.v1.SentEventH\x00\x12)\n\x07receipt\x18\x05 \x01(\x0b\x32\x16.konik.v1.EventReceiptH\x00\x12(\n\x07\x63losing\x18\x06 \x01(\x0b\x32\x15.konik.v1.WaitClosingH\x00\x12\x30\n\tscheduled\x18\x07 \x01(\x0b\x32\x1b.konik.v1.ScheduledRunCheckH\x00\x12\x1e\n\x04loss\x18\x08 \x01(\x0b\x32\x0e.konik.v1.LossH\x00\x12!\n\x06\x65xpiry\x18\t \x01(\x0b\x32\x0f.konik.v1.TimerH\x00\x42\t\n\x07subject\"f\n\x11ScheduledRunCheck\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12+\n\x0cscheduled_by\x18\x02 \x01(\x0b\x32\x15.konik.v1.ScheduledBy\"O\n\x13ScheduledRunFinding\x12(\n\x03run\x18\x01 \x01(\x0b\x32\x1b.konik.v1.ScheduledRunCheck\x12\x0e\n\x06\x65xists\x18\x02 \x01(\x08\"\xf1\x01\n\x04Loss\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12!\n\x04kind\x18\x02 \x01(\x0e\x32\x13.konik.v1.Loss.Kind\x12\n\n\x02id\x18\x03 \x01(\t\x12\r\n\x05\x65vent\x18\x04 \x01(\t\"\x84\x01\n\x04Kind\x12\x08\n\x04NONE\x10\x00\x12\x0e\n\nEVENT_LOST\x10\x01\x12\x15\n\x11\x45VENT_TAKEN_TWICE\x10\x02\x12\x12\n\x0eSEND_FORGOTTEN\x10\x03\x12\x10\n\x0cSEND_REFUSED\x10\x04\x12\x11\n\rSTARTED_TWICE\x10\x05\x12\x12\n\x0eWAIT_UNCERTAIN\x10\x06\"G\n\x0cWaiterCursor\x12(\n\x04lost\x18\x01 \x01(\x0b\x32\x1a.konik.v1.EventOfferAnswer\x12\r\n\x05\x62\x65gin\x18\x02 \x01(\x0c\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -36,21 +36,21 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.reviews_pb2', 
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_REVIEWSCOPE']._serialized_start=131
-  _globals['_REVIEWSCOPE']._serialized_end=174
-  _globals['_REVIEW']._serialized_start=176
-  _globals['_REVIEW']._serialized_end=260
-  _globals['_REVIEWCURSOR']._serialized_start=262
-  _globals['_REVIEWCURSOR']._serialized_end=329
-  _globals['_DELIVERYRECORD']._serialized_start=332
-  _globals['_DELIVERYRECORD']._serialized_end=640
-  _globals['_SCHEDULEDRUNCHECK']._serialized_start=642
-  _globals['_SCHEDULEDRUNCHECK']._serialized_end=744
-  _globals['_SCHEDULEDRUNFINDING']._serialized_start=746
-  _globals['_SCHEDULEDRUNFINDING']._serialized_end=825
-  _globals['_LOSS']._serialized_start=828
-  _globals['_LOSS']._serialized_end=1069
-  _globals['_LOSS_KIND']._serialized_start=937
-  _globals['_LOSS_KIND']._serialized_end=1069
-  _globals['_WAITERCURSOR']._serialized_start=1071
-  _globals['_WAITERCURSOR']._serialized_end=1142
+  _globals['_REVIEWSCOPE']._serialized_end=195
+  _globals['_REVIEW']._serialized_start=197
+  _globals['_REVIEW']._serialized_end=281
+  _globals['_REVIEWCURSOR']._serialized_start=283
+  _globals['_REVIEWCURSOR']._serialized_end=350
+  _globals['_DELIVERYRECORD']._serialized_start=353
+  _globals['_DELIVERYRECORD']._serialized_end=696
+  _globals['_SCHEDULEDRUNCHECK']._serialized_start=698
+  _globals['_SCHEDULEDRUNCHECK']._serialized_end=800
+  _globals['_SCHEDULEDRUNFINDING']._serialized_start=802
+  _globals['_SCHEDULEDRUNFINDING']._serialized_end=881
+  _globals['_LOSS']._serialized_start=884
+  _globals['_LOSS']._serialized_end=1125
+  _globals['_LOSS_KIND']._serialized_start=993
+  _globals['_LOSS_KIND']._serialized_end=1125
+  _globals['_WAITERCURSOR']._serialized_start=1127
+  _globals['_WAITERCURSOR']._serialized_end=1198
 # @@protoc_insertion_point(module_scope)

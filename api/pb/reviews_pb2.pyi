@@ -12,12 +12,14 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class ReviewScope(_message.Message):
-    __slots__ = ("terms", "slots")
+    __slots__ = ("terms", "slots", "survived_ms")
     TERMS_FIELD_NUMBER: _ClassVar[int]
     SLOTS_FIELD_NUMBER: _ClassVar[int]
+    SURVIVED_MS_FIELD_NUMBER: _ClassVar[int]
     terms: _containers.RepeatedScalarFieldContainer[int]
     slots: bytes
-    def __init__(self, terms: _Optional[_Iterable[int]] = ..., slots: _Optional[bytes] = ...) -> None: ...
+    survived_ms: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, terms: _Optional[_Iterable[int]] = ..., slots: _Optional[bytes] = ..., survived_ms: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Review(_message.Message):
     __slots__ = ("scope", "finished", "expired_ms")
@@ -38,7 +40,7 @@ class ReviewCursor(_message.Message):
     def __init__(self, scope: _Optional[_Union[ReviewScope, _Mapping]] = ..., begin: _Optional[bytes] = ...) -> None: ...
 
 class DeliveryRecord(_message.Message):
-    __slots__ = ("slot", "time_ms", "answer", "sent", "receipt", "closing", "scheduled", "loss")
+    __slots__ = ("slot", "time_ms", "answer", "sent", "receipt", "closing", "scheduled", "loss", "expiry")
     SLOT_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     ANSWER_FIELD_NUMBER: _ClassVar[int]
@@ -47,6 +49,7 @@ class DeliveryRecord(_message.Message):
     CLOSING_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_FIELD_NUMBER: _ClassVar[int]
     LOSS_FIELD_NUMBER: _ClassVar[int]
+    EXPIRY_FIELD_NUMBER: _ClassVar[int]
     slot: int
     time_ms: int
     answer: _internal_pb2.EventOfferAnswer
@@ -55,7 +58,8 @@ class DeliveryRecord(_message.Message):
     closing: _courier_pb2.WaitClosing
     scheduled: ScheduledRunCheck
     loss: Loss
-    def __init__(self, slot: _Optional[int] = ..., time_ms: _Optional[int] = ..., answer: _Optional[_Union[_internal_pb2.EventOfferAnswer, _Mapping]] = ..., sent: _Optional[_Union[_internal_pb2.SentEvent, _Mapping]] = ..., receipt: _Optional[_Union[_internal_pb2.EventReceipt, _Mapping]] = ..., closing: _Optional[_Union[_courier_pb2.WaitClosing, _Mapping]] = ..., scheduled: _Optional[_Union[ScheduledRunCheck, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ...) -> None: ...
+    expiry: _internal_pb2.Timer
+    def __init__(self, slot: _Optional[int] = ..., time_ms: _Optional[int] = ..., answer: _Optional[_Union[_internal_pb2.EventOfferAnswer, _Mapping]] = ..., sent: _Optional[_Union[_internal_pb2.SentEvent, _Mapping]] = ..., receipt: _Optional[_Union[_internal_pb2.EventReceipt, _Mapping]] = ..., closing: _Optional[_Union[_courier_pb2.WaitClosing, _Mapping]] = ..., scheduled: _Optional[_Union[ScheduledRunCheck, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., expiry: _Optional[_Union[_internal_pb2.Timer, _Mapping]] = ...) -> None: ...
 
 class ScheduledRunCheck(_message.Message):
     __slots__ = ("wf_run_id", "scheduled_by")

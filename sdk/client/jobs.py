@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 _POLL_S: Final = 0.2
 _ENDED_LISTED_MAX: Final = 20
+_AGAIN: Final = "Start it again"
+"""After a recovery, the reason has this advice, and the job's counts are unreliable."""
 
 _State = Literal["running", "completed", "failed", "cancelled"]
 _STATES: Final[dict[int, _State]] = {pb.BULK_JOB_RUNNING: "running", pb.BULK_JOB_COMPLETED: "completed"}
@@ -68,9 +70,10 @@ async def follow(client: "ApiClient", job: pb.BulkJob) -> AsyncIterator[pb.BulkJ
         await client.clock.sleep(_POLL_S)
         job = await _get(client, job.id)
     ended = _described(job)
+    advice = f". It has changed {ended.runs:,} of the runs, and these changes stay. {_AGAIN} to handle the others"
     raise WorkflowError(
-        f"the job {ended.id} ({ended.workflow}: {ended.action}) has stopped, because {ended.reason.rstrip('.')}. "
-        f"It has changed {ended.runs:,} of the runs, and these changes stay. Start it again to handle the others"
+        f"the job {ended.id} ({ended.workflow}: {ended.action}) has stopped, because {ended.reason.rstrip('.')}"
+        + ("" if _AGAIN in ended.reason else advice)
     )
 
 

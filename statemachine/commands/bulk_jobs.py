@@ -16,15 +16,7 @@ from konik.api.pb.bulk_job_pb2 import (
 )
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, LHStatus
 from konik.api.pb.ids_pb2 import BulkJobId, WfRunId
-from konik.api.pb.internal_pb2 import (
-    BulkBatch,
-    BulkBatchResult,
-    BulkDeletion,
-    BulkRepair,
-    BulkWork,
-    IncidentOutcome,
-    Timer,
-)
+from konik.api.pb.internal_pb2 import BulkBatch, BulkBatchResult, BulkDeletion, BulkRepair, BulkWork, IncidentOutcome
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_METADATA
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
@@ -82,6 +74,8 @@ def start(context: Context, job: BulkJob) -> BulkJob:
     """Stores a new job, which has its id and its operation, and adds it to its queue."""
     job.status = BULK_JOB_RUNNING
     progress.cover(context, job)
+    for share, term in zip(job.subprocesses, deliveries.latest_review(context).scope.terms, strict=False):
+        share.recovery_term = term
     set_timestamp(job.created_at, context.now_ms)
     queue.add(context, job)
     context.create(BULK_JOBS, bulk_job_key(context.tenant, job.id), job)
@@ -106,15 +100,11 @@ def _on_batch_due(context: Context, work: BulkWork, created_ms: int) -> None:
     job = _require(context, work.id)
     assert job.status == BULK_JOB_RUNNING, "a batch belongs to a job that is not running"
     repair = context.load(BULK_REPAIRS, bulk_repair_key(context.tenant, job.id)) if progress.is_repair(job) else None
-    operation = repair or job.bulk_migration
-    if bulk_migration.is_superseded(context, operation):
+    if bulk_migration.is_superseded(context, repair or job.bulk_migration):
         progress.end(
             context, job, "a deploy or a rollback has changed the workflow's current version", is_cancelled=True
         )
-    elif operation.HasField("latest") and deliveries.is_suspended(context):
-        # A survivor may have missed a rollback. It has all definitions when partition 0 has reported its review.
-        batches.retry(context, work.place, Timer(bulk_work=work), failures=1)
-    elif queue.take_turn(context, job, work):
+    elif not progress.awaits_review(context, job) and queue.take_turn(context, job, work):
         _start_batch(context, job, work, repair)
 
 
@@ -139,6 +129,8 @@ def _on_batch_failed(context: Context, batch: BulkBatch, reason: str) -> None:
 
 @_BATCH.on_receipt(_on_batch_failed)
 def _on_batch_requested(context: Context, batch: BulkBatch) -> None:
+    if progress.awaits_review(context, batch.job):
+        return
     if batch.job.HasField("bulk_migration"):
         bulk_migration.run_batch(context, batch.job, batch.work)
     elif batch.HasField("repair"):

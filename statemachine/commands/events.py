@@ -168,7 +168,7 @@ def _on_correlated_event_expired(context: Context, subject: CorrelatedEventId, c
     if (queue := queues.find(context, subject)) is not None:
         queues.advance(context, subject, queue)
     elif event is not None and milliseconds(event.created_at) == created_ms:
-        correlation.remove(context, event)
+        correlation.expire(context, event)
 
 
 @command(

@@ -4,13 +4,12 @@ A batch is one slice of one WfRun, because every other caller of the partition w
 position and a bounded report, whatever the number of WfRuns.
 """
 
-from hashlib import sha256
 from typing import TypeVar
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.bulk_migration_pb2 import BulkMigration
 from konik.api.pb.ids_pb2 import BulkJobId, WfSpecId
-from konik.api.pb.internal_pb2 import BulkBatchResult, BulkRepair, BulkWork, MigrationSlice
+from konik.api.pb.internal_pb2 import BulkBatchResult, BulkRepair, BulkWork, MigrationSlice, MigrationWork
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, messages, version
@@ -44,7 +43,7 @@ def require_current(context: Context, migrate: RepairAction.Migrate) -> None:
         )
 
 
-def is_superseded(context: Context, operation: BulkMigration | BulkRepair) -> bool:
+def is_superseded(context: Context, operation: BulkMigration | BulkRepair | MigrationWork) -> bool:
     """Returns whether the operation is a migration, and the latest version has changed since its start.
 
     A deploy is answered when every partition has it. Each slice asks this, so no WfRun moves after that answer.
@@ -66,7 +65,7 @@ def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
     for passed, (position, wf_run) in enumerate(found):
         result.next, result.fuel = position, passed * limits.FUEL_PER_PASSED_WF_RUN
         result.last_start.CopyFrom(wf_run.start_time)
-        if _is_due(context, work, migration, wf_run):
+        if _is_due(context, job.id, migration, wf_run):
             if position != work.begin:
                 result.work.slices = 0
             operation = BulkMigration(
@@ -82,18 +81,13 @@ def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
     progress.answer(context, result)
 
 
-def _is_due(context: Context, work: BulkWork, migration: BulkMigration, wf_run: WfRun) -> bool:
+def _is_due(context: Context, job: BulkJobId, migration: BulkMigration, wf_run: WfRun) -> bool:
     """A WfRun of a version that was deployed after the job's start must not be moved back."""
     return (
         migration_reports.is_subject(wf_run, migration.migrate)
         and not is_later(wf_run.wf_spec_id, migration.latest)
-        and not progress.is_handled(context, wf_run.id, _mark(work))
+        and not progress.is_handled(context, wf_run.id, job)
     )
-
-
-def _mark(work: BulkWork) -> BulkJobId:
-    """Returns the mark of a WfRun that stays. A restarted job has a new place, and so judges these WfRuns again."""
-    return BulkJobId(id=sha256(work.place).hexdigest()[: len(work.id.id)]) if work.place else work.id
 
 
 def is_later(id: WfSpecId, other: WfSpecId) -> bool:
@@ -109,7 +103,7 @@ def _on_slice(context: Context, request: MigrationSlice) -> None:
     run, work = wf_runs.find(context, request.wf_run_id), request.result.work
     if is_superseded(context, request.migration):
         continue_later(context, request.result)  # The job ends at its next batch.
-    elif run is None or not _is_due(context, work, request.migration, run.wf_run):
+    elif run is None or not _is_due(context, work.id, request.migration, run.wf_run):
         _conclude(context, request, None)
     elif work.slices == limits.MIGRATION_SLICES_MAX:
         _conclude(context, request, migration_reports.staying("it has too many steps for a job; migrate it alone"))
@@ -127,7 +121,7 @@ def _conclude(context: Context, request: MigrationSlice, verdict: Verdict | None
     if verdict is not None:
         migration_reports.count(result.judged, request.wf_run_id, verdict)
         if not verdict.moves:
-            progress.mark_handled(context, request.wf_run_id, _mark(result.work))
+            progress.mark_handled(context, request.wf_run_id, result.work.id)
     progress.answer(context, result)
 
 

@@ -13,7 +13,7 @@ from typing import Final
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import Timer
-from konik.api.pb.reviews_pb2 import DeliveryRecord, Loss
+from konik.api.pb.reviews_pb2 import DeliveryRecord, Loss, Review
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.storage import keys
@@ -45,6 +45,8 @@ FOUND: Final = b"\x0b"
 """At a correlation key: a loss that it has told a WfRun about. A further recovery can lose that message."""
 FORWARDED: Final = b"\x0c"
 """At a correlation key: a copy of an event that waits do not consume."""
+OVERDUE: Final = b"\x0d"
+"""At a suspended correlation key without a queue: the timer of an event whose TTL is over."""
 
 LOSS: Final = messages.MessageKind("ReportLoss", Loss)
 
@@ -55,6 +57,10 @@ UNCERTAIN_KEY: Final = keys.META + b"uncertain"
 """That time, if records from after it had expired before the review."""
 RESUMING_KEY: Final = keys.META + b"resuming"
 """Exists after the suspension, until every key has offered its events. It holds the scope of that review."""
+RESUMED_KEY: Final = keys.META + b"resumed"
+"""The time at which that has last ended."""
+REVIEW_KEY: Final = keys.META + b"review"
+"""The latest `Review`."""
 REVIEWING_KEY: Final = keys.META + b"reviewing"
 """Exists in each partition until all have finished their review. No record expires meanwhile."""
 _EXPIRED_KEY: Final = keys.META + b"deliveries"
@@ -75,6 +81,18 @@ def crosses(context: Context, slot: int) -> bool:
 def is_suspended(context: Context) -> bool:
     """Returns whether this partition's keys must offer no event, because a WfRun may have taken it already."""
     return context.is_partitioned and context.txn.get(SUSPENDED_KEY) is not None
+
+
+def was_withheld(context: Context, expiry_ms: int) -> bool:
+    """Returns whether a suspension may have kept an event from its waiters until it expired."""
+    if not are_recorded(context):
+        return False
+    resumed_ms = int.from_bytes(context.txn.get(RESUMED_KEY) or b"", "big")
+    return expiry_ms <= resumed_ms or context.txn.get(RESUMING_KEY) is not None
+
+
+def latest_review(context: Context) -> Review:
+    return Review.FromString(context.txn.get(REVIEW_KEY) or b"")
 
 
 def digest(value: bytes) -> bytes:

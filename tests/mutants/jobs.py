@@ -42,11 +42,18 @@ MUTANTS = (
         JOBS + "test_a_job_pauses_only_while_callers_send_commands",
     ),
     Mutant(
-        "a bulk job begins again after a recovery",
-        "konik.statemachine.commands.reviews.rounds",
-        "job_queue.restart_all(context)",
-        "pass",
+        "a bulk job runs no batch after a recovery",
+        "konik.statemachine.runs.jobs.progress",
+        "return is_reviewed and ",
+        "return False and ",
+        "engine/partitions/test_bulk_migrations.py::test_a_survivor_does_not_run_the_batch_that_has_waited_for_it",
+    ),
+    Mutant(
+        "a completed bulk job fails if a recovery has lost its batches",
+        "konik.statemachine.commands.reviews.jobs",
+        "if job.status == BULK_JOB_COMPLETED:",
+        "if False:",
         "engine/partitions/test_bulk_migrations.py::"
-        "test_a_job_moves_every_run_although_a_recovery_has_lost_some_of_its_batches",
+        "test_a_recovery_fails_only_the_completed_jobs_whose_batches_it_has_lost",
     ),
 )

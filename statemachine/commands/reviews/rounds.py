@@ -12,31 +12,35 @@ from itertools import zip_longest
 from typing import Final
 
 from konik.api.pb.reviews_pb2 import Review, ReviewCursor, ReviewScope
-from konik.statemachine import limits, messages, meta
-from konik.statemachine.commands.reviews import sweep
+from konik.statemachine import limits, messages, meta, version
+from konik.statemachine.commands.reviews import jobs, sweep
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import outbox
 from konik.statemachine.runs import deliveries
-from konik.statemachine.runs.jobs import queue as job_queue
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import batches
 from konik.statemachine.topology import routing, slots
 
-_KEY: Final = keys.META + b"review"
-
 
 def on_recovered(context: Context) -> None:
-    if not deliveries.are_recorded(context):
+    if not version.WAIT_REVIEWS.is_active(context.txn):
         return
     own, table = routing.own_number(context.txn), context.routing
-    owned = sum(1 << slot for slot in range(slots.COUNT) if table.owner(slot) == own)
-    if not deliveries.is_suspended(context):
-        context.txn.put(deliveries.SUSPENDED_KEY, keys.long(context.now_ms))
-    _update(context, Review(scope=ReviewScope(terms=[0] * own + [meta.term(context.txn)], slots=_packed(owned))))
+    survivor = context.txn.get(deliveries.SUSPENDED_KEY) or keys.long(context.now_ms)
+    scope = ReviewScope(
+        terms=[0] * own + [meta.term(context.txn)], survived_ms=[0] * own + [int.from_bytes(survivor, "big")]
+    )
+    if deliveries.are_recorded(context):
+        scope.slots = _packed(sum(1 << slot for slot in range(slots.COUNT) if table.owner(slot) == own))
+        context.txn.put(deliveries.SUSPENDED_KEY, survivor)
+        _update(context, Review(scope=scope))
+    else:  # A single partition has nothing to compare, but it may have lost the cancellation of a job.
+        context.txn.put(deliveries.REVIEW_KEY, Review(scope=scope).SerializeToString(deterministic=True))
+        jobs.review(context, scope)
 
 
 def _update(context: Context, news: Review) -> None:
-    review, survivor = _stored(context), context.txn.get(deliveries.SUSPENDED_KEY)
+    review, survivor = deliveries.latest_review(context), context.txn.get(deliveries.SUSPENDED_KEY)
     if survivor is not None and keys.long(news.expired_ms) > survivor:
         context.txn.put(deliveries.UNCERTAIN_KEY, survivor)
     if (scope := _merged(context, review.scope, news.scope)) != review.scope:
@@ -46,10 +50,10 @@ def _update(context: Context, news: Review) -> None:
             if partition != routing.own_number(context.txn):
                 outbox.send_to(context, partition, _NEWS, Review(scope=scope))
         batches.send(context, _on_comparing, ReviewCursor(scope=scope))
-        job_queue.restart_all(context)
+        jobs.review(context, scope)
     if news.scope == scope:
         review.finished[:] = sorted({*review.finished, *news.finished})
-    context.txn.put(_KEY, review.SerializeToString(deterministic=True))
+    context.txn.put(deliveries.REVIEW_KEY, review.SerializeToString(deterministic=True))
     if len(review.finished) == len(scope.terms):
         context.txn.delete(deliveries.REVIEWING_KEY)
         if deliveries.is_suspended(context):
@@ -63,7 +67,7 @@ _NEWS: Final = messages.MessageKind("ReportReview", Review, _update)
 
 @batches.on("CompareAfterRecovery", ReviewCursor)
 def _on_comparing(context: Context, cursor: ReviewCursor) -> None:
-    if cursor.scope != _stored(context).scope:
+    if cursor.scope != deliveries.latest_review(context).scope:
         return
     if outbox.SPOOL.summary(context.txn).records >= limits.SPOOL_RECORDS_MAX // 2:
         batches.send(context, _on_comparing, cursor, must_pause=True)  # A full outbox would refuse callers' commands.
@@ -81,16 +85,15 @@ def _on_resuming(context: Context, cursor: ReviewCursor) -> None:
         batches.send(context, _on_resuming, following, limits.SEEKING_PAUSE_MS)
     elif context.txn.get(deliveries.RESUMING_KEY) == cursor.scope.SerializeToString(deterministic=True):
         context.txn.delete(deliveries.RESUMING_KEY)
-
-
-def _stored(context: Context) -> Review:
-    return Review.FromString(context.txn.get(_KEY) or b"")
+        context.txn.put(deliveries.RESUMED_KEY, keys.long(context.now_ms))
 
 
 def _merged(context: Context, one: ReviewScope, other: ReviewScope) -> ReviewScope:
-    terms = zip_longest(one.terms, other.terms, [0] * len(context.routing.partitions), fillvalue=0)
+    known = (zip(each.terms, each.survived_ms, strict=True) for each in (one, other))
+    latest = map(max, zip_longest(*known, [(0, 0)] * len(context.routing.partitions), fillvalue=(0, 0)))
+    terms, survived_ms = zip(*latest, strict=True)
     recovered = int.from_bytes(one.slots, "little") | int.from_bytes(other.slots, "little")
-    return ReviewScope(terms=[max(each) for each in terms], slots=_packed(recovered))
+    return ReviewScope(terms=terms, survived_ms=survived_ms, slots=_packed(recovered))
 
 
 def _packed(bits: int) -> bytes:

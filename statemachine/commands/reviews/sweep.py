@@ -18,6 +18,7 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.indexing.index_keys import optional
 from konik.statemachine.partitions import outbox
 from konik.statemachine.runs import deliveries
+from konik.statemachine.runs.events import correlation
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import CORRELATED_EVENTS, SCHEDULED_WF_RUNS, TENANTS
 from konik.statemachine.timing import batches
@@ -83,6 +84,7 @@ RESUMING: Final = (
         partial(_table, keys.CORRELATED_EVENT),
         lambda context, raw: waits.resume_key(context, CORRELATED_EVENTS.parse(raw).id),
     ),
+    _records(deliveries.OVERDUE, correlation.resume_expiry),
     _records(deliveries.POSTPONED, waits.resume_closing),
     _records(deliveries.DISPUTED, waits.find_passed_over),
     Stage(_open_waits, lambda context, raw: waits.check_certain(context, NodeRunId.FromString(raw))),

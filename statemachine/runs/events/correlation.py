@@ -12,7 +12,7 @@ from typing import Final
 from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, NodeRunId
-from konik.api.pb.internal_pb2 import CorrelationWait, EventOffer
+from konik.api.pb.internal_pb2 import CorrelationWait, EventOffer, Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.reviews_pb2 import DeliveryRecord
 from konik.statemachine import limits, messages, version
@@ -29,11 +29,13 @@ from konik.statemachine.runs.events import (
     remote_waits,
 )
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
     correlated_event_key,
     correlation_waiters_prefix,
 )
+from konik.statemachine.timing import timers
 from konik.statemachine.topology import routing, slots
 
 WAIT: Final = messages.MessageKind("WaitForCorrelatedEvent", CorrelationWait)
@@ -128,6 +130,27 @@ def remove(context: Context, event: CorrelatedEvent) -> None:
     """Deletes the event of a key that has no queue."""
     context.remove(CORRELATED_EVENTS, correlated_event_key(context.tenant, event.id))
     guids.on_event_removed(context, event)
+
+
+def expire(context: Context, event: CorrelatedEvent) -> None:
+    """Like `remove`. A suspended key postpones it, because the review may still register a lost waiter."""
+    if deliveries.is_suspended(context):
+        timer = Timer(correlated_event_expiry=event.id, subject_created_ms=milliseconds(event.created_at))
+        record = DeliveryRecord(slot=slots.of_correlation(context.tenant, event.id), expiry=timer)
+        deliveries.save(context, _overdue_key(context, event.id), record)
+    else:
+        remove(context, event)
+
+
+def resume_expiry(context: Context, record: DeliveryRecord) -> None:
+    id = record.expiry.correlated_event_expiry
+    context.txn.delete(_overdue_key(context, id))
+    timers.start(context, context.now_ms, correlated_event_key(context.tenant, id), record.expiry)
+
+
+def _overdue_key(context: Context, id: CorrelatedEventId) -> bytes:
+    event_key = correlated_event_key(context.tenant, id)
+    return deliveries.prefix(context.tenant, deliveries.OVERDUE) + deliveries.digest(event_key)
 
 
 def _is_broadcast(context: Context, event: CorrelatedEvent, *, has_waiters: bool) -> bool:

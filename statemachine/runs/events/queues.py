@@ -116,10 +116,13 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     name, head_key = id.external_event_def_id.name, correlated_event_key(context.tenant, id)
     head, config = _event(context, id, queue, queue.first), external_events.config_of(context, name)
     created_ms = milliseconds(head.created_at)
-    expiry_ms = created_ms + config.ttl_seconds * 1000 if config.HasField("ttl_seconds") else 0
+    expiry_ms = created_ms + config.ttl_seconds * 1000 if may_offer and config.HasField("ttl_seconds") else 0
     waiters = correlation_waiters_prefix(context.tenant, name, id.key)
     claims = offer_records.claims_on(context, head)
-    if (expiry_ms and expiry_ms <= context.now_ms) or any(each.taken for each in claims):
+    has_expired = expiry_ms != 0 and expiry_ms <= context.now_ms
+    if has_expired and deliveries.was_withheld(context, expiry_ms):
+        has_expired = not claims and context.txn.first(waiters, keys.after(waiters)) is None
+    if has_expired or any(each.taken for each in claims):
         pop(context, id, queue)
     elif may_offer and claims:
         loans.begin(context, head, claims[0].guid, holders=sum(each.guid == claims[0].guid for each in claims))

@@ -10,14 +10,16 @@ from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BULK_
 from konik.api.pb.ids_pb2 import BulkJobId, WfRunId
 from konik.api.pb.incidents_pb2 import IncidentResolution
 from konik.api.pb.internal_pb2 import BulkBatchResult, BulkWork, IncidentOutcome, Timer
+from konik.api.pb.reviews_pb2 import ReviewScope
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.runs import migration_reports, wf_runs
+from konik.statemachine.runs import deliveries, migration_reports, wf_runs
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.jobs import queue
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import BULK_JOBS, BULK_REPAIRS, bulk_job_key, bulk_repair_key
 from konik.statemachine.timing import batches
+from konik.statemachine.topology import routing
 
 _BATCH_DONE: Final = messages.MessageKind("RecordBatchOfBulkJob", BulkBatchResult, otherwise_since=version.JOB_QUEUES)
 
@@ -46,15 +48,27 @@ def cover(context: Context, job: BulkJob) -> None:
     job.total_subprocesses = len(job.subprocesses)
 
 
+def recovered_since(job: BulkJob, scope: ReviewScope) -> list[int]:
+    """Returns the partitions that were recovered after the job's start."""
+    known = {share.id: share.recovery_term for share in job.subprocesses}
+    return [number for number, term in enumerate(scope.terms) if term > known.get(number, 0)]
+
+
+def awaits_review(context: Context, job: BulkJob) -> bool:
+    """Returns whether a running job must not continue, because `commands/reviews/jobs.py` will fail it."""
+    is_reviewed = version.WAIT_REVIEWS.is_active(context.txn)
+    return is_reviewed and bool(recovered_since(job, deliveries.latest_review(context).scope))
+
+
 def answer(context: Context, result: BulkBatchResult) -> None:
     """Sends the result of a batch to its job. Every batch has exactly one."""
     if result.work.place:
-        result.is_busy = batches.is_busy(context)
+        result.is_busy, result.time_ms = batches.is_busy(context), context.now_ms
     context.send(_BATCH_DONE, result)
 
 
 def on_batch_done(context: Context, result: BulkBatchResult) -> None:
-    """Records the batch, and schedules the next one. What an obsolete batch has changed is still counted."""
+    """Records the batch, and schedules the next one. What an obsolete batch has done is still counted."""
     work, job = result.work, find(context, result.work.id)
     if result.HasField("failure"):
         on_batch_failed(context, work, result.failure)
@@ -64,11 +78,9 @@ def on_batch_done(context: Context, result: BulkBatchResult) -> None:
             job.incident_resolution.reached += result.reached
         if result.HasField("outcome"):
             _count(job.incident_resolution, result.outcome)
-        is_current = not queue.is_obsolete(context, work)
         for line in result.judged.lines:
-            if is_current or line.verdict.moves:
-                migration_reports.count(job.bulk_migration.report, line.samples[0], line.verdict)
-        if is_current:
+            migration_reports.count(job.bulk_migration.report, line.samples[0], line.verdict)
+        if not queue.is_obsolete(context, work) and not awaits_review(context, job):
             _continue(context, job, result)
 
 
@@ -76,6 +88,8 @@ def _continue(context: Context, job: BulkJob, result: BulkBatchResult) -> None:
     cover(context, job)  # A message arrives only after its sender's table, which shows every split before the batch.
     work, counts = result.work, job.incident_resolution
     share, work.failures = job.subprocesses[work.partition], 0
+    if work.partition != routing.own_number(context.txn):
+        share.last_batch_ms = result.time_ms
     if result.HasField("last_start"):
         share.last_seen_key.CopyFrom(result.last_start)
     if result.HasField("next"):
@@ -117,16 +131,16 @@ def on_batch_failed(context: Context, work: BulkWork, reason: str) -> None:
     if work.failures < limits.BULK_ATTEMPTS_MAX:
         batches.retry(context, work.place, Timer(bulk_work=work), work.failures)
     else:
-        _fail(context, work.id, f"a batch has failed {work.failures} times: {reason}")
+        fail(context, work.id, f"a batch has failed {work.failures} times: {reason}")
 
 
 def _on_not_recorded(context: Context, lost: BulkBatchResult | IncidentOutcome, reason: str) -> None:
     """The batch has had its effect, so repeating it would leave its WfRuns out of the counts."""
     id = lost.work.id if isinstance(lost, BulkBatchResult) else lost.job
-    _fail(context, id, f"the result of a batch could not be recorded: {reason}")
+    fail(context, id, f"the result of a batch could not be recorded: {reason}")
 
 
-def _fail(context: Context, id: BulkJobId, reason: str) -> None:
+def fail(context: Context, id: BulkJobId, reason: str) -> None:
     if (job := find(context, id)) is not None and job.status != BULK_JOB_FAILED:
         end(context, job, reason)
 
@@ -146,7 +160,7 @@ def _on_outcome(context: Context, outcome: IncidentOutcome) -> None:
     elif job.status == BULK_JOB_RUNNING:
         job.reason = job.reason or outcome.refusal
     else:
-        _fail(context, job.id, outcome.refusal)
+        fail(context, job.id, outcome.refusal)
 
 
 def _count(counts: IncidentResolution, outcome: IncidentOutcome) -> None:

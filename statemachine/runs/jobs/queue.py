@@ -90,7 +90,7 @@ def _wake_first(context: Context, job: BulkJob) -> None:
 def restart_all(context: Context) -> None:
     """Makes this partition's running jobs begin again. They skip the WfRuns that they have already handled.
 
-    A recovery can lose a batch or its effects. Before `version.JOB_QUEUES`, a failed batch stopped its job for ever.
+    Before `version.JOB_QUEUES`, a failed batch stopped its job for ever.
     """
     if version.JOB_QUEUES.is_active(context.txn):
         for _, raw in list(context.txn.scan(keys.TENANT, keys.after(keys.TENANT))):
@@ -111,9 +111,6 @@ def _on_restart(context: Context, request: Empty) -> None:
         if job.HasField("incident_resolution"):  # It must not wait for outcomes that were lost.
             counts = job.incident_resolution
             counts.reached = counts.succeeded + counts.refused + counts.skipped
-        lines = job.bulk_migration.report.lines
-        for line in [each for each in lines if not each.verdict.moves]:  # These WfRuns are judged again.
-            lines.remove(line)
         context.save(BULK_JOBS, key, job)
         add(context, job)
 

@@ -5,7 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
-from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BulkJob
+from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BulkJob
 from konik.api.pb.bulk_migration_pb2 import (
     MigrateWfRunsRequest,
     MigrationPreview,
@@ -152,41 +152,77 @@ def test_a_later_deploy_ends_a_job_even_if_a_batch_is_on_its_way(cluster, batche
     assert [revision(cluster, number) for number in range(RUNS + 1)] == [*before, 2]
 
 
-@pytest.mark.parametrize("lost", [0, 1])
-def test_a_job_moves_every_run_although_a_recovery_has_lost_some_of_its_batches(cluster, lost):
-    job = migrate(cluster)
-    survivor = Survivor(cluster.partitions[lost])
-    while job_of(cluster, job.id).subprocesses[1].status != BULK_JOB_COMPLETED:
-        cluster.wait(PAUSE_SECONDS)
-    survivor.recover()
-    finish_review(cluster)
-    assert job_of(cluster, job.id).status == BULK_JOB_COMPLETED
-    assert [revision(cluster, number) for number in range(RUNS)] == [int(number % 4 > 0) for number in range(RUNS)]
+def revisions(cluster):
+    return [revision(cluster, number) for number in range(RUNS)]
+
+
+def assert_lost(cluster, job):
+    job = job_of(cluster, job.id)
+    assert (job.status, job.is_cancelled) == (BULK_JOB_FAILED, False) and "Start it again" in job.reason
 
 
 @pytest.mark.parametrize("lost", range(3))
-def test_the_runs_that_stay_are_counted_once_after_a_recovery(cluster, lost):
-    job, survivor = migrate(cluster), Survivor(cluster.partitions[lost])
-    for _ in range(RUNS - 1):
+def test_a_recovery_fails_the_running_jobs_but_not_one_that_starts_afterwards(cluster, lost):
+    jobs, survivor = [migrate(cluster), migrate(cluster)], Survivor(cluster.partitions[lost])
+    for _ in range(12):
         cluster.wait(PAUSE_SECONDS)
     survivor.recover()
+    again = migrate(cluster)
     finish_review(cluster)
-    assert counted(job_of(cluster, job.id).bulk_migration.report)[Verdict.DIFFERS] == EXPECTED[Verdict.DIFFERS]
+    for job in jobs:
+        assert_lost(cluster, job)
+    assert job_of(cluster, again.id).status == BULK_JOB_COMPLETED
+    assert revisions(cluster) == [int(number % 4 > 0) for number in range(RUNS)]
 
 
-@pytest.mark.parametrize("batches_before", [9, 10, 11])
-def test_a_survivor_that_has_missed_a_later_deploy_moves_no_run(cluster, batches_before):
-    job, home = migrate(cluster), cluster.routing.owner(slots.of_bulk_jobs("default"))
+@pytest.mark.parametrize("ahead", [0, 1])
+def test_a_recovery_fails_only_the_completed_jobs_whose_batches_it_has_lost(cluster, ahead, monkeypatch):
+    cluster.partitions[ahead].now_ms += 7_200_000
+    assert_finishes(cluster, kept := migrate(cluster))
+    survivor, lost = Survivor(cluster.partitions[0]), migrate(cluster)
+    finish_review(cluster)
+    monkeypatch.setattr(limits, "BULK_DELETED_PER_BATCH", 1)
+    survivor.recover()
+    finish_review(cluster)
+    assert_lost(cluster, lost)
+    assert job_of(cluster, kept.id).status == BULK_JOB_COMPLETED
+
+
+@pytest.mark.parametrize("partitions", [1, 3])
+def test_a_job_whose_cancellation_was_lost_moves_no_run(partitions):
+    cluster = Partitioned(partitions)
+    deploy(cluster, old_buy)
+    start(cluster, 1)
+    job, survivor = migrate(cluster), Survivor(cluster.owner(slots.of_bulk_jobs("default")))
+    call(cluster, "CancelBulkJob", job.id)
+    survivor.recover()
+    finish_review(cluster)
+    assert_lost(cluster, job)
+    assert revision(cluster, 1) == 0
+
+
+@pytest.mark.parametrize("batches_before", [0, 1])
+def test_a_survivor_does_not_run_the_batch_that_has_waited_for_it(cluster, batches_before):
+    job = migrate(cluster)
     for _ in range(batches_before):
         cluster.wait(PAUSE_SECONDS)
-    survivor = Survivor(cluster.partitions[home])
+    cluster.wait(PAUSE_SECONDS, down=[0])
+    before = revisions(cluster)
+    Survivor(cluster.partitions[0]).recover()
+    finish_review(cluster)
+    assert_lost(cluster, job)
+    assert revisions(cluster) == before
+
+
+def test_a_new_job_moves_no_run_for_a_survivor_that_has_missed_a_later_deploy(cluster):
+    deploy(cluster, buy)
+    survivor = Survivor(cluster.owner(slots.of_bulk_jobs("default")))
     deploy(cluster, later_buy)
-    before = [revision(cluster, number) for number in range(RUNS)]
     survivor.recover()
+    job = call(cluster, "MigrateWfRuns", MigrateWfRunsRequest(migrate=MIGRATE), BulkJob)
     cluster.wait(PAUSE_SECONDS, down=[0])
     finish_review(cluster)
-    assert job_of(cluster, job.id).is_cancelled
-    assert [revision(cluster, number) for number in range(RUNS)] == before
+    assert job_of(cluster, job.id).is_cancelled and not any(revisions(cluster))
 
 
 def test_a_batch_that_fails_in_another_partition_is_tried_again(cluster):

@@ -13,7 +13,7 @@ TREATMENTS = {
         StartScheduledRun RecordRefusedRun ReportScheduledRun""",
     "The schedule's next time sends it again.": "AbortScheduledRun",
     "Keys and claims repeat their permits (runs/permits/sweeps.py).": "AcquirePermit GrantPermit UpdatePermit",
-    "Running jobs begin again (runs/jobs/queue.py).": """
+    "Their jobs fail (commands/reviews/jobs.py).": """
         RunBatchOfBulkJob RecordBatchOfBulkJob RecordOutcomeOfIncidentAction""",
     "The attempt ends by its timeout.": "TryLostAttemptAgain",
     "Nothing waits for it. The key keeps taking that id for a repetition.": "ReleaseEventGuid",
@@ -31,7 +31,8 @@ TREATMENTS = {
     "It stays in one log, which keeps or loses both ends together.": """
         ActOnWfRunOfIncident CompareAfterRecovery DeleteWfRunOfBulkJob DrainBacklog FindPassedOverWaiters
         ForwardCorrelatedEvent MigrateWfRun MigrateWfRunOfBulkJob RepairWfRunOfIncident RestartBulkJobs
-        ResumeAfterRecovery ReviewLimitKey RunScheduledWf SettleCorrelationKey SweepClaims SweepLimitKeys TrimFeed""",
+        ResumeAfterRecovery ReviewBulkJobs ReviewLimitKey RunScheduledWf SettleCorrelationKey SweepClaims
+        SweepLimitKeys TrimFeed""",
 }
 
 

@@ -1,5 +1,6 @@
 """Exchanges between partitions after one side was recovered from a replica that lagged."""
 
+from copy import deepcopy
 from datetime import timedelta
 
 import pytest
@@ -318,6 +319,24 @@ def test_a_wait_beside_its_suspended_key_times_out_only_without_an_event(config,
     site.recover()
     assert site.status(id) == ("COMPLETED" if has_event else "ERROR")
     assert site.keys.view.get(deliveries.RESUMING_KEY) is None
+
+
+@any_event
+@pytest.mark.parametrize("waiters", [0, 3])
+@pytest.mark.parametrize("is_wait_lost", [False, True])
+def test_an_event_at_a_suspended_key_expires_only_after_its_waiters_have_had_it(config, waiters, is_wait_lost):
+    expiring = deepcopy(config)
+    expiring.ttl_seconds = 30
+    site = Site(expiring)
+    survivor, ids = site.lag(KEYS), [site.start() for _ in range(waiters)]
+    (survivor if is_wait_lost else site.lag(KEYS)).recover()
+    for _ in range(waiters + 1 if config is QUEUE else 1):
+        site.put(7)
+    site.keys.wait(40)
+    for _ in range(3):
+        site.cluster.wait(1, down=[0])
+    site.recover()
+    assert ([site.result(id) for id in ids], site.stored) == ([7] * waiters, [])
 
 
 def test_a_race_is_decided_although_a_confirmation_was_lost():
