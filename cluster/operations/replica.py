@@ -18,6 +18,7 @@ from konik.cluster.replica.backlog_metrics import BacklogMetrics
 from konik.cluster.replica.metrics import Measurements
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.partitions import backups, definitions
+from konik.statemachine.runs import deliveries
 from konik.statemachine.splits import plans
 from konik.statemachine.storage import keys
 
@@ -65,6 +66,7 @@ class _Operations:
         status, record = self._replica.status(), plans.latest(self._replica.store)
         if record is not None and record.progress.phase != Split.DONE:
             status.split.CopyFrom(record.progress)
+        status.has_suspended_keys = self._replica.store.get(deliveries.SUSPENDED_KEY) is not None
         return ok(status.SerializeToString())
 
     async def transfer_leadership(self, raw: bytes) -> Result:

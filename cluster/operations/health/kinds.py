@@ -34,6 +34,7 @@ UNDER_REPLICATED: Final = ProblemKind("under-replicated", Problem.WARNING, "unde
 REPLICA_DOWN: Final = ProblemKind("replica-down", Problem.WARNING, "lost-replica")
 REPLICA_WITHOUT_VOTE: Final = ProblemKind("replica-without-vote", Problem.WARNING, "missing-vote")
 REPLICA_BEHIND: Final = ProblemKind("replica-behind", Problem.WARNING, "slow-cluster")
+KEYS_SUSPENDED: Final = ProblemKind("keys-suspended", Problem.WARNING, "suspended-keys")
 DISK_LOW: Final = ProblemKind("disk-low", Problem.WARNING, "full-disk")
 DISK_SLOW: Final = ProblemKind("disk-slow", Problem.WARNING, "slow-cluster")
 LINK_SLOW: Final = ProblemKind("link-slow", Problem.WARNING, "slow-cluster")

@@ -31,6 +31,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
     found = [
         *replication.problems(survey),
         *_crash_loops(survey),
+        *_suspended_keys(survey),
         *_disks(survey),
         *_slow_links(survey, 1000 * min_election_timeout_s * ROUND_TRIP_SHARE_MAX),
         *_clocks(survey),
@@ -68,6 +69,16 @@ def _crash_loops(survey: Survey) -> Iterator[Problem]:
                 process = node if partition is None else f"the process of partition {partition} on {node}"
                 message = f"{process} has crashed {each.count} times in the last {crashes.WINDOW_SECONDS // 60} minutes"
                 yield kinds.CRASH_LOOP(message, node, partition=partition)
+
+
+def _suspended_keys(survey: Survey) -> Iterator[Problem]:
+    for number in range(len(survey.table.placements)):
+        statuses = (each.status for each in survey.replicas(number).values())
+        if any(each.has_suspended_keys and each.leader == each.node for each in statuses):
+            yield kinds.KEYS_SUSPENDED(
+                f"the keys of partition {number} withhold their events until all partitions have reviewed its recovery",
+                partition=number,
+            )
 
 
 def _disks(survey: Survey) -> Iterator[Problem]:

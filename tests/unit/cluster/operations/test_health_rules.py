@@ -233,6 +233,13 @@ def test_an_offset_of_a_partitions_time_is_reported_with_its_end(cluster):
     }
 
 
+def test_suspended_keys_are_reported_on_the_word_of_the_leader(cluster):
+    cluster.status("d", 2).has_suspended_keys = True
+    assert cluster.problems() == {}
+    cluster.status("c", 2).has_suspended_keys = True
+    assert list(cluster.problems()) == ["keys-suspended 2"]
+
+
 def test_disks_clocks_links_and_certificates(cluster):
     cluster.facts["b"].replicas[1].disk_trouble = "the disk is full"
     cluster.status("c").disk_free_bytes = 9
