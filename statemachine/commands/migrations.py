@@ -23,7 +23,7 @@ from konik.api.pb.metadata_requests_pb2 import (
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN, WRITE_METADATA
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.indexing import indexes
 from konik.statemachine.partitions import outbox
@@ -31,7 +31,7 @@ from konik.statemachine.plan import migrations
 from konik.statemachine.plan.checks.python import refuse_extensions
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import already_exists, failed_precondition, invalid, not_found
-from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs import bulk_migration, migration_reports, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
@@ -137,10 +137,10 @@ def _reads_values(request: ApplyWorkflowMigrationPlanRequest) -> bool:
 def _check_values(context: Context, plan: WorkflowMigrationPlan, request: ApplyWorkflowMigrationPlanRequest) -> None:
     new = wf_runs.destination(plan)
     key = wf_spec_key(context.tenant, new)
-    version = None if context.txn.get(key) is None else context.plan(key)
-    if version is None:
+    target = None if context.txn.get(key) is None else context.plan(key)
+    if target is None:
         raise failed_precondition(f"WfSpec {new.name} {new.major_version}.{new.revision} is gone")
-    migrations.check_values(plan, request.migration_vars_by_thread, version, context)
+    migrations.check_values(plan, request.migration_vars_by_thread, target, context)
 
 
 @command("MigrateWfSpec", MigrateWfSpecRequest, (ACL_WORKFLOW, WRITE_METADATA), "old_wf_spec")
@@ -159,12 +159,21 @@ def migrate_wf_spec(context: Context, request: MigrateWfSpecRequest) -> WfSpec:
             "value for each run to ApplyWorkflowMigrationPlan"
         )
     work = MigrationWork(plan=plan.workflow_migration_plan_id, asked_ms=context.now_ms)
+    if version.JOB_QUEUES.is_active(context.txn) and _leads_to_function(context, plan):
+        latest = migration_reports.latest(context, old.name)
+        work.latest.CopyFrom(latest.id)
+        work.latest_fingerprint = latest.fingerprint
     _start(context, MigrationStart(work=work, plan_created_ms=milliseconds(plan.created_at), partitions=1))
     stored = context.txn.get(wf_spec_key(context.tenant, old))
     assert stored is not None, "a plan was accepted for a version that does not exist"
     answer = WF_SPECS.parse(stored)
     answer.migration.CopyFrom(new)
     return answer
+
+
+def _leads_to_function(context: Context, plan: WorkflowMigrationPlan) -> bool:
+    target = context.plan(wf_spec_key(context.tenant, wf_runs.destination(plan)))
+    return target is not None and target.semantics.can_be_retraced
 
 
 def _as_plan(request: MigrateWfSpecRequest) -> PutWorkflowMigrationPlanRequest:
@@ -204,15 +213,16 @@ def _schedule_batch(context: Context, work: MigrationWork, created_ms: int) -> N
 
 @timers.on("migration_work")
 def _on_batch_due(context: Context, work: MigrationWork, created_ms: int) -> None:
-    """Gives the plan to the next batch of WfRuns, unless the plan was deleted."""
+    """Gives the plan to the next batch of WfRuns, unless the plan was deleted or a deploy has superseded it."""
     plan = context.load(MIGRATION_PLANS, migration_plan_key(context.tenant, work.plan))
-    if plan is None or milliseconds(plan.created_at) != created_ms:
+    if plan is None or milliseconds(plan.created_at) != created_ms or bulk_migration.is_superseded(context, work):
         return
     found, cursor = batches.take(_unfinished(context, plan.old_wfSpec, work), limits.MIGRATED_PER_BATCH)
     for _, id in found:
         context.send(_on_migrate, ApplyWorkflowMigrationPlanRequest(id=work.plan, wfRun_id=WfRunId.FromString(id)))
     if cursor is not None:
-        _schedule_batch(context, MigrationWork(plan=work.plan, begin=cursor, asked_ms=work.asked_ms), created_ms)
+        work.begin = cursor
+        _schedule_batch(context, work, created_ms)
 
 
 def _unfinished(context: Context, old: WfSpecId, work: MigrationWork) -> Iterator[tuple[bytes, bytes]]:

@@ -10,6 +10,7 @@ from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import RaiseVersion
+from konik.api.pb.metadata_requests_pb2 import MigrateWfSpecRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_METADATA, PutPrincipalRequest
 from konik.sdk import Event, Limit, PermissionDenied, WorkflowError, task, to_value, workflow
 from konik.statemachine import limits, version
@@ -146,6 +147,20 @@ def test_a_stopped_migration_moves_no_further_run(shop, stop):
     STOPS[stop](shop, id)
     assert shop.overcharged() == shop.job(id).runs == 4
     assert shop.job(id).state == "cancelled"
+
+
+@pytest.mark.parametrize("stop", ["rollback", "deploy"])
+def test_a_change_of_the_current_version_ends_the_sweep_of_a_migration_plan(shop, stop, monkeypatch):
+    monkeypatch.setattr(limits, "MIGRATED_PER_BATCH", 4)
+    nodes = bad.compile().thread_specs["entrypoint"].nodes
+    (step,) = (name for name, node in nodes.items() if node.HasField("external_event"))
+    request = MigrateWfSpecRequest(old_wf_spec={"name": "order"}, migration={"new_revision": 1})
+    thread = request.migration.thread_spec_migrations["entrypoint"]
+    thread.new_thread_spec_name, thread.node_migrations[step].new_node_name = "entrypoint", step
+    shop.engine.call("MigrateWfSpec", request)
+    shop.step()
+    STOPS[stop](shop, None)
+    assert shop.overcharged() == 4
 
 
 def test_a_migration_does_not_take_other_code_with_its_versions_numbers(shop):
