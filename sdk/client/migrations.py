@@ -1,6 +1,7 @@
 """Moves live runs to another version of their workflow, or says what that would do."""
 
 import difflib
+import shlex
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, Literal
@@ -92,6 +93,7 @@ async def migrate(
     dry_run: bool,
     failed: bool = False,
     on_progress: OnProgress | None = None,
+    on_migrated: Callable[[Destination], object] | None = None,
 ) -> MigrationReport:
     """Migrates the runs of one workflow after the other."""
     await require_migrations(client)
@@ -108,7 +110,17 @@ async def migrate(
             finished += await _preview(client, request, show)
         else:
             finished += await _follow_job(client, action, show)
+            if on_migrated is not None:
+                on_migrated(destination)
     return _concluded(finished, accept)
+
+
+def advice_to_finish(left: Sequence[Destination], accept: Sequence[str]) -> str:
+    """The first workflow's job may be running. Repeating it makes the children wait for their parents."""
+    names = [each.id.name for each in left]
+    options = "".join(f" --accept {shlex.quote(each)}" for each in accept)
+    commands = ", then ".join(f"`konik migrate {name} --all{options}`" for name in names)
+    return f"deployed, but not fully migrated: {', '.join(names)}. To finish, run {commands}"
 
 
 async def migrate_run(client: "ApiClient", run: WfRun, accept: Sequence[str], *, dry_run: bool) -> MigrationReport:

@@ -74,8 +74,8 @@ def deploy(
 ) -> None:
     """Make workflow functions the current versions, after showing what changes.
 
-    Live runs keep their versions, unless --migrate moves them. The cluster does that as a job, which continues after
-    Ctrl-C. The exit code is then 3 if a run stays.
+    Live runs keep their versions, unless --migrate moves them. The exit code is then 3 if a run stays. Each workflow
+    has a job, parents first. After Ctrl-C, the running job continues, and an error says how to start the others.
     """
     if not migrate and (accept or output is not Format.TABLE):
         raise UsageError(f"{'--accept' if accept else '--output'} needs --migrate")
@@ -97,7 +97,14 @@ def deploy(
 
     def move(plan: DeployPlan, registered: Sequence[WfSpec] | None) -> MigrationReport:
         to, is_dry = plans.destinations(plan, registered), registered is None
-        return ask_cluster(server, certificates, lambda client: with_progress(client, to, consents, dry_run=is_dry))
+        left = list(to)
+        moving = partial(with_progress, destinations=to, accept=consents, dry_run=is_dry, on_migrated=left.remove)
+        try:
+            return ask_cluster(server, certificates, moving)
+        except BaseException:
+            if left and not is_dry:
+                typer.echo(f"konik deploy: {migrations.advice_to_finish(left, consents)}", err=True)
+            raise
 
     with redirect_stdout(sys.stdout if output is Format.TABLE else sys.stderr):
         plan = ask_cluster(server, certificates, show)

@@ -1,7 +1,7 @@
 """`konik migrate`, and what `konik deploy --migrate` shares with it: the options, the progress and the report."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import asdict
 from typing import Annotated, Final
@@ -83,7 +83,13 @@ def checked(accept: list[str] | None) -> list[str]:
 
 
 async def with_progress(
-    client: Client, destinations: Sequence[Destination], accept: Sequence[str], *, dry_run: bool, failed: bool = False
+    client: Client,
+    destinations: Sequence[Destination],
+    accept: Sequence[str],
+    *,
+    dry_run: bool,
+    failed: bool = False,
+    on_migrated: Callable[[Destination], object] | None = None,
 ) -> MigrationReport:
     """Migrates, and shows the progress on standard error."""
     errors, verb = Console(stderr=True, highlight=False), "checked" if dry_run else "migrated"
@@ -101,7 +107,9 @@ async def with_progress(
                 printed_s = time.monotonic()
                 errors.print(f"{done:,} of {max(done, expected):,} runs")
 
-        return await migrations.migrate(client, destinations, accept, dry_run=dry_run, failed=failed, on_progress=show)
+        return await migrations.migrate(
+            client, destinations, accept, dry_run=dry_run, failed=failed, on_progress=show, on_migrated=on_migrated
+        )
 
 
 async def notes_on_failed(client: Client, destinations: Sequence[Destination]) -> list[str]:

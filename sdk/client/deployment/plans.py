@@ -162,13 +162,20 @@ async def deploy_and_migrate(
         registered = await deploy(client, plan, force=force)
         on_deployed()
     targets = destinations(plan, registered)
+    left = list(targets)
     try:
-        return await migrations.migrate(client, targets, consents, dry_run=dry_run, on_progress=on_progress)
+        return await migrations.migrate(
+            client, targets, consents, dry_run=dry_run, on_progress=on_progress, on_migrated=left.remove
+        )
     except PermissionDenied as error:
         if dry_run:
             raise
         message = f"the new code is deployed, but its runs were not migrated: {error.message}"
         raise PermissionDenied(error.request, error.code, message) from None
+    except BaseException as error:  # A cancellation must keep its type.
+        if left and not dry_run:
+            error.add_note(migrations.advice_to_finish(left, consents))
+        raise
 
 
 def require_migrate(accept: Iterable[str], dry_run: bool) -> None:
