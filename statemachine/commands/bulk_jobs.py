@@ -26,7 +26,7 @@ from konik.statemachine.partitions import outbox
 from konik.statemachine.queries.shared.pagination import created
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.runs import bulk_migration, deletion, deliveries
+from konik.statemachine.runs import bulk_migration, deletion, deliveries, wf_runs
 from konik.statemachine.runs.incidents import bulk_repair, resolution
 from konik.statemachine.runs.jobs import progress, queue
 from konik.statemachine.security.subject import wf_spec_of_job
@@ -175,6 +175,8 @@ def _on_deletion(context: Context, request: BulkDeletion) -> None:
     """Deletes one WfRun, unless it has been rescued or resumed since the batch selected it."""
     wf_run = context.load(WF_RUNS, wf_run_key(context.tenant, request.id))
     if wf_run is not None and wf_run.status == request.status:
+        if request.HasField("job") and (run := wf_runs.find(context, request.id)) is not None:
+            deletion.require_unneeded(run)
         deletion.delete(context, request.id)
 
 

@@ -12,6 +12,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import KeyChanged
+from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import correlation, guids
 from konik.statemachine.runs.incidents import compensations, records
@@ -108,6 +109,15 @@ def _has_expired(run: Run) -> bool:
     policy = run.plan.spec.retention_policy
     due_ms = milliseconds(run.wf_run.end_time) + policy.seconds_after_wf_termination * 1000
     return policy.HasField("seconds_after_wf_termination") and due_ms <= run.now_ms
+
+
+def require_unneeded(run: Run) -> None:
+    """Raises FAILED_PRECONDITION for a finished WfRun that its retention would keep."""
+    if run.wf_run.status in TERMINAL and run.plan.semantics.owns_children:
+        if _is_awaited(run):
+            raise failed_precondition("its parent still needs it; let the parent continue first")
+        if compensations.is_owed(run):
+            raise failed_precondition("it has a failed compensation; resolve that incident first")
 
 
 def _is_awaited(child: Run) -> bool:

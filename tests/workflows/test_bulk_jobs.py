@@ -12,7 +12,7 @@ from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.metadata_requests_pb2 import MigrateWfSpecRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_METADATA, PutPrincipalRequest
-from konik.sdk import Event, Limit, PermissionDenied, WorkflowError, task, to_value, workflow
+from konik.sdk import Event, Limit, NotFound, PermissionDenied, WorkflowError, task, to_value, undo, workflow
 from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.runs import deletion
@@ -66,6 +66,17 @@ def locked(key: str) -> str:
     with lock:
         go.wait(key)
     return key
+
+
+@workflow
+def owes() -> None:
+    undo(charge, -2)
+    charge(-1)
+
+
+@workflow(hold_failures=timedelta(days=1))
+def parent(key: str) -> int:
+    return good(key, -1)
 
 
 class Shop:
@@ -249,6 +260,30 @@ def test_the_jobs_of_different_workflows_take_turns_with_one_batch_in_an_entry(s
     assert (shop.job(migration).runs, shop.job(deleting).state) == (1, "running")
     shop.engine.wait(10)
     assert (shop.job(migration).runs, shop.job(deleting).state) == (1, "completed")
+
+
+def test_a_deletion_keeps_a_run_until_its_failed_compensation_is_resolved(shop):
+    shop.cluster.deploy(owes)
+    shop.cluster.start(owes)
+    job = shop.until_ended(shop.delete("owes", ERROR))
+    assert job.state == "failed" and "failed compensation" in job.reason
+    for incident in shop.cluster.incidents(owes):
+        assert shop.cluster.abort_incident(incident).succeeded == 1
+    assert shop.until_ended(shop.delete("owes", ERROR)).state == "completed"
+
+
+def test_a_deletion_keeps_only_the_child_that_its_parent_needs_for_a_rescue(shop):
+    shop.cluster.deploy(parent)
+    run = shop.cluster.start(parent, "child")
+    shop.cluster.send(go, "child", "")
+    job = shop.until_ended(shop.delete("order", ERROR))
+    assert job.state == "failed" and "its parent" in job.reason
+    for each in shop.failed:
+        with pytest.raises(NotFound):
+            each.read()
+    calls = len(shop.cluster.calls)
+    run.rescue()
+    assert len(shop.cluster.calls) == calls + 1
 
 
 def test_a_failed_batch_is_tried_again(shop):
