@@ -14,7 +14,7 @@ MUTANTS = (
     Mutant(
         "a recovery starts the review of waits",
         "konik.statemachine.commands.reviews.rounds",
-        "if not deliveries.are_recorded(context):",
+        "if not version.WAIT_REVIEWS.is_active(context.txn):",
         "if True:",
         LAGGING,
     ),

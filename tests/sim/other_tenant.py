@@ -11,6 +11,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.bulk_job_pb2 import (
     BULK_JOB_COMPLETED,
+    BULK_JOB_FAILED,
     BULK_JOB_RUNNING,
     BulkDeleteWfRun,
     BulkJob,
@@ -55,6 +56,8 @@ class OtherTenant:
         self._wf_runs: dict[str, WfRun] = {}
         self._jobs: dict[str, BulkJob] = {}
         """The acknowledged runs and jobs, as they were returned."""
+        self._interrupted: set[str] = set()
+        """The jobs that were running at a recovery or a restore, which must fail them."""
 
     def begin(self) -> None:
         """Keeps starting runs, and sometimes a bulk job."""
@@ -89,6 +92,7 @@ class OtherTenant:
     def limit_to_state(self, state: Readable) -> None:
         """Expects only what this state has, after a recovery or a restore."""
         self._wf_runs, self._jobs = _wf_runs(state), _jobs(state)
+        self._interrupted |= {id for id, job in self._jobs.items() if job.status == BULK_JOB_RUNNING}
 
     # at rest
 
@@ -104,9 +108,11 @@ class OtherTenant:
             raise Violation(f"{sorted(done)} exist, although the quota has refused them")
         if lost := self._jobs.keys() - jobs.keys():
             raise Violation(f"jobs are lost: {sorted(lost)}")
-        if open := [id for id, job in jobs.items() if job.status != BULK_JOB_COMPLETED]:
-            raise Violation(f"jobs have not finished: {open}")
-        if left := [id for id, run in wf_runs.items() if any(_must_delete(job, run) for job in jobs.values())]:
+        expected = {id: BULK_JOB_FAILED if id in self._interrupted else BULK_JOB_COMPLETED for id in jobs}
+        if wrong := [id for id, job in jobs.items() if job.status != expected[id]]:
+            raise Violation(f"jobs have the wrong status: {wrong}")
+        completed = [job for job in jobs.values() if job.status == BULK_JOB_COMPLETED]
+        if left := [id for id, run in wf_runs.items() if any(_must_delete(job, run) for job in completed)]:
             raise Violation(f"no job has deleted {left}")
         gone = [run for id, run in self._wf_runs.items() if id not in wf_runs]
         if lost := {run.id.id for run in gone if not any(_may_delete(job, run) for job in jobs.values())}:

@@ -38,10 +38,9 @@ def _on_batch_due(context: Context, cursor: ReviewCursor) -> None:
 
 def _jobs(context: Context, begin: bytes) -> Iterator[tuple[bytes, tuple[str, BulkJob]]]:
     for key, raw in context.txn.scan(begin, keys.after(keys.BULK_JOB)):
-        start = len(keys.BULK_JOB)
-        tenant = context.load(TENANTS, keys.TENANT + key[start : keys.end_of_text(key, start)])
-        if tenant is not None:  # A recovery of partition 0 can lose a tenant.
-            yield key, (tenant.id.id, BULK_JOBS.parse(raw))
+        name = key[len(keys.BULK_JOB) : keys.end_of_text(key, len(keys.BULK_JOB))]
+        tenant = context.load(TENANTS, keys.TENANT + name)  # A recovery of partition 0 can lose it.
+        yield key, (keys.shown(name) if tenant is None else tenant.id.id, BULK_JOBS.parse(raw))
 
 
 def _is_affected(job: BulkJob, scope: ReviewScope) -> bool:
