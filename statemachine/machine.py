@@ -38,10 +38,10 @@ from konik.statemachine.entry import (
     refused,
     rejected,
 )
-from konik.statemachine.execution.calls import Calls
+from konik.statemachine.execution.calls import CallRunner
 from konik.statemachine.execution.deliveries import Deliveries
 from konik.statemachine.execution.due_timers import DueTimers
-from konik.statemachine.execution.transactions import TOO_MUCH_WORK, Progress, Transactions
+from konik.statemachine.execution.transactions import TOO_MUCH_WORK, EntryProgress, Transactions
 from konik.statemachine.feed import recording, subscriptions
 from konik.statemachine.metrics import counters
 from konik.statemachine.partitions import homes
@@ -88,7 +88,7 @@ class Machine:
         self._transactions = Transactions(self._split.current, report, fatal, release)
         self._deliveries = Deliveries(self._transactions)
         self._timers = DueTimers(self._transactions, self._deliveries)
-        self._calls = Calls(self._transactions, self._deliveries)
+        self._calls = CallRunner(self._transactions, self._deliveries)
         self.changes = Counter[str]()
         """Status changes of WfRuns, TaskRuns and attempts since this process started.
 
@@ -140,7 +140,7 @@ class Machine:
             raise AssertionError(f"term {raft_term} begins after term {self.term}")
         is_recovered = raft_term - self.term >= limits.RECOVERY_TERMS_MIN
         self._transactions.view.put(meta.TERM_KEY, keys.long(raft_term))
-        progress = Progress(index, self.time_ms)
+        progress = EntryProgress(index, self.time_ms)
         context = self._transactions.context(progress)
         self._transactions.run_or_recover(progress, context, lambda context, _: queue.drop_all(context), None, None)
         if is_recovered:
@@ -175,7 +175,7 @@ class Machine:
         if version.TENANT_ACTIVITY.is_in(entry.version):
             budget.note_tenants(view, entry.commands, entry.time_ms)
         batches.note_load(view, entry.commands, entry.time_ms)
-        progress = Progress(index, entry.time_ms)
+        progress = EntryProgress(index, entry.time_ms)
         if subscriptions.exist(view, transactions.plans):
             progress.writes = recording.EntryWrites()
         transactions.budget.begin_phase()
@@ -258,9 +258,9 @@ class Machine:
 
         A node needs this after it has installed a snapshot, because it skipped the entries that assigned them.
         """
-        return queue.undelivered(self._transactions.context(Progress(0, self.time_ms)), Process(node, nonce))
+        return queue.undelivered(self._transactions.context(EntryProgress(0, self.time_ms)), Process(node, nonce))
 
-    def _step_split(self, progress: Progress) -> Iterator[TransactionOutput]:
+    def _step_split(self, progress: EntryProgress) -> Iterator[TransactionOutput]:
         """Runs a split's step on the stored state, with nothing hidden, and switches to the view of its phase."""
         effects: tuple[Effect, ...] = ()
         if (split := self._split.take_due(progress.time_ms)) is not None:

@@ -18,7 +18,7 @@ from konik.statemachine.entry import (
     rejected,
 )
 from konik.statemachine.execution.deliveries import Deliveries
-from konik.statemachine.execution.transactions import Progress, Transactions
+from konik.statemachine.execution.transactions import EntryProgress, Transactions
 from konik.statemachine.queries.merging import merges
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import SURVEYS, Kind, Method, StoredAnswer
@@ -29,7 +29,7 @@ from konik.statemachine.security.subject import name_of
 from konik.statemachine.topology import routes, routing
 
 
-class Calls:
+class CallRunner:
     def __init__(self, transactions: Transactions, deliveries: Deliveries) -> None:
         self._transactions = transactions
         self._deliveries = deliveries
@@ -74,7 +74,7 @@ class Calls:
             return ok()
         return ok(self._stored(answer) if isinstance(answer, StoredAnswer) else answer.SerializeToString())
 
-    def run(self, progress: Progress, command: Command) -> Iterator[TransactionOutput]:
+    def run(self, progress: EntryProgress, command: Command) -> Iterator[TransactionOutput]:
         known = dedup.recall(self._transactions.view, command, progress.time_ms)
         if known is not None:
             yield TransactionOutput(command.id, known, ())
@@ -110,7 +110,7 @@ class Calls:
         )
         return answer if isinstance(answer, StoredAnswer) else answer.SerializeToString(deterministic=True)
 
-    def _answer(self, progress: Progress, command: Command, answer: StoredAnswer, earlier: bytes | None) -> bytes:
+    def _answer(self, progress: EntryProgress, command: Command, answer: StoredAnswer, earlier: bytes | None) -> bytes:
         try:
             return self._stored(answer, earlier)
         except AssertionError as error:

@@ -11,7 +11,7 @@ from konik.statemachine.context import Context, Sent
 from konik.statemachine.entry import (
     TransactionOutput,
 )
-from konik.statemachine.execution.transactions import Progress, Transactions
+from konik.statemachine.execution.transactions import EntryProgress, Transactions
 from konik.statemachine.partitions import outbox
 from konik.statemachine.storage.tables import DEFERRED
 from konik.statemachine.topology import routing
@@ -23,7 +23,7 @@ class Deliveries:
         self.may_have_deferred = True
 
     def deliver(
-        self, progress: Progress, context: Context, deferred: Sent | None = None
+        self, progress: EntryProgress, context: Context, deferred: Sent | None = None
     ) -> Iterator[TransactionOutput]:
         """Delivers the messages that the last transaction sent, and those that they cause, breadth first.
 
@@ -55,7 +55,7 @@ class Deliveries:
             progress.used += 1
             messages.defer(self._transactions.view, progress.index, progress.used, sent)
 
-    def deliver_deferred(self, progress: Progress) -> Iterator[TransactionOutput]:
+    def deliver_deferred(self, progress: EntryProgress) -> Iterator[TransactionOutput]:
         """Delivers the messages that earlier entries deferred, up to this entry's limit."""
         progress.begin_phase()
         while self._may_deliver(progress) and (found := self.first_deferred()) is not None:
@@ -79,5 +79,5 @@ class Deliveries:
         self.may_have_deferred = found is not None
         return found
 
-    def _may_deliver(self, progress: Progress) -> bool:
+    def _may_deliver(self, progress: EntryProgress) -> bool:
         return progress.messages_left > 0 and self._transactions.has_capacity(progress)

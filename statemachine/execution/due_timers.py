@@ -9,7 +9,7 @@ from konik.statemachine.entry import (
     TransactionOutput,
 )
 from konik.statemachine.execution.deliveries import Deliveries
-from konik.statemachine.execution.transactions import Progress, Transactions
+from konik.statemachine.execution.transactions import EntryProgress, Transactions
 from konik.statemachine.runs import dispatch
 from konik.statemachine.timing import batches, timers
 
@@ -19,7 +19,7 @@ class DueTimers:
         self._transactions = transactions
         self._deliveries = deliveries
 
-    def fire(self, progress: Progress) -> Iterator[TransactionOutput]:
+    def fire(self, progress: EntryProgress) -> Iterator[TransactionOutput]:
         progress.begin_phase()
         start, batch = timers.RANGE[0], None
         while (
@@ -38,7 +38,7 @@ class DueTimers:
 
     def _fire(
         self,
-        progress: Progress,
+        progress: EntryProgress,
         key: bytes,
         timer: Timer,
         now_ms: int,

@@ -34,7 +34,7 @@ T = TypeVar("T")
 
 
 @dataclass(slots=True)
-class Progress:
+class EntryProgress:
     """The progress of one entry.
 
     `used` counts the numbers that its transactions have taken for ids and queue positions. A rejected transaction keeps
@@ -82,20 +82,22 @@ class Transactions:
         self._report = report
         self._fatal: tuple[type[Exception], ...] = (*_PROCESS_ERRORS, *fatal)
 
-    def context(self, progress: Progress, tenant: str = "", principal: str = "", now_ms: int | None = None) -> Context:
+    def context(
+        self, progress: EntryProgress, tenant: str = "", principal: str = "", now_ms: int | None = None
+    ) -> Context:
         """Returns the context of the entry's next transaction, by default at the entry's time."""
         ms = progress.time_ms if now_ms is None else now_ms
         return Context(
             self.view, self.plans, tenant, principal, ms, progress.index, progress.used, self.release, self.budget
         )
 
-    def has_capacity(self, progress: Progress) -> bool:
+    def has_capacity(self, progress: EntryProgress) -> bool:
         """Whether the phase may do more work that no caller waits for. The rest is due at the next entry."""
         return progress.work <= limits.WORK_PER_PHASE_MAX or not version.WORK_LIMITS.is_active(self.view)
 
     def run_or_recover(
         self,
-        progress: Progress,
+        progress: EntryProgress,
         context: Context,
         act: Callable[[Context, M], object],
         subject: M,
@@ -130,7 +132,7 @@ class Transactions:
             self._report(progress.index, None, refusal)
         return self.context(progress, context.tenant, now_ms=context.now_ms)
 
-    def run(self, progress: Progress, context: Context, act: Callable[[Context, M], T], subject: M) -> T:
+    def run(self, progress: EntryProgress, context: Context, act: Callable[[Context, M], T], subject: M) -> T:
         """Runs `act` as one transaction. Raises Rejection if it was rolled back, also for an internal error."""
         progress.transactions += 1
         if progress.writes is not None:
@@ -165,11 +167,11 @@ class Transactions:
         return done
 
     def _charge(self, context: Context) -> None:
-        """Charges the fuel spent to the budget. Skipped after an internal error, as `Progress.used` explains."""
+        """Charges the fuel spent to the budget. Skipped after an internal error, as `EntryProgress.used` explains."""
         self.budget.charge(context.tenant, context.fuel)
         context.fuel = 0
 
-    def internal_error(self, progress: Progress, command: Command | None, error: Exception) -> Rejection:
+    def internal_error(self, progress: EntryProgress, command: Command | None, error: Exception) -> Rejection:
         """Records an internal error, and returns the Rejection for it. Re-raises `error` if it is fatal."""
         if isinstance(error, self._fatal):
             raise error

@@ -4,7 +4,7 @@ import pytest
 
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Command
-from konik.statemachine.execution.calls import Calls
+from konik.statemachine.execution.calls import CallRunner
 from konik.statemachine.indexing import index_entries
 from konik.statemachine.indexing.indexes import INDEXED
 from konik.statemachine.registry import StoredAnswer
@@ -22,10 +22,10 @@ def cluster() -> Cluster:
 @pytest.fixture(autouse=True)
 def every_step_writes_in_one_home(monkeypatch: pytest.MonkeyPatch) -> None:
     """Whatever these tests do. Commands of nodes are for the whole log: they hand out tasks of many WfRuns."""
-    execute, commit = Calls._execute, Context.commit
+    execute, commit = CallRunner._execute, Context.commit
     of_a_node = set[int]()
 
-    def noted(calls: Calls, context: Context, command: Command) -> bytes | StoredAnswer:
+    def noted(calls: CallRunner, context: Context, command: Command) -> bytes | StoredAnswer:
         if command.method.startswith("konik."):
             of_a_node.add(id(context))
         return execute(calls, context, command)
@@ -39,7 +39,7 @@ def every_step_writes_in_one_home(monkeypatch: pytest.MonkeyPatch) -> None:
             assert len(homes) <= 1, f"one step writes in {sorted(homes)}"
         commit(context)
 
-    monkeypatch.setattr(Calls, "_execute", noted)
+    monkeypatch.setattr(CallRunner, "_execute", noted)
     monkeypatch.setattr(Context, "commit", checked)
 
 

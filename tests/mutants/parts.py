@@ -484,9 +484,9 @@ _REPLAY = (
     Mutant(
         "ids come from the log, not from what the process has done before",
         "konik.statemachine.machine",
-        "progress = Progress(index, entry.time_ms)",
+        "progress = EntryProgress(index, entry.time_ms)",
         'progress = self.__dict__["last"] = '
-        'Progress(index, entry.time_ms, getattr(self.__dict__.get("last"), "used", 0))',
+        'EntryProgress(index, entry.time_ms, getattr(self.__dict__.get("last"), "used", 0))',
         REPLAY + "test_a_node_that_stops_after_any_entry_comes_back_as_it_was",
     ),
     Mutant(

@@ -39,7 +39,7 @@ from konik.statemachine.engines.python.live.control import (
     termination,
 )
 from konik.statemachine.engines.python.live.evaluation import evaluator
-from konik.statemachine.engines.python.live.states import State, Turn
+from konik.statemachine.engines.python.live.states import ThreadState, ThreadTurn
 from konik.statemachine.engines.python.live.steps import STEPS, group
 from konik.statemachine.engines.python.retrace import rewinds
 from konik.statemachine.runs import failures, node_type
@@ -48,7 +48,7 @@ from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
 
-Next: TypeAlias = State | list[int]
+Next: TypeAlias = ThreadState | list[int]
 """The result of an action: the thread's next state, or at the end of its turn the threads to move next, in order."""
 
 
@@ -80,23 +80,23 @@ def wake(run: Run, number: int) -> None:
 
 def _turn(run: Run, number: int) -> list[int]:
     """Gives one thread its turn. Returns the threads to move next, in order."""
-    turn = Turn(run, run.thread(number))
+    turn = ThreadTurn(run, run.thread(number))
     return _run_from(states.of_woken(turn), turn)
 
 
-def _run_from(found: Next, turn: Turn) -> list[int]:
+def _run_from(found: Next, turn: ThreadTurn) -> list[int]:
     while not isinstance(found, list):
         found = _TABLE[found](turn)
     return found
 
 
-def _on_run_ended(turn: Turn) -> Next:
+def _on_run_ended(turn: ThreadTurn) -> Next:
     if turn.thread.status not in TERMINAL:
         termination.end_thread(turn.run, turn.thread, turn.run.wf_run.failure)
     return []
 
 
-def _on_finished(turn: Turn) -> Next:
+def _on_finished(turn: ThreadTurn) -> Next:
     run, thread = turn.run, turn.thread
     if thread.status not in FAILED or thread.type != CHILD or not group.is_being_rescued(run, thread):
         return []
@@ -104,19 +104,19 @@ def _on_finished(turn: Turn) -> Next:
     return states.of_live(turn)
 
 
-def _on_paused(turn: Turn) -> Next:
+def _on_paused(turn: ThreadTurn) -> Next:
     if turn.thread.number == 0:
         deadline.watch(turn.run)
     holds.on_held(node_type.current_node(turn.run, turn.thread))
     return []
 
 
-def _on_computing(turn: Turn) -> Next:
+def _on_computing(turn: ThreadTurn) -> Next:
     """Runs the code, and asks for another turn in which the handlers start."""
     return [*_run_from(states.of_unheld(turn), turn), 0]
 
 
-def _on_interrupt_queued(turn: Turn) -> Next:
+def _on_interrupt_queued(turn: ThreadTurn) -> Next:
     if not (handlers := interrupts.start_handlers(turn.run)):
         return states.of_unpaused(turn)
     deadline.on_handler_start(turn.run)
@@ -126,24 +126,24 @@ def _on_interrupt_queued(turn: Turn) -> Next:
     return [*handlers, 0]
 
 
-def _on_interrupted(turn: Turn) -> Next:
+def _on_interrupted(turn: ThreadTurn) -> Next:
     if _waits_for_handlers(turn):
         return []
     return _stop_handlers(turn.run, interrupts.holding(turn.run), "the run was aborted")
 
 
-def _waits_for_handlers(turn: Turn) -> bool:
+def _waits_for_handlers(turn: ThreadTurn) -> bool:
     """Records what has arrived for the thread. Returns False if it has an abort that the handlers must not delay."""
     holds.on_held(at := node_type.current_node(turn.run, turn.thread))
     holds.pass_abort_on(at)
     return not abort.is_held_up(at)
 
 
-def _on_in_line(turn: Turn) -> Next:
+def _on_in_line(turn: ThreadTurn) -> Next:
     return states.of_movable(turn.at) if holds.may_move(turn.at) else []
 
 
-def _on_migrating(turn: Turn) -> Next:
+def _on_migrating(turn: ThreadTurn) -> Next:
     run, thread, left = turn.run, turn.thread, turn.at
     if (target := migration.leave_wait(left)) is not None:
         transitions.arrive(run, thread, target.node, preamble=target.carryover.preamble, waited_ms=target.waited_ms)
@@ -152,7 +152,7 @@ def _on_migrating(turn: Turn) -> Next:
     return states.of_node(turn.at)
 
 
-def _on_at_step(turn: Turn) -> Next:
+def _on_at_step(turn: ThreadTurn) -> Next:
     """A group starts one member in each turn, so that members start in order and each pays for its own fuel."""
     at = turn.at
     if (output := _outcome(at)) is not None:
@@ -172,62 +172,62 @@ def _on_at_step(turn: Turn) -> Next:
     return _continue(turn)
 
 
-def _on_rewinding(turn: Turn) -> Next:
+def _on_rewinding(turn: ThreadTurn) -> Next:
     if not rewinds.takes_over(turn.at):
-        return State.FAILED
+        return ThreadState.FAILED
     return _continue(turn) if turn.run.wf_run.HasField("rewind") else [0]
 
 
-def _on_failed(turn: Turn) -> Next:
+def _on_failed(turn: ThreadTurn) -> Next:
     return _continue(turn) if rescue.continue_after_hold(turn.at) else _hold_or_raise(turn.at)
 
 
-def _hold_or_raise(at: At) -> State:
+def _hold_or_raise(at: At) -> ThreadState:
     failure_holds.follow_unwinding(at)
     if failure_holds.is_held(at):
         failure_holds.lift_if_caught(at)
     if not failure_holds.is_held(at):
         if not failure_holds.is_wanted(at.run, at.thread, at.plan, at.node_run.failures[-1]):
-            return State.RAISING
+            return ThreadState.RAISING
         failure_holds.begin(at, rescuable=failure_holds.is_of_code(at) or rescue.is_possible(at))
-    return State.HELD
+    return ThreadState.HELD
 
 
-def _on_held(turn: Turn) -> Next:
+def _on_held(turn: ThreadTurn) -> Next:
     at = turn.at
     if (pending := abort.due_at(at)) is not None:
         failure_holds.cancel(at)
         transitions.fail(at, pending)
         return _hold_or_raise(at)
     failure_holds.release_if_aborted(at)
-    return [] if failure_holds.is_held(at) else State.RAISING
+    return [] if failure_holds.is_held(at) else ThreadState.RAISING
 
 
-def _on_raising(turn: Turn) -> Next:
+def _on_raising(turn: ThreadTurn) -> Next:
     return _continue(turn) if transitions.recover(turn.at) else _end(turn.at)
 
 
 # fmt: off
-_TABLE: Final[Mapping[State, Callable[[Turn], Next]]] = {
-    # The state             Its action              What moves the thread on
-    State.RUN_ENDED:        _on_run_ended,          # a repair that reopens the run
-    State.FINISHED:         _on_finished,           # the rescue of its group
-    State.PAUSED:           _on_paused,             # a resume, an abort, or the run's deadline
-    State.COMPUTING:        _on_computing,          # fuel
-    State.INTERRUPT_QUEUED: _on_interrupt_queued,   # fuel
-    State.INTERRUPTED:      _on_interrupted,        # the end of the last handler, an abort, or the run's deadline
-    State.IN_LINE:          _on_in_line,            # its turn, or an abort
-    State.MIGRATING:        _on_migrating,          # fuel
-    State.AT_STEP:          _on_at_step,            # the step's outcome, its time limit, or a pending failure
-    State.REWINDING:        _on_rewinding,          # fuel
-    State.FAILED:           _on_failed,             # fuel
-    State.HELD:             _on_held,               # a repair, the end of the hold, or a pending failure
-    State.RAISING:          _on_raising,            # fuel
+_TABLE: Final[Mapping[ThreadState, Callable[[ThreadTurn], Next]]] = {
+    # The state                   Its action              What moves the thread on
+    ThreadState.RUN_ENDED:        _on_run_ended,          # a repair that reopens the run
+    ThreadState.FINISHED:         _on_finished,           # the rescue of its group
+    ThreadState.PAUSED:           _on_paused,             # a resume, an abort, or the run's deadline
+    ThreadState.COMPUTING:        _on_computing,          # fuel
+    ThreadState.INTERRUPT_QUEUED: _on_interrupt_queued,   # fuel
+    ThreadState.INTERRUPTED:      _on_interrupted,        # the last handler's end, an abort, or the run's deadline
+    ThreadState.IN_LINE:          _on_in_line,            # its turn, or an abort
+    ThreadState.MIGRATING:        _on_migrating,          # fuel
+    ThreadState.AT_STEP:          _on_at_step,            # the step's outcome, its time limit, or a pending failure
+    ThreadState.REWINDING:        _on_rewinding,          # fuel
+    ThreadState.FAILED:           _on_failed,             # fuel
+    ThreadState.HELD:             _on_held,               # a repair, the end of the hold, or a pending failure
+    ThreadState.RAISING:          _on_raising,            # fuel
 }
 # fmt: on
 
 
-def _continue(turn: Turn) -> Next:
+def _continue(turn: ThreadTurn) -> Next:
     """Looks at the thread's NodeRun after a change. Without fuel the thread returns itself, and `wake` defers it."""
     run, thread = turn.run, turn.thread
     turn.at = at = node_type.current_node(run, thread)

@@ -10,7 +10,7 @@ from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 
-class State(IntEnum):
+class ThreadState(IntEnum):
     """If several apply to a woken thread, the first one counts."""
 
     RUN_ENDED = auto()
@@ -37,7 +37,7 @@ class State(IntEnum):
     """The failure takes a failure edge, or ends the thread."""
 
 
-class Turn:
+class ThreadTurn:
     """The thread that is being moved. `at` is set in the states from IN_LINE on."""
 
     __slots__ = ("at", "run", "thread")
@@ -47,46 +47,46 @@ class Turn:
         self.run, self.thread = run, thread
 
 
-def of_woken(turn: Turn) -> State:
+def of_woken(turn: ThreadTurn) -> ThreadState:
     if turn.run.wf_run.status in TERMINAL:
-        return State.RUN_ENDED
-    return State.FINISHED if turn.thread.status in TERMINAL else of_live(turn)
+        return ThreadState.RUN_ENDED
+    return ThreadState.FINISHED if turn.thread.status in TERMINAL else of_live(turn)
 
 
-def of_live(turn: Turn) -> State:
+def of_live(turn: ThreadTurn) -> ThreadState:
     """First gives the thread what is stored elsewhere for it: its group's abort, a pause, and early interrupts."""
     run, thread, wf_run = turn.run, turn.thread, turn.run.wf_run
     if thread.type == CHILD:
         abort.follow_group(run, thread, group.node_run_of(run, thread))
     if pause.refresh(run, thread):
-        return State.PAUSED
+        return ThreadState.PAUSED
     if thread.number:
         return of_unpaused(turn)
     if is_starting := thread.current_node_position == wf_run.first_position:
         interrupts.on_start(run)
     if wf_run.pending_interrupts:
         if is_starting or (not interrupts.holding(run) and transitions.is_between_steps(current_node(run, thread))):
-            return State.COMPUTING
-        return State.INTERRUPT_QUEUED
+            return ThreadState.COMPUTING
+        return ThreadState.INTERRUPT_QUEUED
     if wf_run.has_stored_interrupts:
-        return State.INTERRUPT_QUEUED
+        return ThreadState.INTERRUPT_QUEUED
     return of_unpaused(turn) if thread.halt_reasons else of_unheld(turn)
 
 
-def of_unpaused(turn: Turn) -> State:
-    return State.INTERRUPTED if interrupts.hold_back(turn.run, turn.thread) else of_unheld(turn)
+def of_unpaused(turn: ThreadTurn) -> ThreadState:
+    return ThreadState.INTERRUPTED if interrupts.hold_back(turn.run, turn.thread) else of_unheld(turn)
 
 
-def of_unheld(turn: Turn) -> State:
+def of_unheld(turn: ThreadTurn) -> ThreadState:
     turn.at = at = current_node(turn.run, turn.thread)
-    return State.IN_LINE if at.node_run.turn else of_movable(at)
+    return ThreadState.IN_LINE if at.node_run.turn else of_movable(at)
 
 
-def of_movable(at: At) -> State:
-    return of_node(at) if at.run.migration is None else State.MIGRATING
+def of_movable(at: At) -> ThreadState:
+    return of_node(at) if at.run.migration is None else ThreadState.MIGRATING
 
 
-def of_node(at: At) -> State:
+def of_node(at: At) -> ThreadState:
     if not at.node_run.failures:
-        return State.AT_STEP
-    return State.REWINDING if at.thread.number == 0 and at.run.wf_run.HasField("rewind") else State.FAILED
+        return ThreadState.AT_STEP
+    return ThreadState.REWINDING if at.thread.number == 0 and at.run.wf_run.HasField("rewind") else ThreadState.FAILED
