@@ -38,7 +38,8 @@ def forking(config: Config, routing: Routing) -> set[int]:
 
 def missing(config: Config, routing: Routing) -> set[int]:
     """Returns the partitions that need a new, empty directory on this node."""
-    return placed(config, routing) - forking(config, routing) - set(layout.stored_partitions(config))
+    absent = placed(config, routing) - set(layout.stored_partitions(config))
+    return absent and absent - forking(config, routing) - set(layout.stored_partitions(config))
 
 
 def surplus(config: Config, routing: Routing) -> set[int]:

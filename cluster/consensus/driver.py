@@ -211,7 +211,7 @@ class Driver:
     def _update_handicap(self) -> None:
         """Tell the core whether this voter is unfit to lead. That matters only when it could start a campaign."""
         core = self.core
-        core.handicap = core.is_voter and core.role is not Role.LEADER and not self.is_fit(core.me)
+        core.handicap = core.role is not Role.LEADER and core.is_voter and not self.is_fit(core.me)
 
     def _handle_ready(self, ready: Ready) -> None:
         """Perform the sends, the write and the callbacks of one Ready."""

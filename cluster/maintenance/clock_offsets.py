@@ -107,6 +107,8 @@ class ClockOffsets:
 
         This node's own clock stands for that time if it agrees, because it is read without a delay.
         """
+        if not self._peers:
+            return self._clock.wall()
         offsets, needed = self._voters()
         offset = min(offsets[-needed:], default=0.0)
         return self._clock.wall() + (offset if abs(offset) > OFF_SECONDS else 0.0)
@@ -114,7 +116,7 @@ class ClockOffsets:
     def _voters(self) -> tuple[list[float], int]:
         """Returns the known offsets of the voters in ascending order, and how many voters are a majority."""
         offsets = [self._offset(name) for name in self._view.voters()]
-        return sorted(offset for offset in offsets if offset is not None), quorum.needed(len(offsets))
+        return sorted([offset for offset in offsets if offset is not None]), quorum.needed(len(offsets))
 
     def _offset(self, name: str) -> float | None:
         """Returns by how many seconds a member's clock is ahead of this node's."""

@@ -31,14 +31,14 @@ def data_directory(config: Config, number: int) -> Path:
 
 def stored_partitions(config: Config) -> list[int]:
     """Returns the partitions other than 0 that have a directory on this node, in order."""
-    names = names_in(os.path.join(config.data_dir, PARTITIONS_DIRECTORY))
+    names = names_in(f"{config.data_dir}/{PARTITIONS_DIRECTORY}")
     return sorted(int(name) for name in names if name.isascii() and name.isdigit())
 
 
 def names_in(directory: Path | str) -> list[str]:
     """Lists a directory that need not exist. The supervisor polls this, and `Path.glob` costs several times as much."""
     try:
-        return os.listdir(directory)
+        return os.listdir(directory) if os.access(directory, os.F_OK) else []  # Raising costs more than asking.
     except (FileNotFoundError, NotADirectoryError, PermissionError):
         return []
 

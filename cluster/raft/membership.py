@@ -57,7 +57,7 @@ class Membership(NamedTuple):
     @property
     def voters(self) -> tuple[str, ...]:
         """The names of the members that have a vote."""
-        return tuple(member.name for member in self.members if member.votes)
+        return tuple([member.name for member in self.members if member.votes])
 
     @property
     def unnamed(self) -> tuple[Member, ...]:

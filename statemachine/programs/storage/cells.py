@@ -102,6 +102,17 @@ def take_over_result(storage: Storage, guid: str) -> None:
         storage.put(_text_key(guid), _result_text(storage, guid).encode())
 
 
+def _json(payload: Any) -> str:
+    """The cell of a name holds one number or string, for which setting up the encoder would be most of the work."""
+    if type(payload) is list and len(payload) == 1:
+        item = payload[0]
+        return f"[{item if type(item) is int else _json(item)}]"
+    if type(payload) is dict and len(payload) == 1:
+        ((key, item),) = payload.items()
+        return f"{{{_encode(key)}:{_encode(item)}}}"
+    return _encode(payload)
+
+
 def _payload(cell: bytes) -> Any:
     return _decode(cell[cell.index(b"|") + 1 :].decode(errors="surrogatepass"))[0]
 
@@ -136,14 +147,16 @@ class Cells:
         return None if cell is None else _payload(cell)
 
     def write(self, key: bytes, payload: Any, references: list[int], is_new: bool = False) -> None:
-        cell = f"{' '.join(map(str, references))}|{_encode(payload)}".encode(errors="surrogatepass")
+        addresses = " ".join(map(str, references)) if references else ""
+        cell = f"{addresses}|{_json(payload)}".encode("utf-8", "surrogatepass")
         old = None if is_new else self._storage.get(key)
         if cell == old:
             return
         self._storage.put(key, cell)
         self._work += 1 + len(references)
         self.header.size += len(key) + len(cell)
-        self._count(references, 1)
+        if references:
+            self._count(references, 1)
         if old is not None:
             self._release(key, old)
 
@@ -190,7 +203,8 @@ class Cells:
 
     def _release(self, key: bytes, old: bytes) -> None:
         self.header.size -= len(key) + len(old)
-        self._count(_references(old), -1)
+        if not old.startswith(b"|"):
+            self._count(_references(old), -1)
 
     def _count(self, addresses: list[int], change: int) -> None:
         for address in addresses:
@@ -198,9 +212,10 @@ class Cells:
 
     def finish(self) -> None:
         """Stores the reference counts, deletes some garbage, and stores the header."""
-        jobs = self._store_counts()
+        jobs = self._store_counts() if self._count_changes else []
         self._last_stored_address = self.header.last_address
-        self._collect(jobs, _COLLECTED_MIN + self._work)
+        if jobs or self.header.garbage:
+            self._collect(jobs, _COLLECTED_MIN + self._work)
         self.header.record_keys |= self._meter.has_hashed_records
         header = bytes(self.header)
         if header != self._stored_header and (self._stored_header is not None or self.header != Header()):
