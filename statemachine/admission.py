@@ -134,6 +134,7 @@ _FIELDS_BY_LIMIT: Final = {
         CompleteUserTaskRunRequest.results[] SaveUserTaskRunProgressRequest.results[]
         BulkDeleteWfRun.wf_spec_name ResolveIncidentRequest.wf_spec_name
         UserTaskNode.user_task_def_name RunChildWfNode.wf_spec_name RunChildWfNode.inputs[] Restart.inputs[]
+        RunChildWfNode.passed[] RunChildWfNode.defaulted[]
         WfSpec.ParentWfSpecReference.wf_spec_name
         PutWorkflowMigrationPlanRequest.thread_migrations[] ThreadMigrationPlanRequest.new_thread_name
         ThreadMigrationPlanRequest.node_migrations[] NodeMigrationPlan.new_node_name
@@ -177,6 +178,7 @@ _FIELDS_BY_LIMIT: Final = {
         TaskNode.variables StartThreadNode.variables StartMultipleThreadsNode.variables ThreadGroup.branches
         WaitForThreadsNode.ThreadsToWaitFor.threads WaitForThreadsNode.per_thread_failure_handlers ThreadGroup.counts
         UserTaskNode.actions UTActionTrigger.UTATask.mutations RunChildWfNode.inputs Restart.inputs
+        RunChildWfNode.passed RunChildWfNode.defaulted
         VariableAssignment.FormatString.args InlineStructBuilder.fields MapBuilder.entries
         InlineStruct.fields InlineStructDef.fields
         PutWorkflowMigrationPlanRequest.thread_migrations ThreadMigrationPlanRequest.node_migrations

@@ -129,7 +129,7 @@ _ADDED_IN_3: Final = {
 }
 
 _ADDED_IN_4: Final = {
-    "RunChildWfNode": "passed_inputs",
+    "RunChildWfNode": "passed defaulted",
     "Node": "defaults",
     "IncidentTotals": "last_joined_ms",
     "RepairAction.Migrate": "if_current",

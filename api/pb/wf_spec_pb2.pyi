@@ -244,7 +244,7 @@ class ThreadGroup(_message.Message):
     def __init__(self, branches: _Optional[_Iterable[str]] = ..., count: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., limit: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., first: bool = ..., counts: _Optional[_Iterable[_Union[_expressions_pb2.VariableAssignment, _Mapping]]] = ..., is_task_group: bool = ...) -> None: ...
 
 class RunChildWfNode(_message.Message):
-    __slots__ = ("wf_spec_name", "wf_spec_var", "major_version", "inputs", "child_id", "detached", "revision", "prefers_current", "passed_inputs")
+    __slots__ = ("wf_spec_name", "wf_spec_var", "major_version", "inputs", "child_id", "detached", "revision", "prefers_current", "passed", "defaulted")
     class InputsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -252,13 +252,6 @@ class RunChildWfNode(_message.Message):
         key: str
         value: _expressions_pb2.VariableAssignment
         def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
-    class PassedInputsEntry(_message.Message):
-        __slots__ = ("key", "value")
-        KEY_FIELD_NUMBER: _ClassVar[int]
-        VALUE_FIELD_NUMBER: _ClassVar[int]
-        key: str
-        value: bool
-        def __init__(self, key: _Optional[str] = ..., value: bool = ...) -> None: ...
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_VAR_FIELD_NUMBER: _ClassVar[int]
     MAJOR_VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -267,7 +260,8 @@ class RunChildWfNode(_message.Message):
     DETACHED_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     PREFERS_CURRENT_FIELD_NUMBER: _ClassVar[int]
-    PASSED_INPUTS_FIELD_NUMBER: _ClassVar[int]
+    PASSED_FIELD_NUMBER: _ClassVar[int]
+    DEFAULTED_FIELD_NUMBER: _ClassVar[int]
     wf_spec_name: str
     wf_spec_var: _expressions_pb2.VariableAssignment
     major_version: int
@@ -276,8 +270,9 @@ class RunChildWfNode(_message.Message):
     detached: bool
     revision: int
     prefers_current: bool
-    passed_inputs: _containers.ScalarMap[str, bool]
-    def __init__(self, wf_spec_name: _Optional[str] = ..., wf_spec_var: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., major_version: _Optional[int] = ..., inputs: _Optional[_Mapping[str, _expressions_pb2.VariableAssignment]] = ..., child_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., detached: bool = ..., revision: _Optional[int] = ..., prefers_current: bool = ..., passed_inputs: _Optional[_Mapping[str, bool]] = ...) -> None: ...
+    passed: _containers.RepeatedScalarFieldContainer[str]
+    defaulted: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, wf_spec_name: _Optional[str] = ..., wf_spec_var: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., major_version: _Optional[int] = ..., inputs: _Optional[_Mapping[str, _expressions_pb2.VariableAssignment]] = ..., child_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., detached: bool = ..., revision: _Optional[int] = ..., prefers_current: bool = ..., passed: _Optional[_Iterable[str]] = ..., defaulted: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class WaitForChildWfNode(_message.Message):
     __slots__ = ("child_wf_run_id", "child_wf_run_source_node")

@@ -31,7 +31,18 @@ _SAMPLES_MAX: Final = 3
 _GROUPS_MAX: Final = 30
 """A dry run groups like the cluster's job: further runs of a workflow are counted only by their verdict."""
 
-_CONSENTS: Final = ("skip", "extra", "arguments", "timing", "rescued", "again", "cleanup", "discard", "overwrite")
+_CONSENTS: Final = (
+    "skip",
+    "extra",
+    "arguments",
+    "timing",
+    "value",
+    "rescued",
+    "again",
+    "cleanup",
+    "discard",
+    "overwrite",
+)
 _UNCHECKED: Final = "unchecked"
 
 _Kind = Literal["same", "recomputed", "differs", "stays"]

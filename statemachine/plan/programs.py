@@ -11,11 +11,13 @@ from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
 from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.usages import Usages
+from konik.statemachine.plan.value_flows import ValueFlows
 from konik.statemachine.programs.class_names import ClassNames
 from konik.statemachine.programs.documents import ELEMENTS_MAX, elements
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.module import Expression, Module, Program, link_module
 from konik.statemachine.rejection import Rejection
+from konik.statemachine.values.walk import walk
 
 _HANDOVER: Final = re.compile(
     r'\["do",\["method",\["var","%undo-[^"]*"\],"extend",\[(\["var","%undo-[^"]*"\])\],\{\}\]\],'
@@ -70,6 +72,15 @@ class Programs:
     @cached_property
     def usages(self) -> Usages:
         return Usages(self._spec)
+
+    @cached_property
+    def flows(self) -> ValueFlows:
+        """Only migrations need it. Raises FAILED_PRECONDITION."""
+        return ValueFlows(self._spec, self.module.definitions.inputs)
+
+    @cached_property
+    def has_masks(self) -> bool:
+        return any(getattr(part, "masked", False) for _, part in walk(self._spec, ""))
 
     @cached_property
     def conditions(self) -> Conditions:

@@ -6,7 +6,7 @@ class was removed or renamed raises Unsupported when it is used.
 
 from collections.abc import Iterator
 from datetime import timedelta
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import HeapObject, Value
@@ -44,6 +44,41 @@ def _member_changes(before: EnumClass, after: EnumClass) -> Iterator[str]:
     for name, member in before.members.items():
         if name not in after.members or after.members[name].value != member.value:
             yield f"{after.name}.{name} was removed or has another value"
+
+
+class Doubt(NamedTuple):
+    """A field whose value, in a record from outside, may not be what its sender would give to the new class."""
+
+    name: str
+    text: str
+    keys: frozenset[str]
+    """Those by which a document of the class is recognised."""
+    only_if: dict[str, Any]
+
+    def concerns(self, document: dict[str, Any]) -> bool:
+        return self.keys <= document.keys() and all(document[key] == value for key, value in self.only_if.items())
+
+
+def doubts(old: Classes, new: Classes) -> Iterator[Doubt]:
+    """Finds the fields that may have been renamed, and changed defaults. A new class may be a renamed one."""
+    before, after = (
+        {
+            id: {f.entry.get("key", f.name): f.entry for f in cls.fields.values()}
+            for id, cls in each.items()
+            if isinstance(cls, RecordClass)
+        }
+        for each in (old, new)
+    )
+    for id, fields in before.items():
+        heirs = [after[id]] if id in after else [each for other, each in after.items() if other not in before]
+        heir = max(heirs, key=lambda each: len(each.keys() & fields.keys()), default=fields)
+        required = frozenset(key for key, entry in fields.items() if not entry.keys() & {"default", "factory"})
+        for key, entry in fields.items():
+            name, keys = f"{old[id].name}.{entry['name']}", required | {key}
+            if key not in heir and (added := [each for each in heir if each not in fields]):
+                yield Doubt(name, f"it has received `{name}`, which the new field `{added[0]}` would not get", keys, {})
+            elif "default" in entry and heir.get(key, {}).get("default", entry["default"]) != entry["default"]:
+                yield Doubt(name, f"it has received `{name}` with the old default", keys, {key: entry["default"]})
 
 
 def includes(wider: Any, narrower: Any) -> bool:

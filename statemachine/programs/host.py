@@ -51,5 +51,5 @@ class Host(Storage, Protocol):
 
     def run_id(self) -> str: ...
 
-    def seed(self) -> bytes:
-        """Returns the secret behind `uuid4()` and `random`. The session mixes in the run's id and a stored counter."""
+    def seed(self, draw: int) -> bytes:
+        """Returns the secret behind `uuid4()` and `random`. The session mixes in the run's id and `draw`, a counter."""

@@ -95,6 +95,7 @@ class Runtime(Meter):
         "_has_packed_whole",
         "_heap",
         "definitions",
+        "drawn",
         "frame",
         "host",
         "is_logging",
@@ -111,6 +112,8 @@ class Runtime(Meter):
         super().__init__(language=definitions.language)
         self.decimal_context = definitions.decimal_context
         self.definitions = definitions
+        self.drawn: list[tuple[int, str]] = []
+        """The number and the place of each random draw."""
         self.host = host
         self.is_logging = False
         """Whether a log line is being computed. An approximate text is better there than a failed run."""
@@ -222,7 +225,8 @@ class Runtime(Meter):
         self.spend(30)
         header = self.heap.cells.header
         header.draws += 1
-        key = blake2b(self.host.seed()).digest()
+        self.drawn.append((header.draws, self.place))
+        key = blake2b(self.host.seed(header.draws)).digest()
         return int.from_bytes(blake2b(f"{header.draws} {self.host.run_id()}".encode(), key=key).digest())
 
 

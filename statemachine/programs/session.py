@@ -58,6 +58,7 @@ class Session:
         self._runtime = self._RUNTIME(module.definitions, host)
         self.meter: Meter = self._runtime
         self.logs: list[LogLine] = self._runtime.logs
+        self.drawn = self._runtime.drawn
 
     def __del__(self) -> None:
         self._runtime.close()

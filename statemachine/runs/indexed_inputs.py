@@ -30,6 +30,12 @@ def update(run: Run) -> None:
         variable = context.load(VARIABLES, run.prefix + variable_part(0, name))
         if variable is not None and not variable.masked:
             readable[name] = variable.value
+        if (
+            run.wf_run.passed_inputs.get(name) is False
+            and name in run.plan.programs.module.definitions.inputs & readable.keys()
+        ):
+            readable[name] = run.plan.entrypoint.variables[name].var_def.default_value  # A migration can change it.
+            known = {path: text for path, text in known.items() if variable_of(path) != name}
     texts = dict(input_texts.texts((field for field in fields if field.path not in known), readable))
     texts |= {path: text for path, text in known.items() if variable_of(path) in readable}
     if texts:

@@ -1,6 +1,6 @@
 """Starts a WfRun, a thread that is stored inside it, or a NodeRun."""
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 
 from konik.api.pb.enums_pb2 import RUNNING
 from konik.api.pb.node_run_pb2 import NodeRun
@@ -17,7 +17,13 @@ from konik.statemachine.storage.encoding import set_timestamp
 
 
 def start_wf_run(
-    context: Context, plan: Plan, wf_run: WfRun, inputs: Mapping[str, VariableValue], *, is_id_generated: bool = False
+    context: Context,
+    plan: Plan,
+    wf_run: WfRun,
+    inputs: Mapping[str, VariableValue],
+    *,
+    is_id_generated: bool = False,
+    passed: Mapping[str, bool] | None = None,
 ) -> None:
     """Stores a new WfRun, which already has its id, with its entrypoint thread. It advances after this transaction.
 
@@ -25,6 +31,7 @@ def start_wf_run(
     """
     if plan.semantics.has_incarnations and version.INCARNATIONS.is_in(active := version.active(context.txn)):
         wf_run.machine_version = active
+        record_passed(wf_run, plan, inputs, passed)
         if not is_id_generated:
             wf_run.incarnation = ids.incarnation(context)
     wf_run.wf_spec_id.CopyFrom(plan.spec.id)
@@ -37,6 +44,17 @@ def start_wf_run(
     run.save()
     counters.wf_run_changed(context, wf_run, "started", wf_run.start_time)
     wake(context, wf_run.id)
+
+
+def record_passed(wf_run: WfRun, plan: Plan, inputs: Container[str], known: Mapping[str, bool] | None = None) -> None:
+    """Sets `WfRun.passed_inputs`. A caller whose `inputs` include the defaults gives what is `known` instead."""
+    if version.VALUE_IDENTITY.is_in(wf_run.machine_version):
+        optional = (name for name, each in plan.entrypoint.variables.items() if each.var_def.HasField("default_value"))
+        for name in optional:
+            if known is None or name not in inputs:
+                wf_run.passed_inputs[name] = name in inputs
+            elif name in known:
+                wf_run.passed_inputs[name] = known[name]
 
 
 def new_thread(run: Run, plan: ThreadPlan, type: ThreadType, parent: ThreadRun | None) -> ThreadRun:

@@ -21,7 +21,7 @@ MUTANTS = (
     ),
     Mutant(
         "a restarted run draws new random values",
-        "konik.statemachine.engines.python.live.host",
+        "konik.statemachine.engines.python.live.seeds",
         "started += keys.number(restarts)",
         "pass",
         TESTS + "test_calls_random_values_and_variables_are_new_after_a_restart",

@@ -182,7 +182,7 @@ def retry(run: Id, inputs: Inputs = None, server: Server = None, certificates: C
         changed = changed_variables(spec)
         for each in await assigned_variables(client, earlier.id):
             name = each.id.name
-            if name in asked and name not in request.variables:
+            if name in asked and name not in request.variables and earlier.passed_inputs.get(name, True):
                 if each.masked or name in changed:
                     why = "is masked" if each.masked else "may have changed during the run"
                     raise UsageError(f"{name} {why}, so it must be given: konik retry {run} {name}=VALUE")

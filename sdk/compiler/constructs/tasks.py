@@ -288,6 +288,10 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
     start = Node()
     if prefers_current:  # The other parameters get the defaults of the version that starts.
         bound, start.run_child_wf.prefers_current = passed(bound, workflow.function, arguments), True
+    else:
+        given, parameters = passed(bound, workflow.function, arguments), signature_of(workflow.function).parameters
+        for name in (name for name, each in parameters.items() if each.default is not each.empty):
+            (start.run_child_wf.passed if name in given else start.run_child_wf.defaulted).append(name)
     start.run_child_wf.wf_spec_name, start.run_child_wf.major_version = workflow.name, LATEST
     step = to.step(f"run-{workflow.name}", start, node)
     if id is not None:

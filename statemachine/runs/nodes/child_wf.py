@@ -43,7 +43,11 @@ def start_child(at: At, choose: Callable[[At, Plan, Mapping[str, VariableValue]]
     id = _id(at, scope)
     child = WfRun(id=id, trace_parent=at.run.wf_run.trace_parent, headers=at.run.wf_run.headers)
     child.parent_trigger.triggering_node_run.CopyFrom(at.node_run.id)
-    starts.start_wf_run(at.run.context, plan, child, inputs, is_id_generated=not node.HasField("child_id"))
+    listed = dict.fromkeys(node.passed, True) | dict.fromkeys(node.defaulted, False)
+    passed = None if node.prefers_current else listed
+    starts.start_wf_run(
+        at.run.context, plan, child, inputs, is_id_generated=not node.HasField("child_id"), passed=passed
+    )
     started.child_wf_run_id.CopyFrom(id)
     started.wf_spec_id.CopyFrom(plan.spec.id)
 

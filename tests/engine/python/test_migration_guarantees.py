@@ -44,12 +44,12 @@ def with_result(kind):
     return workflow(flow)
 
 
-@pytest.mark.parametrize("version", [with_input, with_result])
-def test_a_run_stays_if_the_new_code_would_show_a_masked_variable(version):
+@pytest.mark.parametrize("version, subject", [(with_input, "`card`"), (with_result, "the result of fetch-card")])
+def test_a_run_stays_if_the_new_code_would_show_a_masked_variable(version, subject):
     cluster = Cluster(old := version(Secret))
     cluster.start(old, "hunter2")
     report = cluster.deploy(version(str), migrate=True, force=True)
-    assert str(report).strip() == "1 run stays: `card` is masked, and the new code would show it"
+    assert str(report).strip().startswith(f"1 run stays: {subject} is masked, and the new code would show it")
 
 
 def test_a_new_mask_also_hides_the_variable_at_earlier_steps():

@@ -14,7 +14,6 @@ from konik.statemachine.definitions import latest_key
 from konik.statemachine.engines.python.live import inputs
 from konik.statemachine.engines.python.live.evaluation import WARNING
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.programs.session import Session
 from konik.statemachine.runs.node_type import At
 
 
@@ -43,15 +42,11 @@ def choose(at: At, known: Plan, given: Mapping[str, VariableValue]) -> Choice:
 def _obstacle(context: Context, known: Plan, current: Plan, given: Mapping[str, VariableValue]) -> str | None:
     if not known.spec.module or not current.spec.module:
         return "one of them is not a @workflow function"
-    module, host = current.programs.module, inputs.GivenInputs(context, given)
-    if unknown := sorted(given.keys() - module.definitions.inputs):
+    if unknown := sorted(given.keys() - current.programs.module.definitions.inputs):
         return f"that has no parameter {unknown[0]}"
     if missing := [name for name, each in current.entrypoint.variables.items() if each.required and name not in given]:
         return f"its parameter {missing[0]} has no default"
     for name in sorted(given):
-        before, after = Session(known.programs.module, host), Session(module, host)
-        problem = inputs.problem(before, after, name, module.definitions.classes)
-        context.fuel += before.meter.used + after.meter.used
-        if problem is not None:
+        if (problem := inputs.misreading(context, known, current, name, given[name])) is not None:
             return f"the input {name} {problem}"
     return None

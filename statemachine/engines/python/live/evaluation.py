@@ -8,7 +8,7 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import LogLine, NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live import mirror, wakeups
+from konik.statemachine.engines.python.live import mirror, seeds, wakeups
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
@@ -166,6 +166,8 @@ class Evaluator:
         run.context.fuel += self.meter.used + limits.FUEL_PER_WRITE * len(self.host.written)
         if not self.host.written:
             return
+        if self._session.drawn and version.VALUE_IDENTITY.is_active(run.context.txn):
+            seeds.record(run, first := self._session.drawn[0][0], self.host.seed(first))
         mirror.update(run, self._session, changes, self._thread)
         if run.plan.has_conditions:
             wakeups.wake_all(run, wakeups.WATCHING_ALL, removes=True)

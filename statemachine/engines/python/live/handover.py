@@ -5,11 +5,11 @@ continues, a changed wait is replaced by one with the same start, and branches m
 """
 
 from dataclasses import replace
-from itertools import islice
+from itertools import islice, product
 
 from konik.api.pb.wf_run_pb2 import ThreadRun
-from konik.statemachine import limits
-from konik.statemachine.engines.python.live import migration, threads, transitions, wakeups
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python.live import masks, migration, threads, transitions, wakeups
 from konik.statemachine.engines.python.live.control import interrupts
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.host import ReadOnlyHost
@@ -37,6 +37,8 @@ def hand_over(run: Run, plan: Plan, *, is_dry: bool) -> None:
         raise failed_precondition("the concurrent branches of the current step have changed")
     found, continues = _carryover(at, plan, target.name)
     _require_readable_values(run, plan, found)
+    if version.VALUE_IDENTITY.is_active(run.context.txn) and run.plan.programs.has_masks:
+        _require_masks(at, plan, target.name, found)
     if is_dry:
         return
     run.context.fuel += limits.FUEL_PER_NODE * (1 + len(members))
@@ -119,7 +121,18 @@ def _require_readable_values(run: Run, plan: Plan, found: Carryover) -> None:
     old, new = run.plan.entrypoint.types, plan.entrypoint.types
     for name in found.live:
         if name in old and name in new and old[name].masked and not new[name].masked:
-            raise failed_precondition(f"`{name}` is masked, and the new code would show it")
+            raise failed_precondition(masks.would_show(f"`{name}`"))
+
+
+def _require_masks(at: At, plan: Plan, target: str, found: Carryover) -> None:
+    """Temporaries and fields have no mask of their own, so this compares what the code does with their values."""
+    old = at.run.plan
+    for name in found.live:
+        held = old.programs.flows.sources(found.temporaries.get(name, name), (old.entrypoint.name, at.plan.name))
+        for before, after in product(held, plan.programs.flows.sources(name, (plan.entrypoint.name, target))):
+            is_same = (before.kind, before.name) == (after.kind, after.name)
+            if is_same and (reason := masks.disclosure(at.run, before, plan, after)):
+                raise failed_precondition(reason)
 
 
 def _renamed(old: Plan, thread_spec: str, branches: pairing.Branches) -> dict[str, str]:

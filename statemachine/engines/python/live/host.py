@@ -1,9 +1,11 @@
 """A WfRun as its programs see it: the heap, the owners of names, and the time."""
 
+from functools import cached_property
+
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import meta
 from konik.statemachine.context import Reader
+from konik.statemachine.engines.python.live import seeds
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_RUNS, VARIABLES, WF_RUNS, task_run_part, variable_part, wf_spec_key
@@ -67,7 +69,7 @@ class ReadOnlyHost:
     def run_id(self) -> str:
         return ""
 
-    def seed(self) -> bytes:
+    def seed(self, draw: int) -> bytes:
         return b""
 
 
@@ -132,9 +134,9 @@ class RunHost(ReadOnlyHost):
     def run_id(self) -> str:
         return keys.wf_run_text(self._run.wf_run.id)
 
-    def seed(self) -> bytes:
-        """The start time and the incarnation tell a run from a deleted one that had the same id."""
-        started = self._run.wf_run.start_time.SerializeToString(deterministic=True)
-        if restarts := self._run.wf_run.restarts:  # Each restart counts the draws from 0 again.
-            started += keys.number(restarts)
-        return meta.seed(self._reader.txn, self._prefix + started + self._run.wf_run.incarnation.encode())
+    def seed(self, draw: int) -> bytes:
+        return self._seed
+
+    @cached_property
+    def _seed(self) -> bytes:
+        return seeds.current(self._run, seeds.stored(self._run).generation)

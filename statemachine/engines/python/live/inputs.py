@@ -100,6 +100,14 @@ def reads_alike(context: Context, plan: Plan, pairs: Mapping[str, tuple[Variable
         return False
 
 
+def misreading(context: Context, known: Plan, other: Plan, name: str, value: VariableValue) -> str | None:
+    """Returns why `other` would misread an input that was written for `known`, or None."""
+    before, after = (Session(each.programs.module, GivenInputs(context, {name: value})) for each in (known, other))
+    found = problem(before, after, name, other.programs.module.definitions.classes)
+    context.fuel += before.meter.used + after.meter.used
+    return found
+
+
 def problem(before: Session, after: Session, name: str, classes: Classes) -> str | None:
     """Returns why `after` would misread an input that `before` reads, or None.
 

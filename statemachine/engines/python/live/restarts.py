@@ -19,7 +19,7 @@ from konik.statemachine.runs import indexed_inputs, variables
 from konik.statemachine.runs.events import drops
 from konik.statemachine.runs.incidents import compensations
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.starts import new_node_run
+from konik.statemachine.runs.starts import new_node_run, record_passed
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES, RUN_INPUTS, VARIABLES
@@ -51,6 +51,7 @@ def restart(at: At, prepared: Restart) -> None:
     _remove_variables(run)
     _pass_interrupts_on(run, plan)
     _reset(run, plan)
+    record_passed(run.wf_run, plan, prepared.inputs)
     new_node_run(run, main, plan.entrypoint.nodes[plan.entrypoint.entrypoint])
     variables.create(run, main, prepared.inputs)
     masks.protect(run, masked)
@@ -68,7 +69,7 @@ def _remove_variables(run: Run) -> None:
         context.remove(VARIABLES, key)
     for key, _ in list(context.scan(kept, keys.after(kept))):
         context.remove(KEPT_VALUES, key)
-    for part in (run.prefix + keys.PART_KEPT_REPAIR, run.prefix + keys.PART_WORKSPACE):
+    for part in (run.prefix + keys.PART_KEPT_REPAIR, run.prefix + keys.PART_WORKSPACE, run.prefix + keys.PART_SEEDS):
         context.txn.write(dict.fromkeys(key for key, _ in context.txn.scan(part, keys.after(part))))
     context.remove(RUN_INPUTS, run.prefix + keys.PART_INPUTS)
     context.flush()  # Otherwise the new objects would count as updates of these.
@@ -100,7 +101,7 @@ def _reset(run: Run, plan: Plan) -> None:
     wf_run, main = run.wf_run, run.threads[0]
     for field in ("aborted", "aborted_by_parent", "aborted_again", "failed_handler", "child_thread_ids"):
         main.ClearField(field)
-    for name in ("old_wf_spec_versions", "handlers_dropped", "handlers_failed", "aborted_handlers"):
+    for name in ("old_wf_spec_versions", "handlers_dropped", "handlers_failed", "aborted_handlers", "passed_inputs"):
         wf_run.ClearField(name)
     owed = [deepcopy(each) for each in wf_run.compensations if not each.succeeded]
     del wf_run.compensations[:]

@@ -23,6 +23,8 @@ class _Inspection(Pass):
     def __init__(self, run: Run, space: Workspace, step: PastStep) -> None:
         super().__init__(run, space, step.version, as_of=step.node_run.sequence)
         self._step, self._tracer, self.found = step, self.tracers[0], self.progress.variables
+        versions, host = [*run.wf_run.old_wf_spec_versions, run.wf_run.wf_spec_id], self._tracer.host
+        host.seeds = [each for each in host.seeds if step.node_run.wf_spec_id in versions[each.moves :]]
         if step.thread.number == 0 and step.position == run.wf_run.first_position and not self.has_reached_step:
             self._note_before()
 
@@ -70,7 +72,8 @@ class _Inspection(Pass):
         for thread in lineage:
             for name, declared in self._tracer.plan.threads[self._cursor(thread).thread_spec].variables.items():
                 stored = run.context.load(VARIABLES, run.prefix + variable_part(thread.number, name))
-                if declared.var_def.type_def.masked or run.wf_run.masked or (stored is not None and stored.masked):
+                is_masked_now = stored.masked if stored is not None else self._has_become_masked(name)
+                if declared.var_def.type_def.masked or run.wf_run.masked or is_masked_now:
                     found[name] = MASK, True
                     continue
                 value = (
@@ -80,6 +83,14 @@ class _Inspection(Pass):
                 found[name] = value if size <= bytes_left else None, False
                 bytes_left -= size if size <= bytes_left else 0
         return found
+
+    def _has_become_masked(self, name: str) -> bool:
+        """Returns whether a variable that the run no longer has is computed from what its present version hides."""
+        if not self.run.plan.programs.has_masks or self._tracer.plan is self.run.plan:
+            return False
+        now, then = self.run.plan.programs.flows, self._tracer.plan.programs.flows
+        hidden = {(each.kind, each.name) for each, fields in now.masked.items() if fields and "" not in now.shown[each]}
+        return any((each.kind, each.name) in hidden for each in then.sources(name))
 
     def _note_before(self) -> None:
         self.found.wf_spec_id.CopyFrom(self._tracer.plan.spec.id)

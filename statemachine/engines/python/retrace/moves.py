@@ -12,15 +12,17 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
-from konik.statemachine.engines.python.live import handover, inputs, migration, rescue, wakeups
+from konik.statemachine.engines.python.live import handover, inputs, masks, migration, rescue, wakeups
 from konik.statemachine.engines.python.live.control import deadline
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.engines.python.retrace import (
     cleanups,
     comparison,
     findings,
+    given_values,
     history,
     open_steps,
+    outcomes,
     passes,
     readers,
     switch,
@@ -28,6 +30,7 @@ from konik.statemachine.engines.python.retrace import (
 )
 from konik.statemachine.engines.python.retrace.comparison import VersionComparison
 from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
+from konik.statemachine.engines.python.retrace.identity import IdentityComparison
 from konik.statemachine.engines.python.retrace.scratch_host import ScratchHost
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, BEFORE_STEP, FAILED
 from konik.statemachine.engines.python.retrace.workspace import ScratchHeap, Workspace
@@ -119,14 +122,16 @@ def _judge(
     run: Run, plan: Plan, request: RepairAction.Migrate, space: Workspace, fuel: int
 ) -> tuple[RepairResult, VersionComparison | None]:
     """The comparison is None if the run cannot be retraced."""
-    compared = None
+    compared, has_identity = None, version.VALUE_IDENTITY.is_active(run.context.txn)
     try:
         if not space.progress.traces:
-            _check_inputs(run, plan)
-        compared = VersionComparison(run, space, plan)
+            _check_inputs(run, plan, takes_defaults=has_identity)
+        compared = (IdentityComparison if has_identity else VersionComparison)(run, space, plan)
         if not compared.advance(fuel):
             return compared.unfinished(), compared
         _conclude(compared)
+        if isinstance(compared, IdentityComparison) and not compared.settle():
+            return compared.unfinished(), compared
         has_restart_arguments = run.wf_run.restarts and plan.programs.module.definitions.inputs
         found = [*([findings.restarted()] if has_restart_arguments else ()), *space.progress.findings]
         verdict = Verdict(kind=max((each.kind for each in found), default=Verdict.SAME), findings=found)
@@ -134,6 +139,8 @@ def _judge(
         verdict, compared = _unchecked(run, plan, reason), None
     except Untraceable as reason:
         verdict = findings.staying(reason.text, reason.place)
+    if has_identity:
+        given_values.judge_inputs(run, plan, verdict)
     verdict.moves = all(
         each.kind == Verdict.RECOMPUTED or (each.kind == Verdict.DIFFERS and each.consent in request.accept)
         for each in verdict.findings
@@ -151,7 +158,7 @@ def _unchecked(run: Run, plan: Plan, reason: Incomplete) -> Verdict:
     return Verdict(kind=Verdict.DIFFERS, findings=[findings.unchecked(reason), *readers.after_handover(run, plan)])
 
 
-def _check_inputs(run: Run, plan: Plan) -> None:
+def _check_inputs(run: Run, plan: Plan, *, takes_defaults: bool) -> None:
     """An input must mean the same to the new code, even if that has not read it yet."""
     if ProbingSession(run.plan.programs.module, RunHost(run)).heap_bytes > limits.HEAP_BYTES_RETRACED_MAX:
         raise Incomplete(f"it has held more than {limits.HEAP_BYTES_RETRACED_MAX:,} bytes of values")
@@ -161,6 +168,8 @@ def _check_inputs(run: Run, plan: Plan) -> None:
     for name in sorted(module.definitions.inputs):
         host.variable(0, name)
         _require_mask(name, run.plan.entrypoint, plan.entrypoint)
+        if takes_defaults and outcomes.has_default(run, name):
+            continue
         before.meter.refill()
         after.meter.refill()
         if name in old.definitions.inputs and (
@@ -173,7 +182,7 @@ def _check_inputs(run: Run, plan: Plan) -> None:
 def _require_mask(name: str, before: ThreadPlan, after: ThreadPlan) -> None:
     """The compiler decides what is masked, so new code without the mask would pass the value on in the clear."""
     if name in before.types and before.types[name].masked and not after.types[name].masked:
-        raise Untraceable(f"`{name}` is masked, and the new code would show it")
+        raise Untraceable(masks.would_show(f"`{name}`"))
 
 
 # The end of the history
@@ -333,6 +342,8 @@ def _move(compared: VersionComparison) -> None:
             switch.abandon(last, cursors[last.thread.number].cut)
     new.finish()
     switch.install(new, present)
+    if isinstance(compared, IdentityComparison):
+        compared.keep_seeds()
     for last in lasts:
         if not cursors[last.thread.number].HasField("cut"):
             switch.carry_over(last, compared.own, new)

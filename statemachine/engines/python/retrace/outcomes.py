@@ -1,8 +1,10 @@
 """What the programs of a run have read: its inputs, and how each of its steps has ended."""
 
 from konik.api.pb.enums_pb2 import COMPLETED
+from konik.api.pb.internal_pb2 import KeptValue
 from konik.api.pb.node_run_pb2 import Failure, Repair
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.variable_pb2 import Variable
 from konik.statemachine import version
 from konik.statemachine.engines.python.live import kept
 from konik.statemachine.engines.python.live.steps import STEPS, child_wf, task
@@ -21,17 +23,30 @@ _EXPIRED = "it has received an event that has since expired"
 
 def first_input(run: Run, plan: Plan, name: str) -> VariableValue:
     """Returns what a run of `plan` that was started like this one would have got for a parameter."""
-    if name not in _first_version(run).programs.module.definitions.inputs:
+    if has_default(run, name):
         if (declared := plan.entrypoint.variables[name]).required:
-            raise Untraceable(f"the new parameter `{name}` has no default")
+            is_new = name not in run.wf_run.passed_inputs
+            raise Untraceable(
+                f"the new parameter `{name}` has no default"
+                if is_new
+                else f"it has not passed `{name}`, which has lost its default"
+            )
         return declared.var_def.default_value
-    load = run.context.load
-    found = load(KEPT_VALUES, run.prefix + first_input_part(name)) or load(
-        VARIABLES, run.prefix + variable_part(0, name)
-    )
-    if found is None:
+    if (found := stored_input(run, name)) is None:
         raise _lost(name)
     return found.value
+
+
+def has_default(run: Run, name: str) -> bool:
+    """Returns whether the run is known to have started without this input."""
+    return name not in first_version(run).programs.module.definitions.inputs or not run.wf_run.passed_inputs.get(
+        name, True
+    )
+
+
+def stored_input(run: Run, name: str) -> KeptValue | Variable | None:
+    load, prefix = run.context.load, run.prefix
+    return load(KEPT_VALUES, prefix + first_input_part(name)) or load(VARIABLES, prefix + variable_part(0, name))
 
 
 def require_first_inputs(run: Run) -> None:
@@ -42,7 +57,7 @@ def require_first_inputs(run: Run) -> None:
     for id in (*run.wf_run.old_wf_spec_versions, run.wf_run.wf_spec_id):
         plan = history.version_of(run, id)
         overwritten |= plan.programs.conditions.assigned | set(plan.entrypoint.indexed_documents)
-    for name in sorted(overwritten & _first_version(run).programs.module.definitions.inputs):
+    for name in sorted(overwritten & first_version(run).programs.module.definitions.inputs):
         if run.context.txn.get(run.prefix + keys.PART_HEAP + name_key(0, name)) is not None:
             raise _lost(name)
 
@@ -51,7 +66,7 @@ def _lost(name: str) -> Incomplete:
     return Incomplete(f"an earlier release has started it, and has not kept the first value of `{name}`")
 
 
-def _first_version(run: Run) -> Plan:
+def first_version(run: Run) -> Plan:
     return history.record(run, run.threads[0], run.wf_run.first_position).version
 
 
@@ -79,9 +94,22 @@ def output(step: PastStep) -> VariableValue:
     return found or VariableValue()
 
 
+def is_masked(step: PastStep) -> bool:
+    """Returns whether the history hides the step's failure or output."""
+    if step.failure is not None:
+        return step.failure.masked
+    if step.node_run.task.HasField("task_run_id"):
+        task_run = task.task_of(step).task_run
+        return task_run.masked or any(each.masked_value for each in task_run.attempts)
+    return step.plan.kind == "wait_for_child_wf" and (_kept_result(step) or KeptValue()).masked
+
+
+def _kept_result(step: PastStep) -> KeptValue | None:
+    return step.run.context.load(KEPT_VALUES, step.run.prefix + child_result_part(step.thread.number, step.position))
+
+
 def _child_result(step: PastStep) -> VariableValue:
-    stored = step.run.context.load(KEPT_VALUES, step.run.prefix + child_result_part(step.thread.number, step.position))
-    if stored is not None:
+    if (stored := _kept_result(step)) is not None:
         return stored.value
     child = child_wf.child_of(step)
     if child is None or child.wf_run.status != COMPLETED:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine.engines.python.live import seeds
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.engines.python.retrace import outcomes
 from konik.statemachine.engines.python.retrace.workspace import ScratchHeap
@@ -21,6 +22,7 @@ class ScratchHost(RunHost):
         self.load_output: Callable[[], VariableValue | None] = lambda: None
         """An output is loaded only if a program reads it."""
         self.has_result = False
+        self.seeds = list(seeds.stored(run).ranges)
 
     def get(self, key: bytes) -> bytes | None:
         return self._cells.get(key)
@@ -57,3 +59,7 @@ class ScratchHost(RunHost):
 
     def now_ms(self) -> int:
         return self.ms
+
+    def seed(self, draw: int) -> bytes:
+        """An earlier release has recorded no seed. The present secret is then right unless the leader has changed."""
+        return seeds.of_draw(self.seeds, draw) or seeds.current(self._run, 0)

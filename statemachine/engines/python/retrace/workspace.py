@@ -49,6 +49,12 @@ class Workspace:
         self.progress = RetracingProgress(purpose=self.progress.purpose)
         self.heaps = ScratchHeap(0), ScratchHeap(1)
 
+    def start_again(self) -> None:
+        """Like `clear`, but the next `store` also deletes the cells of earlier slices."""
+        self.progress = RetracingProgress(purpose=self.progress.purpose)
+        for heap in self.heaps:
+            heap.written |= dict.fromkeys(heap.cells())
+
     def store(self, run: Run) -> None:
         txn = run.context.txn
         for heap in self.heaps:

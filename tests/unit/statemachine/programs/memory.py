@@ -59,7 +59,7 @@ class MemoryHost:
     def run_id(self):
         return "run-1"
 
-    def seed(self):
+    def seed(self, draw):
         return self.secret
 
 

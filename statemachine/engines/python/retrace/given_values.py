@@ -1,0 +1,116 @@
+"""Checks that another version gives each value from outside to the parameter or field for which it was meant."""
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import partial
+
+from konik.api.pb.repairs_pb2 import Finding, Verdict
+from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine.engines.python.live import inputs, masks
+from konik.statemachine.engines.python.retrace import findings, outcomes
+from konik.statemachine.engines.python.retrace.history import Incomplete
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.dataflow import names_in, programs_of
+from konik.statemachine.plan.value_flows import Source
+from konik.statemachine.programs import class_changes
+from konik.statemachine.programs.codec.messages import document_of
+from konik.statemachine.programs.errors import Raised
+from konik.statemachine.programs.meter import LimitExceeded, Meter
+from konik.statemachine.runs.wf_runs import Run
+
+
+def judge_inputs(run: Run, plan: Plan, verdict: Verdict) -> None:
+    """Adds to the verdict. It needs no history, so it also holds for the unchecked handover."""
+    for finding in _of_inputs(run, plan) if verdict.kind != Verdict.STAYS else ():
+        if finding.kind == Verdict.STAYS:
+            verdict.CopyFrom(findings.staying(finding.text))
+            return
+        if finding not in verdict.findings:
+            verdict.findings.append(finding)
+            verdict.kind = Verdict.DIFFERS
+
+
+def _of_inputs(run: Run, plan: Plan) -> Iterator[Finding]:
+    first = run.plan
+    with suppress(Incomplete):
+        first = outcomes.first_version(run)
+    old, new, fields = _parameters(run.plan), _parameters(plan), FieldChanges(run, plan)
+    for name in _parameters(first):
+        if (given := outcomes.stored_input(run, name)) is None or run.wf_run.passed_inputs.get(name) is False:
+            continue
+        if name in new:
+            source = Source("input", name)
+            if reason := masks.disclosure(run, source, plan, source, is_masked=given.masked):
+                yield Finding(kind=Verdict.STAYS, text=reason)
+            if name not in old and (problem := inputs.misreading(run.context, first, plan, name, given.value)):
+                yield Finding(kind=Verdict.STAYS, text=f"the input `{name}` {problem}")
+            yield from fields.findings(first, partial(getattr, given, "value"))
+            is_unknown = name not in run.wf_run.passed_inputs and given.value == _default(first, name)
+            if is_unknown and _default(plan, name) not in (None, given.value, _default(run.plan, name)):
+                yield _finding(
+                    name, f"it has the old default of `{name}`, and has not recorded whether that was passed"
+                )
+            elif name in old and (other := _displaced(name, run.plan, plan)):
+                yield _finding(name, f"it has passed `{name}`, which may be the new name of `{other}`")
+        elif name in old and (added := [each for each in new if each not in old]):
+            text = f"it has a value for `{name}`, which the new parameter `{added[0]}` would not get; keep the old name"
+            yield Finding(kind=Verdict.STAYS, text=text)
+        elif name in old:
+            yield _finding(name, f"it has a value for the parameter `{name}`, which the new code lacks")
+
+
+def _finding(name: str, text: str) -> Finding:
+    return Finding(kind=Verdict.DIFFERS, text=text, consent=f"value:{name}")
+
+
+def _parameters(plan: Plan) -> list[str]:
+    return [name for name in plan.entrypoint.variables if name in plan.programs.module.definitions.inputs]
+
+
+def _default(plan: Plan, name: str) -> VariableValue | None:
+    declared = plan.entrypoint.variables.get(name)
+    return None if declared is None or declared.required else declared.var_def.default_value
+
+
+def _displaced(name: str, before: Plan, after: Plan) -> str | None:
+    """Returns the parameter whose position `name` has taken, unless the code uses the two as it did before."""
+    old, new = _parameters(before), _parameters(after)
+    other = next(iter(old[new.index(name) :]), name)
+    pair = {name, other}.__contains__
+
+    def uses(plan: Plan) -> list[str]:
+        nodes = (node for _, each in sorted(plan.spec.thread_specs.items()) for _, node in sorted(each.nodes.items()))
+        return list(filter(pair, names_in(code for node in nodes for code in programs_of(node))))
+
+    is_reordered = list(filter(pair, old)) != list(filter(pair, new))
+    is_alike = before.entrypoint.types[name] == before.entrypoint.types[other]
+    return other if is_reordered and is_alike and uses(before) != uses(after) else None
+
+
+class FieldChanges:
+    """A record travels with all its fields, so nothing says which of them were passed."""
+
+    def __init__(self, run: Run, plan: Plan) -> None:
+        self._run, self._plan = run, plan
+        self._doubts: dict[tuple[int, int], list[class_changes.Doubt]] = {}
+
+    def findings(self, writer: Plan, load: Callable[[], VariableValue]) -> Iterator[Finding]:
+        """`writer` is the version that has received the value. The doubts of the run's own version were accepted."""
+        if (key := (writer.spec.id.major_version, writer.spec.id.revision)) not in self._doubts:
+            first, own, new = (
+                each.programs.module.definitions.classes for each in (writer, self._run.plan, self._plan)
+            )
+            accepted = list(class_changes.doubts(first, own))
+            self._doubts[key] = [each for each in class_changes.doubts(first, new) if each not in accepted]
+        if not self._doubts[key]:
+            return
+        try:
+            pending = [document_of(load(), meter := Meter())]
+        except (Raised, LimitExceeded, Incomplete):
+            yield from (_finding(each.name, each.text) for each in self._doubts[key])  # It may have any of them.
+            return
+        self._run.context.fuel += meter.used
+        for part in pending:
+            if type(part) is dict:
+                yield from (_finding(each.name, each.text) for each in self._doubts[key] if each.concerns(part))
+            pending += part.values() if type(part) is dict else part if type(part) is list else ()

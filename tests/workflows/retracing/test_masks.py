@@ -1,0 +1,172 @@
+"""A masked value stays masked through a move, wherever the old and the new code keep it."""
+
+import logging
+from dataclasses import dataclass
+from typing import Annotated
+
+import pytest
+
+from konik.sdk import Var, parallel, task, workflow
+from tests.workflows.retracing.library import check, deploy, findings, note, paid, started
+
+Secret = Annotated[str, Var(masked=True)]
+SHOWN = "is masked, and the new code would show it"
+
+
+def flows(kind):
+    """Each has a second secret, so that its programs are masked whatever `kind` is."""
+
+    @task
+    def log_in() -> kind:
+        return "s3cret"
+
+    @workflow
+    def child(text: str) -> None: ...
+
+    def helper(pin, use):
+        token = log_in()
+        size = len(pin)
+        for _ in range(12):
+            check("")
+        paid.wait("key")
+        use(token)
+        check("")
+        return size
+
+    def log(text):
+        logging.info(text)
+
+    def wait():
+        for _ in range(12):
+            check("")
+        paid.wait("key")
+
+    def named(pin: Secret) -> str:
+        token = log_in()
+        wait()
+        return token
+
+    def renamed(pin: Secret) -> str:
+        key = log_in()[1:]
+        pin += "!"
+        wait()
+        return key
+
+    def contained(pin: Secret) -> None:
+        found = {"keys": []}
+        found["keys"].append(log_in())
+        pin += "!"
+        wait()
+
+    def ignored(pin: Secret) -> None:
+        log_in()
+        wait()
+
+    def argument(pin: Secret) -> None:
+        helper(pin, note)
+
+    def logged(pin: Secret) -> None:
+        helper(pin, log)
+
+    def parsed(pin: Secret) -> None:
+        helper(pin, int)
+
+    def inherited(pin: Secret) -> None:
+        helper(pin, child)
+
+    def branched(pin: Secret) -> None:
+        note(str([[log_in() for _ in parallel(range(2))], paid.wait("key")]))
+
+    every = named, renamed, contained, ignored, argument, logged, parsed, inherited, branched
+    return {each.__name__: each for each in every}
+
+
+@pytest.mark.parametrize(
+    "old, new",
+    [
+        *(("named", each) for each in ("renamed", "contained", "argument", "logged", "parsed", "inherited")),
+        ("argument", "named"),
+        ("ignored", "named"),
+        ("branched", "branched"),
+    ],
+)
+def test_a_run_moves_only_if_the_new_code_masks_its_secret(old, new):
+    cluster, run = started(flows(Secret)[old], "1234")
+    deploy(cluster, flows(str)[new])
+    assert findings(run.migrate()) == [f"the result of log-in {SHOWN}"]
+    deploy(cluster, flows(Secret)[new], keep_steps=1000)
+    assert run.migrate().moved
+    assert "3cret" not in str([run.variables, run.variables(at=paid)])
+
+
+@pytest.mark.parametrize("name", ["argument", "inherited"])
+def test_the_unchecked_handover_keeps_the_mask_of_a_helpers_variable(name):
+    cluster, run = started(flows(Secret)[name], "1234", keep_steps=10)
+    deploy(cluster, flows(str)[name], keep_steps=12)
+    assert findings(run.migrate(accept=["unchecked"]))[0].endswith(SHOWN)
+    deploy(cluster, flows(Secret)[name], keep_steps=11)
+    assert run.migrate(accept=["unchecked"]).moved
+
+
+def test_a_field_keeps_its_mask_while_another_one_masks_the_record():
+    def paying(kind):
+        @dataclass
+        class Card:
+            number: kind
+            code: Secret
+
+        def flow(card: Card) -> None:
+            paid.wait("key")
+            note(card.number)
+
+        return flow, Card("4242", "123")
+
+    cluster, run = started(*paying(Secret))
+    deploy(cluster, paying(str)[0])
+    assert findings(run.migrate()) == [f"the field `number` of `card` {SHOWN}"]
+
+
+def declaring(kind):
+    def as_token(user: str) -> str:
+        token: kind = user[::-1]
+        note("")
+        paid.wait("key")
+        return token
+
+    def as_key(user: str) -> str:
+        key: kind = user[::-1]
+        note("")
+        paid.wait("key")
+        return key
+
+    return as_token, as_key
+
+
+@pytest.mark.parametrize("old, new, moves", [(Secret, str, False), (Secret, Secret, True), (str, str, True)])
+def test_a_renamed_local_moves_unless_it_loses_its_own_mask(old, new, moves):
+    cluster, run = started(declaring(old)[0], "ada")
+    deploy(cluster, declaring(new)[1])
+    assert run.migrate().moved == moves
+
+
+def test_a_new_mask_hides_the_value_under_its_earlier_name():
+    cluster, run = started(flows(str)["named"], "1234")
+    deploy(cluster, flows(Secret)["renamed"])
+    assert run.migrate().moved and run.variables(at=check)["token"] == "*****"
+
+
+def test_an_input_that_was_removed_does_not_return_without_its_mask():
+    def taking(kind):
+        def flow(pin: kind = "") -> None:
+            paid.wait("key")
+
+        return flow
+
+    def without() -> None:
+        paid.wait("key")
+
+    cluster, run = started(taking(Secret), "1234")
+    deploy(cluster, without)
+    assert run.migrate(accept=["value:pin"]).moved
+    deploy(cluster, taking(str))
+    assert findings(run.migrate()) == [f"`pin` {SHOWN}"]
