@@ -203,6 +203,8 @@ export interface BulkJob_Subprocess {
   id?: number;
   status?: BulkJobStatus;
   lastSeenKey?: string;
+  recoveryTerm?: string;
+  lastBatchMs?: string;
 }
 
 export interface BulkMigration {
@@ -1299,6 +1301,7 @@ export interface NodeStatus {
   lastBackupMs?: string;
   recentSyncMs?: number;
   timeOffsetMs?: string;
+  hasSuspendedKeys?: boolean;
 }
 
 export interface NopNode {
@@ -1766,7 +1769,8 @@ export interface RunChildWfNode {
   detached?: boolean;
   revision?: number;
   prefersCurrent?: boolean;
-  passedInputs?: Record<string, boolean>;
+  passed?: string[];
+  defaulted?: string[];
 }
 
 export interface RunChildWfNodeRun {

@@ -18,6 +18,7 @@ const CONSENTS = new Map<string, (step: string) => string>([
   ["again", (step) => `Start ${step} again, although it may already have had its effect`],
   ["timing", (step) => `Keep the outcome of ${step}, although the new code waits for another time`],
   ["rescued", (step) => `Keep the outcome of the rescued step ${step}`],
+  ["value", (name) => `Leave the value of ${name} under that name, although the new code may read it differently`],
   ["cleanup", (step) => `Continue from the failure, although a finally block has taken the step ${step}`],
   ["overwrite", (name) => `Let the new code ignore the value that was set for ${name}`],
   ["unchecked", () => "Hand over the variables without checking the run's past"],
