@@ -185,6 +185,7 @@ _COMMANDS_AND_READS = (
         "    dedup.end_session(context.txn, Process(request.node, request.nonce))\n"
         "    _lose(context, Process(request.node, request.nonce))\n    return Empty()\n\n\n@internal",
         NODES,
+        11,
     ),
     Mutant(
         "a copy of the state has all timers",
@@ -225,7 +226,7 @@ _WORKERS = (
         '        self._submit("konik.WithdrawTickets", request.SerializeToString(), self._on_reset_applied)\n',
         "        self.on_new_term()\n",
         NODES,
-        100,
+        106,
     ),
     Mutant(
         "after an installed copy, what it assigns to this node is delivered",
@@ -291,7 +292,7 @@ _UPGRADES = (
         "            known[node] = max(known.get(node, 0), 0 if peer is None else peer.machine_version)\n"
         "        present = [known[node] for node, peer in processes.items() if peer is not None]\n" + _VERSION_RISES,
         UPGRADES,
-        50,
+        83,
     ),
     Mutant(
         "a release behaves as before until its version is in force",
@@ -351,7 +352,7 @@ _DISASTERS = (
         "if not await Frontend(self._replica.services).is_current(HOLD_SECONDS_MAX):",
         "if False:",
         RESTORATIONS,
-        49,
+        57,
     ),
     Mutant(
         "what a backup copies is a checkpoint of its own",
@@ -383,6 +384,7 @@ _TENANTS_AND_SUMS = (
         "next=cursor",
         "next=None",
         NODES,
+        4,
     ),
     Mutant(
         "a bulk job leaves what it is not for",

@@ -1,6 +1,7 @@
 """The state machine's side of a split."""
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from littlehorse.workflow import WorkflowThread
@@ -17,6 +18,7 @@ from konik.api.pb.security_pb2 import PutTenantRequest
 from konik.api.pb.splits_pb2 import Split
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
+from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.entry import ClientId
 from konik.statemachine.indexing import indexes
 from konik.statemachine.partitions import homes
@@ -218,6 +220,7 @@ def test_a_definition_that_the_parent_gets_after_its_fork_reaches_the_child() ->
 
 
 def test_a_deferred_batch_of_a_bulk_job_runs_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(bulk_jobs, "_delete_batch", batch := Mock(wraps=bulk_jobs._delete_batch))
     group = Partitioned(2)
     home = group.routing.owner(slots.of_bulk_jobs("default"))
     request = CreateBulkJobRequest(id="job")
@@ -241,6 +244,7 @@ def test_a_deferred_batch_of_a_bulk_job_runs_once(monkeypatch: pytest.MonkeyPatc
         == BULK_JOB_COMPLETED
     )
     assert not any(partition.unexpected for partition in group.partitions)
+    assert batch.call_count == len(group.partitions)
 
 
 def test_the_parent_forks_only_when_every_replica_is_ready_in_this_term(group: Partitioned) -> None:
