@@ -9,6 +9,7 @@ import sys
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from hashlib import sha256
 from pathlib import Path
 
 from tests.thorough.parts import MUTANTS, Lane, Part, command_line, dependencies
@@ -112,7 +113,7 @@ class Runner:
     def _start(self, part: Part, seconds: float | None) -> _Running:
         record = self._prepare(part, seconds)
         command = [*(LOW_PRIORITY if part.lane is Lane.COMPUTING else ()), *command_line(part, self._parts)]
-        environment = {name: value for name, value in os.environ.items() if name not in NARROWING_VARIABLES}
+        environment = _inherited()
         print(f"{part.name}: {part.about}", flush=True)
         if part is MUTANTS and self._options.trusts_records:
             command += ["--changed", *([f"--since={self._sources.since}"] if self._sources.since else [])]
@@ -216,7 +217,7 @@ class Runner:
         return self._options.trusts_records and is_same and (now.is_sample or not earlier.is_sample)
 
     def _current(self, part: Part, sources: Sources) -> Record:
-        command = shlex.join([sys.version, *command_line(part, self._parts)])
+        command = shlex.join([sys.version, _settings_hash(), *command_line(part, self._parts)])
         hashes = sources.hashes(dependencies(part, self._parts, sources))
         return Record(hashes, command, self._seed, is_sample=not self._options.all)
 
@@ -236,6 +237,15 @@ def allowance(part: Part, unfinished: Sequence[Part], options: Options, elapsed:
         seconds *= WAITING_FRACTION
     shares = sum(other.share for other in unfinished if other.lane is part.lane)
     return max((seconds - elapsed) * part.share / shares, options.minutes * 60 * SHARE_FRACTION_MIN * part.share)
+
+
+def _inherited() -> dict[str, str]:
+    return {name: value for name, value in os.environ.items() if name not in NARROWING_VARIABLES}
+
+
+def _settings_hash() -> str:
+    """Hashes the variables that can change what a test checks, such as KONIK_RUNS. Some may hold secrets."""
+    return sha256(repr(sorted(it for it in _inherited().items() if it[0].startswith("KONIK_"))).encode()).hexdigest()
 
 
 def _variables(record: Record) -> dict[str, str]:

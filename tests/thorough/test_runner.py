@@ -53,6 +53,14 @@ def test_since_skips_unchanged_parts_without_recording_them(root: Path, change, 
     assert results(root, part("b")) == ["passed"]
 
 
+@pytest.mark.parametrize("name", ["KONIK_RUNS", "KONIK_REWRITE"])
+def test_a_pass_counts_only_for_the_same_settings(root: Path, name, monkeypatch) -> None:
+    monkeypatch.setenv(name, "1")
+    results(root, part("a"))
+    monkeypatch.delenv(name)
+    assert results(root, part("a")) == ["passed"]
+
+
 def test_since_hides_no_failure_and_needs_a_commit(root: Path) -> None:
     results(root, part("a", "false"))
     assert results(root, part("a", "false"), since="first") == ["FAILED"]
