@@ -188,6 +188,8 @@ tests:
       - {series: 'konik_role{job="konik", node="n1", partition="0"}', values: '2x30'}
       - {series: 'konik_role{job="konik", node="n1", partition="1"}', values: '1x30'}
       - {series: 'konik_replica_up{job="konik", node="n1", partition="2"}', values: '0x30'}
+      - {series: 'konik_applied_index{job="konik", node="n1", partition="0"}', values: '9x30'}
+      - {series: 'konik_applied_index{job="konik", node="n1", partition="1"}', values: '9x30'}
       - {series: 'konik_outbox_messages{job="konik", node="n1", partition="0"}', values: '20000x30'}
       - {series: 'konik_definition_updates_waiting{job="konik", node="n1", partition="0"}', values: '1x30'}
       - {series: 'konik_tasks_waiting{job="konik", node="n1", partition="0", tenant="t", task_def="pay"}', values: '600x30'}
@@ -335,3 +337,55 @@ tests:
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="KonikBacklogMetricsOld", partition="1"}', value: 1}
+
+  - name: a replica that is cut off reports queues that have drained
+    interval: 1m
+    input_series:
+      - {series: 'konik_applied_index{job="konik", node="n1"}', values: '9x15'}
+      - {series: 'konik_applied_index{job="konik", node="n2"}', values: '5x15'}
+      - {series: 'konik_tasks_waiting{job="konik", node="n2", tenant="t", task_def="pay"}', values: '5000x15'}
+      - {series: 'konik_outbox_messages{job="konik", node="n2"}', values: '20000x15'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: []
+
+  - name: the latest replicas have not counted yet, or run an earlier release
+    interval: 1m
+    input_series:
+      - {series: 'konik_applied_index{job="konik", node="n1"}', values: '9x5'}
+      - {series: 'konik_applied_index{job="konik", node="n2"}', values: '8x5'}
+      - {series: 'konik_applied_index{job="konik", node="n3"}', values: '7x5'}
+      - {series: 'konik_backlogs_counted_timestamp_seconds{job="konik", node="n2"}', values: '0x5'}
+      - {series: 'konik_backlogs_counted_timestamp_seconds{job="konik", node="n3"}', values: '1+60x5'}
+      - {series: 'konik_incident_runs{job="konik", node="n3", tenant="t", wf_spec="pay", state="held"}', values: '2x5'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="KonikRunsHeld"}', value: 1}]
+
+  - name: all failed runs are rescued, and fail again
+    interval: 1m
+    input_series:
+      - {series: 'konik_applied_index{job="konik", node="n1"}', values: '9x80'}
+      - {series: 'konik_backlogs_counted_timestamp_seconds{job="konik", node="n1"}', values: '1+60x80'}
+      - {series: 'konik_incident_runs{job="konik", node="n1", tenant="t", wf_spec="pay", state="failed"}', values: '4x65 stale _ 4x15'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 1h20m
+        exp_samples: [{labels: '{alertname="KonikRunsFail"}', value: 1}]
+
+  - name: old failures are missing from one scrape
+    interval: 1m
+    input_series:
+      - {series: 'konik_partitions{job="konik", node="n2"}', values: '2x80'}
+      - {series: 'konik_applied_index{job="konik", node="n1", partition="0"}', values: '9x65 stale 9x15'}
+      - {series: 'konik_backlogs_counted_timestamp_seconds{job="konik", node="n1", partition="0"}', values: '1+60x65 stale 4000+60x15'}
+      - {series: 'konik_incident_runs{job="konik", node="n1", partition="0", tenant="t", wf_spec="pay", state="failed"}', values: '4x65 stale 4x15'}
+      - {series: 'konik_applied_index{job="konik", node="n2", partition="1"}', values: '9x80'}
+      - {series: 'konik_backlogs_counted_timestamp_seconds{job="konik", node="n2", partition="1"}', values: '1+60x80'}
+      - {series: 'konik_incident_runs{job="konik", node="n2", partition="1", tenant="t", wf_spec="pay", state="failed"}', values: '4x80'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 1h20m
+        exp_samples: []

@@ -26,8 +26,11 @@ SURVEY_SECONDS: Final = 1.0
 ROUNDS_MAX: Final = 2
 """A failure can look like another one at first. The problems that appear during a round therefore get their own."""
 
-RECENT_SECONDS_MAX: Final = 60.0
-"""How long a report may stand in for a check that is still running."""
+CONFIRMED_SECONDS_MAX: Final = 60.0
+"""How long after a report its problems are listed again without a new confirmation."""
+
+RECENT_SECONDS_MAX: Final = 360.0
+"""How long a report may stand in for a running check. Prometheus expects a scrape at least every five minutes."""
 
 _Key = tuple[str, int | None, tuple[str, ...]]
 
@@ -70,7 +73,7 @@ class Checker:
 
     async def _check(self) -> HealthReport:
         lasting_s = max(LASTING_SECONDS_MIN, 2 * self._config.max_election_timeout_s)
-        is_recent = self._now() - self._reported_at <= RECENT_SECONDS_MAX
+        is_recent = self._now() - self._reported_at <= CONFIRMED_SECONDS_MAX
         known = {_key(each) for each in self._report.problems if is_recent}
         survey, found = await self._look()
         for _ in range(ROUNDS_MAX):

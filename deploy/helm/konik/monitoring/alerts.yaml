@@ -79,7 +79,9 @@ groups:
           description: Their runs wait, and searches fail. `konik status` shows which nodes hold them.
           runbook: unreachable-node
       - alert: KonikMessagesWait
-        expr: max by (namespace, job, partition) (konik_outbox_messages) > 10000
+        expr: >-
+          max by (namespace, job, partition)
+          (konik_outbox_messages and on (namespace, job, partition, node) konik:latest_replica) > 10000
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -180,7 +182,9 @@ groups:
           description: The error message says whether a quota or a node's capacity is the cause.
           runbook: slow-cluster
       - alert: KonikTasksWait
-        expr: sum without (partition) (max by (namespace, job, partition, tenant, task_def) (konik_tasks_waiting)) > 1000
+        expr: >-
+          sum by (namespace, job, tenant, task_def)
+          (konik_tasks_waiting and on (namespace, job, partition, node) konik:latest_replica) > 1000
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -245,7 +249,7 @@ groups:
       - alert: KonikRunsFail
         expr: >-
           konik:incident_runs{state="failed"}
-          unless (konik:incident_runs <= min_over_time(konik:incident_runs[1h]) and konik:incident_runs offset 1h)
+          unless (konik:incident_runs <= min_over_time(konik:failed_runs[1h]) and konik:incident_runs offset 1h)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -331,9 +335,23 @@ groups:
   - name: konik-backlogs
     rules:
       # Every replica reports its partition's backlogs, and one that is cut off reports old ones.
+      # One that has just started, or runs a release before 0.4.0, has no count and is the last choice.
       - record: konik:latest_replica
-        expr: topk by (namespace, job, partition) (1, konik_applied_index)
+        expr: >-
+          topk by (namespace, job, partition)
+          (1, konik_applied_index and on (namespace, job, partition, node) konik_backlogs_counted_timestamp_seconds > 0)
+          or on (namespace, job, partition) topk by (namespace, job, partition) (1, konik_applied_index)
       - record: konik:incident_runs
         expr: >-
           sum by (namespace, job, tenant, wf_spec, state)
           (konik_incident_runs and on (namespace, job, partition, node) konik:latest_replica)
+      - record: konik:counted_partitions
+        expr: >-
+          count by (namespace, job)
+          (konik:latest_replica unless on (namespace, job, partition, node) konik_backlogs_counted_timestamp_seconds == 0)
+      # The baseline of KonikRunsFail. It is 0 once all runs are rescued, and absent while a partition's count is missing.
+      - record: konik:failed_runs
+        expr: >-
+          (konik:incident_runs{state="failed"} or 0 * max_over_time(konik:incident_runs{state="failed"}[1h]))
+          and on (namespace, job) konik:counted_partitions
+          unless on (namespace, job) konik:counted_partitions < max by (namespace, job) (konik_partitions)

@@ -80,3 +80,13 @@ async def test_a_restart_is_excused_until_the_node_is_ready_or_overdue():
     clock.now += RESTART_SECONDS_MAX
     told.on_disconnected(old)
     assert await after() == Presence(gateway_is_silent=True)
+
+
+@pytest.mark.parametrize("interval_s", [15, 61, 120, 300])
+async def test_each_scrape_after_the_first_exports_a_lasting_problem(interval_s):
+    checker, clock, _ = checker_of(leaderless())
+    assert await checker.recent(0) is None
+    for _ in range(3):
+        await checker.check()
+        clock.now += interval_s
+        assert (await checker.recent(0)).problems
