@@ -127,3 +127,10 @@ def _versions(reader: Reader, name: str, major: int | None, revision: int | None
 def _first_key(reader: Reader, prefix: bytes) -> bytes | None:
     first = reader.first(prefix, keys.after(prefix))
     return None if first is None else first[0]
+
+
+def is_latest(reader: Reader, id: WfSpecId, fingerprint: str) -> bool:
+    """Returns whether this is the latest version. A fingerprint tells it from other code with the same numbers."""
+    key = latest_key(reader, id.name)
+    plan = None if key is None else reader.plan(key)
+    return plan is not None and plan.spec.id == id and fingerprint in ("", plan.spec.fingerprint)

@@ -420,7 +420,7 @@ class ScheduledRunReport(_message.Message):
     def __init__(self, schedule_id: _Optional[_Union[_ids_pb2.ScheduledWfRunId, _Mapping]] = ..., run: _Optional[str] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., error_message: _Optional[str] = ...) -> None: ...
 
 class BulkWork(_message.Message):
-    __slots__ = ("id", "begin", "partition", "until_ms", "slices", "place", "failures")
+    __slots__ = ("id", "begin", "partition", "until_ms", "slices", "place", "failures", "migration_pass")
     ID_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
@@ -428,6 +428,7 @@ class BulkWork(_message.Message):
     SLICES_FIELD_NUMBER: _ClassVar[int]
     PLACE_FIELD_NUMBER: _ClassVar[int]
     FAILURES_FIELD_NUMBER: _ClassVar[int]
+    MIGRATION_PASS_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.BulkJobId
     begin: bytes
     partition: int
@@ -435,7 +436,18 @@ class BulkWork(_message.Message):
     slices: int
     place: bytes
     failures: int
-    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., begin: _Optional[bytes] = ..., partition: _Optional[int] = ..., until_ms: _Optional[int] = ..., slices: _Optional[int] = ..., place: _Optional[bytes] = ..., failures: _Optional[int] = ...) -> None: ...
+    migration_pass: MigrationPass
+    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., begin: _Optional[bytes] = ..., partition: _Optional[int] = ..., until_ms: _Optional[int] = ..., slices: _Optional[int] = ..., place: _Optional[bytes] = ..., failures: _Optional[int] = ..., migration_pass: _Optional[_Union[MigrationPass, _Mapping]] = ...) -> None: ...
+
+class MigrationPass(_message.Message):
+    __slots__ = ("until_ms", "failed_until_ms", "has_judged")
+    UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    FAILED_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    HAS_JUDGED_FIELD_NUMBER: _ClassVar[int]
+    until_ms: int
+    failed_until_ms: int
+    has_judged: bool
+    def __init__(self, until_ms: _Optional[int] = ..., failed_until_ms: _Optional[int] = ..., has_judged: bool = ...) -> None: ...
 
 class QueuedBulkJob(_message.Message):
     __slots__ = ("id", "incident", "waiting")
@@ -568,18 +580,14 @@ class BulkDeletion(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ...) -> None: ...
 
 class MigrationWork(_message.Message):
-    __slots__ = ("plan", "begin", "asked_ms", "latest", "latest_fingerprint")
+    __slots__ = ("plan", "begin", "asked_ms")
     PLAN_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     ASKED_MS_FIELD_NUMBER: _ClassVar[int]
-    LATEST_FIELD_NUMBER: _ClassVar[int]
-    LATEST_FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     plan: _ids_pb2.WorkflowMigrationPlanId
     begin: bytes
     asked_ms: int
-    latest: _ids_pb2.WfSpecId
-    latest_fingerprint: str
-    def __init__(self, plan: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., begin: _Optional[bytes] = ..., asked_ms: _Optional[int] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., latest_fingerprint: _Optional[str] = ...) -> None: ...
+    def __init__(self, plan: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., begin: _Optional[bytes] = ..., asked_ms: _Optional[int] = ...) -> None: ...
 
 class MigrationStart(_message.Message):
     __slots__ = ("work", "plan_created_ms", "partitions")

@@ -27,7 +27,7 @@ from konik.api.pb import expressions_pb2 as konik_dot_v1_dot_expressions__pb2
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n!konik/v1/workflow_migration.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1akonik/v1/expressions.proto\x1a\x12konik/v1/ids.proto\"\x89\x03\n\x15WorkflowMigrationPlan\x12\x45\n\x1aworkflow_migration_plan_id\x18\x01 \x01(\x0b\x32!.konik.v1.WorkflowMigrationPlanId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12P\n\x11thread_migrations\x18\x03 \x03(\x0b\x32\x35.konik.v1.WorkflowMigrationPlan.ThreadMigrationsEntry\x12&\n\nold_wfSpec\x18\x04 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x15\n\rmajor_version\x18\x05 \x01(\x05\x12\x10\n\x08revision\x18\x06 \x01(\x05\x1aV\n\x15ThreadMigrationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12,\n\x05value\x18\x02 \x01(\x0b\x32\x1d.konik.v1.ThreadMigrationPlan:\x02\x38\x01\"\xf0\x01\n\x13ThreadMigrationPlan\x12\x17\n\x0fnew_thread_name\x18\x01 \x01(\t\x12J\n\x0fnode_migrations\x18\x02 \x03(\x0b\x32\x31.konik.v1.ThreadMigrationPlan.NodeMigrationsEntry\x12 \n\x18thread_spec_dependencies\x18\x03 \x03(\t\x1aR\n\x13NodeMigrationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12*\n\x05value\x18\x02 \x01(\x0b\x32\x1b.konik.v1.NodeMigrationPlan:\x02\x38\x01\"\xdc\x01\n\x1aThreadMigrationPlanRequest\x12\x17\n\x0fnew_thread_name\x18\x01 \x01(\t\x12Q\n\x0fnode_migrations\x18\x02 \x03(\x0b\x32\x38.konik.v1.ThreadMigrationPlanRequest.NodeMigrationsEntry\x1aR\n\x13NodeMigrationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12*\n\x05value\x18\x02 \x01(\x0b\x32\x1b.konik.v1.NodeMigrationPlan:\x02\x38\x01\"*\n\x11NodeMigrationPlan\x12\x15\n\rnew_node_name\x18\x01 \x01(\t\"\xc5\x01\n\rMigrationVars\x12W\n\x1avar_assignment_by_var_name\x18\x01 \x03(\x0b\x32\x33.konik.v1.MigrationVars.VarAssignmentByVarNameEntry\x1a[\n\x1bVarAssignmentByVarNameEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12+\n\x05value\x18\x02 \x01(\x0b\x32\x1c.konik.v1.VariableAssignment:\x02\x38\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n!konik/v1/workflow_migration.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1akonik/v1/expressions.proto\x1a\x12konik/v1/ids.proto\"\xcb\x03\n\x15WorkflowMigrationPlan\x12\x45\n\x1aworkflow_migration_plan_id\x18\x01 \x01(\x0b\x32!.konik.v1.WorkflowMigrationPlanId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12P\n\x11thread_migrations\x18\x03 \x03(\x0b\x32\x35.konik.v1.WorkflowMigrationPlan.ThreadMigrationsEntry\x12&\n\nold_wfSpec\x18\x04 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x15\n\rmajor_version\x18\x05 \x01(\x05\x12\x10\n\x08revision\x18\x06 \x01(\x05\x12#\n\x06latest\x18\xf8\n \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x1b\n\x12latest_fingerprint\x18\xf9\n \x01(\t\x1aV\n\x15ThreadMigrationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12,\n\x05value\x18\x02 \x01(\x0b\x32\x1d.konik.v1.ThreadMigrationPlan:\x02\x38\x01\"\xf0\x01\n\x13ThreadMigrationPlan\x12\x17\n\x0fnew_thread_name\x18\x01 \x01(\t\x12J\n\x0fnode_migrations\x18\x02 \x03(\x0b\x32\x31.konik.v1.ThreadMigrationPlan.NodeMigrationsEntry\x12 \n\x18thread_spec_dependencies\x18\x03 \x03(\t\x1aR\n\x13NodeMigrationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12*\n\x05value\x18\x02 \x01(\x0b\x32\x1b.konik.v1.NodeMigrationPlan:\x02\x38\x01\"\xdc\x01\n\x1aThreadMigrationPlanRequest\x12\x17\n\x0fnew_thread_name\x18\x01 \x01(\t\x12Q\n\x0fnode_migrations\x18\x02 \x03(\x0b\x32\x38.konik.v1.ThreadMigrationPlanRequest.NodeMigrationsEntry\x1aR\n\x13NodeMigrationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12*\n\x05value\x18\x02 \x01(\x0b\x32\x1b.konik.v1.NodeMigrationPlan:\x02\x38\x01\"*\n\x11NodeMigrationPlan\x12\x15\n\rnew_node_name\x18\x01 \x01(\t\"\xc5\x01\n\rMigrationVars\x12W\n\x1avar_assignment_by_var_name\x18\x01 \x03(\x0b\x32\x33.konik.v1.MigrationVars.VarAssignmentByVarNameEntry\x1a[\n\x1bVarAssignmentByVarNameEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12+\n\x05value\x18\x02 \x01(\x0b\x32\x1c.konik.v1.VariableAssignment:\x02\x38\x01\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -43,21 +43,21 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_MIGRATIONVARS_VARASSIGNMENTBYVARNAMEENTRY']._loaded_options = None
   _globals['_MIGRATIONVARS_VARASSIGNMENTBYVARNAMEENTRY']._serialized_options = b'8\001'
   _globals['_WORKFLOWMIGRATIONPLAN']._serialized_start=129
-  _globals['_WORKFLOWMIGRATIONPLAN']._serialized_end=522
-  _globals['_WORKFLOWMIGRATIONPLAN_THREADMIGRATIONSENTRY']._serialized_start=436
-  _globals['_WORKFLOWMIGRATIONPLAN_THREADMIGRATIONSENTRY']._serialized_end=522
-  _globals['_THREADMIGRATIONPLAN']._serialized_start=525
-  _globals['_THREADMIGRATIONPLAN']._serialized_end=765
-  _globals['_THREADMIGRATIONPLAN_NODEMIGRATIONSENTRY']._serialized_start=683
-  _globals['_THREADMIGRATIONPLAN_NODEMIGRATIONSENTRY']._serialized_end=765
-  _globals['_THREADMIGRATIONPLANREQUEST']._serialized_start=768
-  _globals['_THREADMIGRATIONPLANREQUEST']._serialized_end=988
-  _globals['_THREADMIGRATIONPLANREQUEST_NODEMIGRATIONSENTRY']._serialized_start=683
-  _globals['_THREADMIGRATIONPLANREQUEST_NODEMIGRATIONSENTRY']._serialized_end=765
-  _globals['_NODEMIGRATIONPLAN']._serialized_start=990
-  _globals['_NODEMIGRATIONPLAN']._serialized_end=1032
-  _globals['_MIGRATIONVARS']._serialized_start=1035
-  _globals['_MIGRATIONVARS']._serialized_end=1232
-  _globals['_MIGRATIONVARS_VARASSIGNMENTBYVARNAMEENTRY']._serialized_start=1141
-  _globals['_MIGRATIONVARS_VARASSIGNMENTBYVARNAMEENTRY']._serialized_end=1232
+  _globals['_WORKFLOWMIGRATIONPLAN']._serialized_end=588
+  _globals['_WORKFLOWMIGRATIONPLAN_THREADMIGRATIONSENTRY']._serialized_start=502
+  _globals['_WORKFLOWMIGRATIONPLAN_THREADMIGRATIONSENTRY']._serialized_end=588
+  _globals['_THREADMIGRATIONPLAN']._serialized_start=591
+  _globals['_THREADMIGRATIONPLAN']._serialized_end=831
+  _globals['_THREADMIGRATIONPLAN_NODEMIGRATIONSENTRY']._serialized_start=749
+  _globals['_THREADMIGRATIONPLAN_NODEMIGRATIONSENTRY']._serialized_end=831
+  _globals['_THREADMIGRATIONPLANREQUEST']._serialized_start=834
+  _globals['_THREADMIGRATIONPLANREQUEST']._serialized_end=1054
+  _globals['_THREADMIGRATIONPLANREQUEST_NODEMIGRATIONSENTRY']._serialized_start=749
+  _globals['_THREADMIGRATIONPLANREQUEST_NODEMIGRATIONSENTRY']._serialized_end=831
+  _globals['_NODEMIGRATIONPLAN']._serialized_start=1056
+  _globals['_NODEMIGRATIONPLAN']._serialized_end=1098
+  _globals['_MIGRATIONVARS']._serialized_start=1101
+  _globals['_MIGRATIONVARS']._serialized_end=1298
+  _globals['_MIGRATIONVARS_VARASSIGNMENTBYVARNAMEENTRY']._serialized_start=1207
+  _globals['_MIGRATIONVARS_VARASSIGNMENTBYVARNAMEENTRY']._serialized_end=1298
 # @@protoc_insertion_point(module_scope)

@@ -12,7 +12,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class WorkflowMigrationPlan(_message.Message):
-    __slots__ = ("workflow_migration_plan_id", "created_at", "thread_migrations", "old_wfSpec", "major_version", "revision")
+    __slots__ = ("workflow_migration_plan_id", "created_at", "thread_migrations", "old_wfSpec", "major_version", "revision", "latest", "latest_fingerprint")
     class ThreadMigrationsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -26,13 +26,17 @@ class WorkflowMigrationPlan(_message.Message):
     OLD_WFSPEC_FIELD_NUMBER: _ClassVar[int]
     MAJOR_VERSION_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     workflow_migration_plan_id: _ids_pb2.WorkflowMigrationPlanId
     created_at: _timestamp_pb2.Timestamp
     thread_migrations: _containers.MessageMap[str, ThreadMigrationPlan]
     old_wfSpec: _ids_pb2.WfSpecId
     major_version: int
     revision: int
-    def __init__(self, workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_migrations: _Optional[_Mapping[str, ThreadMigrationPlan]] = ..., old_wfSpec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
+    latest: _ids_pb2.WfSpecId
+    latest_fingerprint: str
+    def __init__(self, workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_migrations: _Optional[_Mapping[str, ThreadMigrationPlan]] = ..., old_wfSpec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., latest_fingerprint: _Optional[str] = ...) -> None: ...
 
 class ThreadMigrationPlan(_message.Message):
     __slots__ = ("new_thread_name", "node_migrations", "thread_spec_dependencies")

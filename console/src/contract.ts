@@ -3111,6 +3111,8 @@ export interface WorkflowMigrationPlan {
   oldWfSpec?: WfSpecId;
   majorVersion?: number;
   revision?: number;
+  latest?: WfSpecId;
+  latestFingerprint?: string;
 }
 
 export interface WorkflowMigrationPlanId {

@@ -31,7 +31,7 @@ from konik.statemachine.plan import migrations
 from konik.statemachine.plan.checks.python import refuse_extensions
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import already_exists, failed_precondition, invalid, not_found
-from konik.statemachine.runs import bulk_migration, migration_reports, wf_runs
+from konik.statemachine.runs import migration_reports, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
@@ -50,7 +50,7 @@ from konik.statemachine.values.walk import walk
 
 @command("PutWorkflowMigrationPlan", PutWorkflowMigrationPlanRequest, (ACL_WORKFLOW, WRITE_METADATA), "old_wfSpec")
 def put_workflow_migration_plan(context: Context, request: PutWorkflowMigrationPlanRequest) -> WorkflowMigrationPlan:
-    """Stores the plan, or returns the stored one if it is the same. A plan never changes, because WfRuns follow it.
+    """Stores the plan, or returns the stored one if it is the same. Its steps never change, as WfRuns follow it.
 
     Raises INVALID_ARGUMENT, NOT_FOUND, FAILED_PRECONDITION, or ALREADY_EXISTS for another plan of that name.
     """
@@ -68,6 +68,9 @@ def put_workflow_migration_plan(context: Context, request: PutWorkflowMigrationP
     stored = context.load(MIGRATION_PLANS, key)
     if stored is not None:
         plan.created_at.CopyFrom(stored.created_at)
+        if stored.HasField("latest"):
+            plan.latest.CopyFrom(stored.latest)
+            plan.latest_fingerprint = stored.latest_fingerprint
         if not same(plan, stored):
             raise already_exists(f"there is another WorkflowMigrationPlan called {request.name}")
         return stored
@@ -115,6 +118,10 @@ def apply_workflow_migration_plan(context: Context, request: ApplyWorkflowMigrat
     plan = context.load(MIGRATION_PLANS, migration_plan_key(context.tenant, request.id))
     if plan is None:
         raise not_found(f"Couldn't find specified WorkflowMigrationPlan {request.id.name}")
+    if wf_runs.is_withdrawn(context, plan):
+        raise failed_precondition(
+            f"a deploy or a rollback has withdrawn the plan {request.id.name}. Call MigrateWfSpec again to use it"
+        )
     refuse_extensions(request)
     if _reads_values(request):  # It could copy a masked value to a visible variable, which only a WfSpec may do.
         context.require((ACL_WORKFLOW, WRITE_METADATA), run.wf_run.wf_spec_id.name)
@@ -161,8 +168,9 @@ def migrate_wf_spec(context: Context, request: MigrateWfSpecRequest) -> WfSpec:
     work = MigrationWork(plan=plan.workflow_migration_plan_id, asked_ms=context.now_ms)
     if version.JOB_QUEUES.is_active(context.txn) and _leads_to_function(context, plan):
         latest = migration_reports.latest(context, old.name)
-        work.latest.CopyFrom(latest.id)
-        work.latest_fingerprint = latest.fingerprint
+        plan.latest.CopyFrom(latest.id)
+        plan.latest_fingerprint = latest.fingerprint
+        context.save(MIGRATION_PLANS, migration_plan_key(context.tenant, work.plan), plan)
     _start(context, MigrationStart(work=work, plan_created_ms=milliseconds(plan.created_at), partitions=1))
     stored = context.txn.get(wf_spec_key(context.tenant, old))
     assert stored is not None, "a plan was accepted for a version that does not exist"
@@ -213,9 +221,9 @@ def _schedule_batch(context: Context, work: MigrationWork, created_ms: int) -> N
 
 @timers.on("migration_work")
 def _on_batch_due(context: Context, work: MigrationWork, created_ms: int) -> None:
-    """Gives the plan to the next batch of WfRuns, unless the plan was deleted or a deploy has superseded it."""
+    """Gives the plan to the next batch of WfRuns, unless the plan was deleted or withdrawn."""
     plan = context.load(MIGRATION_PLANS, migration_plan_key(context.tenant, work.plan))
-    if plan is None or milliseconds(plan.created_at) != created_ms or bulk_migration.is_superseded(context, work):
+    if plan is None or milliseconds(plan.created_at) != created_ms or wf_runs.is_withdrawn(context, plan):
         return
     found, cursor = batches.take(_unfinished(context, plan.old_wfSpec, work), limits.MIGRATED_PER_BATCH)
     for _, id in found:

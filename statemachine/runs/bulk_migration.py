@@ -9,11 +9,12 @@ from typing import TypeVar
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.bulk_migration_pb2 import BulkMigration
 from konik.api.pb.ids_pb2 import BulkJobId, WfSpecId
-from konik.api.pb.internal_pb2 import BulkBatchResult, BulkRepair, BulkWork, MigrationSlice, MigrationWork
+from konik.api.pb.internal_pb2 import BulkBatchResult, BulkRepair, BulkWork, MigrationSlice
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
+from konik.statemachine.definitions import is_latest
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import migration_reports, wf_runs
 from konik.statemachine.runs.engine import engine_of
@@ -43,15 +44,14 @@ def require_current(context: Context, migrate: RepairAction.Migrate) -> None:
         )
 
 
-def is_superseded(context: Context, operation: BulkMigration | BulkRepair | MigrationWork) -> bool:
+def is_superseded(context: Context, operation: BulkMigration | BulkRepair) -> bool:
     """Returns whether the operation is a migration, and the latest version has changed since its start.
 
     A deploy is answered when every partition has it. Each slice asks this, so no WfRun moves after that answer.
     """
     if not operation.HasField("latest") or not version.JOB_QUEUES.is_active(context.txn):
         return False
-    latest = migration_reports.latest(context, operation.latest.name)
-    return latest.id != operation.latest or operation.latest_fingerprint not in ("", latest.fingerprint)
+    return not is_latest(context, operation.latest, operation.latest_fingerprint)
 
 
 def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
@@ -60,7 +60,9 @@ def run_batch(context: Context, job: BulkJob, work: BulkWork) -> None:
     WfRuns that start after the job has reached the partition are left alone, so that the job ends.
     """
     result, migration = BulkBatchResult(work=work), job.bulk_migration
-    result.work.until_ms = work.until_ms or context.now_ms
+    result.work.until_ms = work.until_ms or work.migration_pass.until_ms or context.now_ms
+    if version.JOB_QUEUES.is_active(context.txn) and migration_reports.omits_failed(context, migration.migrate):
+        result.work.migration_pass.failed_until_ms = max(work.migration_pass.failed_until_ms, result.work.until_ms)
     found = migration_reports.wf_runs(context, migration.migrate, work.begin, keys.long(result.work.until_ms + 1))
     for passed, (position, wf_run) in enumerate(found):
         result.next, result.fuel = position, passed * limits.FUEL_PER_PASSED_WF_RUN
@@ -120,6 +122,8 @@ def _conclude(context: Context, request: MigrationSlice, verdict: Verdict | None
     result = after_wf_run(context, request.result)
     if verdict is not None:
         migration_reports.count(result.judged, request.wf_run_id, verdict)
+        if version.JOB_QUEUES.is_active(context.txn):
+            result.work.migration_pass.has_judged = True
         if not verdict.moves:
             progress.mark_handled(context, request.wf_run_id, result.work.id)
     progress.answer(context, result)

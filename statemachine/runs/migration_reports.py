@@ -74,6 +74,12 @@ def is_subject(wf_run: WfRun, migrate: RepairAction.Migrate) -> bool:
     return is_open and wf_run.wf_spec_id.name == migrate.wf_spec_id.name and wf_run.wf_spec_id != migrate.wf_spec_id
 
 
+def omits_failed(reader: Reader, migrate: RepairAction.Migrate) -> bool:
+    """Returns whether the partition has failed WfRuns that the migration leaves out."""
+    prefix = indexes.wf_runs(reader.tenant, migrate.wf_spec_id.name, status=ERROR)
+    return not migrate.failed and any(reader.scan(prefix, prefix + END))
+
+
 def _statuses(migrate: RepairAction.Migrate) -> tuple[int, ...]:
     return (*_UNFINISHED, ERROR) if migrate.failed else _UNFINISHED
 

@@ -12,6 +12,7 @@ from konik.api.pb.wf_run_pb2 import InactiveThreadRun, ThreadRun, WfRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
+from konik.statemachine.definitions import is_latest
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
@@ -77,14 +78,14 @@ class Run:
         context.derived[prefix] = self
 
     def _find_migration(self) -> WorkflowMigrationPlan | None:
-        """Returns the plan of the current migration, unless the plan or its target version was deleted."""
+        """Returns the plan of the current migration, unless it was withdrawn, or it or its target was deleted."""
         if not self.wf_run.HasField("workflow_migration_plan_id"):
             return None
         context = self.context
         plan = context.load(MIGRATION_PLANS, migration_plan_key(context.tenant, self.wf_run.workflow_migration_plan_id))
         if plan is None or context.txn.get(wf_spec_key(context.tenant, destination(plan))) is None:
             return None
-        return plan
+        return None if is_withdrawn(context, plan) else plan
 
     def _has_several_versions(self) -> bool:
         if self.migration is not None or len(self.threads) <= 1:
@@ -261,6 +262,11 @@ class Run:
 
 def _is_child(thread: ThreadRun, parent: int) -> bool:
     return thread.parent_thread_id == parent and thread.HasField("parent_thread_id")
+
+
+def is_withdrawn(context: Context, plan: WorkflowMigrationPlan) -> bool:
+    """Returns whether a deploy or a rollback has followed the plan's MigrateWfSpec."""
+    return plan.HasField("latest") and not is_latest(context, plan.latest, plan.latest_fingerprint)
 
 
 def destination(plan: WorkflowMigrationPlan) -> WfSpecId:

@@ -10,7 +10,7 @@ from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import RaiseVersion
-from konik.api.pb.metadata_requests_pb2 import MigrateWfSpecRequest
+from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest, MigrateWfSpecRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_METADATA, PutPrincipalRequest
 from konik.sdk import Event, Limit, NotFound, PermissionDenied, WorkflowError, task, to_value, undo, workflow
 from konik.statemachine import limits, version
@@ -160,18 +160,59 @@ def test_a_stopped_migration_moves_no_further_run(shop, stop):
     assert shop.job(id).state == "cancelled"
 
 
-@pytest.mark.parametrize("stop", ["rollback", "deploy"])
-def test_a_change_of_the_current_version_ends_the_sweep_of_a_migration_plan(shop, stop, monkeypatch):
-    monkeypatch.setattr(limits, "MIGRATED_PER_BATCH", 4)
+def sweep(shop, kind):
+    """Calls MigrateWfSpec with a plan for the step of this kind, and applies the first batch."""
     nodes = bad.compile().thread_specs["entrypoint"].nodes
-    (step,) = (name for name, node in nodes.items() if node.HasField("external_event"))
+    (step,) = (name for name, node in nodes.items() if node.HasField(kind))
     request = MigrateWfSpecRequest(old_wf_spec={"name": "order"}, migration={"new_revision": 1})
     thread = request.migration.thread_spec_migrations["entrypoint"]
     thread.new_thread_spec_name, thread.node_migrations[step].new_node_name = "entrypoint", step
     shop.engine.call("MigrateWfSpec", request)
     shop.step()
+
+
+@pytest.mark.parametrize("stop", ["rollback", "deploy"])
+@pytest.mark.parametrize(("kind", "moved"), [("external_event", 4), ("task", 0)])
+def test_a_change_of_the_current_version_withdraws_the_plan_of_a_sweep(shop, stop, kind, moved, monkeypatch):
+    monkeypatch.setattr(limits, "MIGRATED_PER_BATCH", 4)
+    sweep(shop, kind)
     STOPS[stop](shop, None)
-    assert shop.overcharged() == 4
+    assert shop.overcharged() == moved
+
+
+def test_a_withdrawn_plan_is_refused_until_its_sweep_is_started_again(shop):
+    sweep(shop, "task")
+    shop.cluster.rollback(bad)
+    request = ApplyWorkflowMigrationPlanRequest(id={"name": "order-0-0-to-0-1"}, wfRun_id=shop.runs[0].read().id)
+    with pytest.raises(Refused, match="has withdrawn"):
+        shop.engine.call("ApplyWorkflowMigrationPlan", request)
+    sweep(shop, "task")
+    assert shop.overcharged() == RUNS
+
+
+@workflow(name="prepaid")
+def prepaid(cents: int) -> str:
+    charge(cents)
+    return go.wait(str(cents))
+
+
+@workflow(name="prepaid")
+def prepaid_fixed(cents: int) -> str:
+    charge(cents)
+    return go.wait(str(cents)).strip()
+
+
+def test_a_migration_returns_to_a_failed_run_that_is_rescued_after_its_turn(shop):
+    shop.cluster.deploy(prepaid)
+    failed = shop.cluster.start(prepaid, -1)
+    shop.engine.wait(1)
+    for cents in range(9):
+        shop.cluster.start(prepaid, cents)
+    shop.cluster.deploy(prepaid_fixed)
+    id = shop.migrate(wf_spec_id={"name": "prepaid", "revision": 1})
+    shop.step(2)
+    failed.rescue(skip=True)
+    assert (shop.until_ended(id).runs, failed.read().wf_spec_id.revision) == (10, 1)
 
 
 def test_a_migration_does_not_take_other_code_with_its_versions_numbers(shop):

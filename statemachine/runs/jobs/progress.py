@@ -9,7 +9,7 @@ from typing import Final
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BULK_JOB_RUNNING, BulkJob
 from konik.api.pb.ids_pb2 import BulkJobId, WfRunId
 from konik.api.pb.incidents_pb2 import IncidentResolution
-from konik.api.pb.internal_pb2 import BulkBatchResult, BulkWork, IncidentOutcome, Timer
+from konik.api.pb.internal_pb2 import BulkBatchResult, BulkWork, IncidentOutcome, MigrationPass, Timer
 from konik.api.pb.reviews_pb2 import ReviewScope
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
@@ -99,10 +99,21 @@ def _continue(context: Context, job: BulkJob, result: BulkBatchResult) -> None:
         queue.schedule(context, work, must_pause=True)
     else:
         share.status = BULK_JOB_COMPLETED
-        if work.partition + 1 < job.total_subprocesses:
-            queue.schedule(context, BulkWork(id=job.id, partition=work.partition + 1, place=work.place))
-        else:
-            end(context, job, job.reason)
+        _leave_partition(context, job, work)
+
+
+def _leave_partition(context: Context, job: BulkJob, work: BulkWork) -> None:
+    """Continues in the next partition, starts another pass of a migration, or ends the job."""
+    so_far = work.migration_pass if work.HasField("migration_pass") else None
+    if (following := work.partition + 1) < job.total_subprocesses:
+        queue.schedule(context, BulkWork(id=job.id, partition=following, place=work.place, migration_pass=so_far))
+    elif so_far is not None and so_far.has_judged and so_far.failed_until_ms:
+        for share in job.subprocesses:
+            share.status = BULK_JOB_RUNNING
+        again = MigrationPass(until_ms=so_far.failed_until_ms)
+        queue.schedule(context, BulkWork(id=job.id, place=work.place, migration_pass=again))
+    else:
+        end(context, job, job.reason)
 
 
 def _pause_ms(job: BulkJob, result: BulkBatchResult) -> int:

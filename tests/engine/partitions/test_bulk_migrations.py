@@ -1,6 +1,7 @@
 """MigrateWfRuns and PreviewMigration over several partitions, with failovers and splits."""
 
 from collections import Counter
+from itertools import groupby
 from unittest.mock import patch
 
 import pytest
@@ -117,6 +118,23 @@ def assert_finishes(cluster, job, between=lambda: None):
 def test_a_job_migrates_the_runs_of_every_partition_also_paused_ones(cluster):
     call(cluster, "StopWfRun", StopWfRunRequest(wf_run_id=WfRunId(id="run-1")))
     assert_finishes(cluster, migrate(cluster))
+
+
+def test_a_failed_run_makes_a_job_visit_each_partition_again_and_count_no_run_twice(cluster):
+    @workflow(name="buy")
+    def broken_buy(number: int) -> int:
+        return number // (number - RUNS)
+
+    deploy(cluster, buy)
+    deploy(cluster, broken_buy)
+    start(cluster, RUNS)
+    job, left = call(cluster, "MigrateWfRuns", MigrateWfRunsRequest(migrate=MIGRATE), BulkJob), []
+
+    def count_partitions():
+        left.append(sum(each.status != BULK_JOB_COMPLETED for each in job_of(cluster, job.id).subprocesses))
+
+    assert_finishes(cluster, job, count_partitions)
+    assert [count for count, _ in groupby(left)] == [3, 2, 1] * 2
 
 
 def test_a_job_continues_under_new_leaders_that_have_only_the_state(cluster):
