@@ -106,9 +106,7 @@ def _on_retention_expired(context: Context, wf_run_id: WfRunId, ended_ms: int) -
 
 
 def _has_expired(run: Run) -> bool:
-    policy = run.plan.spec.retention_policy
-    due_ms = milliseconds(run.wf_run.end_time) + policy.seconds_after_wf_termination * 1000
-    return policy.HasField("seconds_after_wf_termination") and due_ms <= run.now_ms
+    return (due_ms := run.expiry_ms(run.plan)) is not None and due_ms <= run.now_ms
 
 
 def require_unneeded(run: Run) -> None:

@@ -7,11 +7,19 @@ is found by what it was started with, even if it changes its parameters.
 from konik.api.pb.incidents_pb2 import IdentifyingInput
 from konik.api.pb.internal_pb2 import RunInputs
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import INDEX_TEXT_CHARACTERS_MAX, INPUTS_SUMMARISED_MAX
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import RUN_INPUTS, VARIABLES, variable_part, wf_spec_key
+from konik.statemachine.storage.tables import (
+    KEPT_VALUES,
+    RUN_INPUTS,
+    VARIABLES,
+    first_input_part,
+    variable_part,
+    wf_spec_key,
+)
 from konik.statemachine.values.text import input_texts
 from konik.statemachine.values.text.input_texts import variable_of
 
@@ -19,17 +27,19 @@ from konik.statemachine.values.text.input_texts import variable_of
 def update(run: Run) -> None:
     """Indexes the inputs that the run's WfSpec lists, and removes those that have become masked.
 
-    Call it when the run starts, is masked, or migrates. After a migration, a field that only the new version lists is
-    read from its Variable.
+    Call it when the run starts, is masked, or migrates.
     """
     context, key, fields = run.context, run.prefix + keys.PART_INPUTS, run.plan.spec.input_index.fields
     stored = context.load(RUN_INPUTS, key)
     known = {} if stored is None else {each.path: each.text for each in stored.inputs}
+    if is_repaired := run.wf_run.repairs_made and version.WHOLE_REQUESTS.is_active(context.txn):
+        known = {field.path: known[field.path] for field in fields if field.path in known}
     readable = {}
     for name in sorted({variable_of(path) for path in (*known, *(field.path for field in fields))}):
         variable = context.load(VARIABLES, run.prefix + variable_part(0, name))
         if variable is not None and not variable.masked:
-            readable[name] = variable.value
+            first = context.load(KEPT_VALUES, run.prefix + first_input_part(name)) if is_repaired else None
+            readable[name] = (first or variable).value
         if (
             run.wf_run.passed_inputs.get(name) is False
             and name in run.plan.programs.module.definitions.inputs & readable.keys()

@@ -1,9 +1,14 @@
 """Records an operator's repairs in the history of a `@workflow` run."""
 
+from typing import Final
+
 from konik.api.pb.node_run_pb2 import NodeRun, Repair
 from konik.statemachine import limits, version
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import set_timestamp
+
+STILL_FAILS: Final = "the new code still fails with"
+"""The start of the finding of a move that does not fix the run."""
 
 
 def record(run: Run, node_run: NodeRun, repair: Repair) -> None:

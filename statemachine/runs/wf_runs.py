@@ -214,17 +214,25 @@ class Run:
         self.set_status(status)
         set_timestamp(self.wf_run.end_time, self.now_ms)
         self.wake_callers()
-        policy = self.plan.spec.retention_policy
-        if policy.HasField("seconds_after_wf_termination"):
-            due_ms = self.now_ms + policy.seconds_after_wf_termination * 1000
-            timer = Timer(wf_run_retention=self.wf_run.id, subject_created_ms=self.now_ms)
-            timers.start(self.context, due_ms, self.prefix + keys.PART_WF_RUN, timer)
+        self.start_retention()
         if self.wf_run.id.HasField("parent_wf_run_id"):
             wake_parent(self.context, self.wf_run.id, self.wf_run)
         if self.wf_run.HasField("scheduled_by"):
             report_to_schedule(self.context, self.wf_run, status)
         if self.wf_run.may_have_successor:
             self.context.send(START_SUCCESSOR, self.wf_run.id)
+
+    def expiry_ms(self, plan: Plan) -> int | None:
+        """Returns when a version's retention deletes the finished WfRun, or None if it keeps it."""
+        policy = plan.spec.retention_policy
+        if not policy.HasField("seconds_after_wf_termination"):
+            return None
+        return milliseconds(self.wf_run.end_time) + policy.seconds_after_wf_termination * 1000
+
+    def start_retention(self) -> None:
+        if (due_ms := self.expiry_ms(self.plan)) is not None:
+            timer = Timer(wf_run_retention=self.wf_run.id, subject_created_ms=milliseconds(self.wf_run.end_time))
+            timers.start(self.context, due_ms, self.prefix + keys.PART_WF_RUN, timer)
 
     def thread(self, number: int) -> ThreadRun:
         """Returns a thread, whether active or not."""

@@ -102,8 +102,6 @@ class Step(NamedTuple):
     was_held: bool = False
     held_until_ms: int | None = None
     """Set while its failure is held."""
-    first_exception: str = ""
-    """The class of its first failure. A cancellation or a handler's exception can replace one that is held."""
 
     @property
     def id(self):
@@ -440,6 +438,5 @@ class _Reader:
                         work,
                         node.HasField("hold"),
                         node.hold.until.ToMilliseconds() if node.HasField("hold") and not node.hold.outcome else None,
-                        _outcome(ERROR, failures[0]).exception if failures else "",
                     )
                 )

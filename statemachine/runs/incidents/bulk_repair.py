@@ -11,7 +11,7 @@ from konik.api.pb.repairs_pb2 import Finding, RepairAction, Verdict
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import bulk_migration, wf_runs
+from konik.statemachine.runs import bulk_migration, repairs, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records, resolution
@@ -55,6 +55,8 @@ def _on_slice(context: Context, request: RepairSlice) -> None:
         bulk_migration.continue_later(context, request.result)
     elif action.HasField("migrate") and not done.verdict.moves:
         _on_refused(context, request, _reason_to_stay(done.verdict, action.migrate))
+    elif failing := [each for each in done.verdict.findings if each.text.startswith(repairs.STILL_FAILS)]:
+        _on_refused(context, request, f"the run has moved, but {_text(failing[0])}")
     else:
         _conclude(context, request, IncidentOutcome())
 

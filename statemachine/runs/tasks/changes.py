@@ -64,9 +64,12 @@ def _reroute(task: Task, wanted: TaskRun, *, has_other_call: bool) -> None:
         context.create(TASK_RUNS, task.key, task_run, grows_by=limits.TASK_RUN_MARGIN_BYTES)
     copy_fields(wanted, task_run, ROUTE)
     claims.revise(context, task_run.id, task_run.permits)
-    if queued is not None and claims.require(context, task_run.id, task_run.permits):
+    if queued is None and not task.attempt.awaits_permit:
+        return
+    is_granted = claims.require(context, task_run.id, task_run.permits)
+    if queued is not None and is_granted:
         queue.offer_at(task, queued)
-    elif queued is not None or task.attempt.awaits_permit:
+    elif queued is not None or is_granted:
         task.attempt.awaits_permit = False
         task.attempt.ClearField("schedule_time")
         attempts.schedule_unless_held(task)

@@ -33,20 +33,10 @@ def equivalent_code_changes_nothing(t):
         yield f"the migration has changed {changes}"
 
 
-def _held_errors_of_code(ledger):
-    """The classes of the held errors that a run's own code has raised, or has raised again."""
-    classes = {each.first_exception for each in ledger.held_steps if each.kind == "entrypoint"}
-    return {"TimeoutError" if each == "NotInTime" else each for each in classes}
-
-
 @rule
 def live_run_moves_to_equivalent_code(t):
-    """A move repeats the code whose error is held. Equivalent code fails alike, so exactly those runs stay."""
     if isinstance(t.stimulus, Migrate) and t.before.is_live and not t.before.repairs.is_rewinding:
-        expected = {f"the new code fails with {each}" for each in _held_errors_of_code(t.before)}
-        if not (refusal := t.after.repairs.refusal):
-            yield from (f"the run moves, although {each}" for each in expected)
-        elif not expected.issuperset(refusal.split("; ")):
+        if refusal := t.after.repairs.refusal:
             yield f"the run stays: {refusal}"
 
 

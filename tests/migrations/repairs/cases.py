@@ -215,7 +215,8 @@ class Case:
             self.counts[f"moved to {edit.__name__}"] += 1
             self.source, self.has_copies = edit(self.source), edit in copying
             if is_code:
-                _require(self.oracle.rescue(), "code that fails again stays")
+                still_fails = "still fails" in str(report.groups)
+                _require(self.oracle.rescue() != still_fails, "the report says whether the code still fails")
                 self._compare("a move of failed code")
 
 

@@ -188,7 +188,7 @@ def test_a_failed_call_with_corrected_arguments_is_a_new_call():
     assert (run.result, len(set(keys))) == (7, 2)
 
 
-def test_a_held_run_stays_if_the_new_code_times_out_too():
+def test_a_held_run_stays_held_if_the_new_code_times_out_too():
     def flow() -> int:
         with timeout(HOUR):
             return paid.wait("key")
@@ -196,4 +196,57 @@ def test_a_held_run_stays_if_the_new_code_times_out_too():
     cluster, run = started(flow, hold_failures=DAY)
     cluster.skip(HOUR)
     deploy(cluster, flow, hold_failures=2 * DAY)
-    assert (findings(run.migrate()), run.is_held) == (["the new code fails with TimeoutError"], True)
+    assert findings(run.migrate()) == [
+        "the new code still fails with TimeoutError",
+        "the failure is held for another time",
+    ]
+    cluster.skip(2 * DAY - HOUR)
+    assert run.is_held
+    cluster.skip(HOUR)
+    assert run.status == "ERROR"
+
+
+def sharing(least, fee=0):
+    def in_statement() -> int:
+        share = 100 // max(check(""), least)
+        return charge(share) + fee
+
+    def in_argument() -> int:
+        return charge(100 // max(check(""), least)) + fee
+
+    return in_statement, in_argument
+
+
+@pytest.mark.parametrize("options", [{}, {"hold_failures": DAY}])
+@pytest.mark.parametrize("place", [0, 1])
+def test_code_that_still_fails_moves_and_can_be_fixed_later(place, options):
+    cluster, run = started(sharing(0)[place], **options)
+    deploy(cluster, sharing(0, fee=1)[place], **options)
+    report = run.migrate()
+    assert (report.moved, findings(report)) == (1, ["the new code still fails with ZeroDivisionError"])
+    with pytest.raises(KonikError, match="fails again" if options else "cannot be rescued"):
+        run.rescue()
+    deploy(cluster, sharing(1, fee=1)[place], **options)
+    assert (run.migrate().moved, run.result) == (1, 101)
+
+
+def test_the_job_of_an_incident_does_not_count_code_that_still_fails_as_repaired():
+    cluster, _ = started(sharing(0)[0], hold_failures=DAY)
+    deploy(cluster, sharing(0, fee=1)[0], hold_failures=DAY)
+    (incident,) = cluster.incidents()
+    assert "the run has moved, but the new code still fails" in str(cluster.repair_incident(incident, migrate=True))
+
+
+def test_a_further_compensation_is_not_reported_as_a_fix():
+    def undoing(texts):
+        def flow() -> int:
+            for text in texts:
+                undo(release, text)
+            return charge(-1)
+
+        return flow
+
+    cluster, run = started(undoing(["b"]))
+    deploy(cluster, undoing(["a", "b"]))
+    assert findings(run.migrate())[0] == "the new code compensates after the failure"
+    assert (made(cluster), run.status) == (["charge -1", "release b", "release a"], "ERROR")

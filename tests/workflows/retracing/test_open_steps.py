@@ -8,8 +8,9 @@ import pytest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import AssignUserTaskRunRequest
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import Node
-from konik.sdk import Limit, ask, parallel, sleep, task, timeout, workflow
+from konik.sdk import Limit, ask, interrupt, parallel, sleep, task, timeout, workflow
 from konik.statemachine import limits
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live import transitions
@@ -30,6 +31,7 @@ from tests.workflows.retracing.library import (
     findings,
     keys,
     made,
+    moved,
     note,
     paid,
     started,
@@ -90,6 +92,46 @@ def test_a_call_that_waits_for_a_permit_gets_the_corrected_amount():
     assert run.result == 1
 
 
+def test_a_paused_call_keeps_its_place_among_the_waiters_of_a_limit():
+    cluster, _ = started(charging(100, limit=bank))
+    cluster.sync_client().set_limit(bank, concurrent=0)
+    runs = [cluster.start(workflow(name="flow")(charging(100, limit=bank))) for _ in "ab"]
+    cluster.pause(runs[0])
+    deploy(cluster, charging(1, limit=bank))
+    runs[0].migrate()
+    cluster.resume(runs[0])
+    cluster.sync_client().set_limit(bank, concurrent=1)
+    assert made(cluster)[1:] == ["charge 1", "charge 100"]
+
+
+def test_a_pending_retry_is_made_although_the_new_code_has_none():
+    shop = Unserved(charging(1, retries=1, backoff=HOUR))
+    shop.engine.fail(shop.engine.poll("charge"))
+    assert "for its pending retry, which is still made" in findings(shop.move(charging(1, backoff=HOUR)))[0]
+    shop.engine.wait(7_200)
+    assert shop.engine.poll("charge").attempt_number == 1
+
+
+def test_a_body_that_waits_for_a_handler_shows_the_new_result():
+    def returning(result):
+        def flow() -> int:
+            @interrupt(moved, pauses=False)
+            def on_moved(address: str) -> None:
+                sleep(DAY)
+
+            sleep(HOUR)
+            return result
+
+        return flow
+
+    cluster, run = started(returning(1))
+    cluster.interrupt(run, moved, "away")
+    cluster.skip(HOUR)
+    deploy(cluster, returning(2))
+    run.migrate()
+    assert cluster.engine.get("GetWfRun", run.id, WfRun).thread_runs[0].output.int == 2
+
+
 def test_a_queued_call_becomes_that_of_another_task():
     def new() -> int:
         return check("abc")
@@ -108,7 +150,8 @@ def test_a_call_leaves_a_misspelt_queue():
 def test_a_running_attempt_keeps_its_options_and_the_next_has_the_new_ones():
     shop = Unserved(charging(1, timeout=HOUR, limit=bank))
     running = shop.engine.poll("charge")
-    assert shop.move(charging(1, timeout=DAY, retries=1, queue="slow")).moved == 1
+    report = shop.move(charging(1, timeout=DAY, retries=1, queue="slow"))
+    assert findings(report) == ["the open step charge gets other options from its next attempt"]
     assert (shop.call().timeout_seconds, shop.call().queue) == (3_600, "")
     assert not shop.engine.get("GetTaskRun", running.task_run_id, TaskRun).HasField("next_attempt")
     shop.engine.fail(running)

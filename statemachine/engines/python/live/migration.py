@@ -14,7 +14,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import blocks, inputs, node_runs
+from konik.statemachine.engines.python.live import blocks, inputs, node_runs, pruning
 from konik.statemachine.engines.python.live.evaluation import WARNING, evaluator
 from konik.statemachine.engines.python.live.host import ReadOnlyHost
 from konik.statemachine.engines.python.live.steps import STEPS
@@ -138,7 +138,7 @@ def change_version(run: Run, found: Carryover) -> None:
 
 def switch(run: Run, new: Plan, found: Carryover, given: Mapping[str, VariableValue]) -> None:
     """Switches thread 0 and its values to the new version. No evaluator may be open."""
-    main = run.threads[0]
+    main, old = run.threads[0], run.plan
     with evaluator(run, 0) as programs:
         programs.rename(run.plan.entrypoint.spec.temporaries, found.temporaries)
         programs.leave_to(new.programs)
@@ -152,6 +152,7 @@ def switch(run: Run, new: Plan, found: Carryover, given: Mapping[str, VariableVa
     run.save()
     move_variables(run, main)
     indexed_inputs.update(run)
+    pruning.on_migrated(run, old)
     with evaluator(run, 0) as programs:
         for name, value in (*given.items(), *((stack, VariableValue(json_arr="[]")) for stack in found.new_stacks)):
             programs.assign(name, value)

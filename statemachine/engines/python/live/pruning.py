@@ -12,17 +12,18 @@ from konik.api.pb.enums_pb2 import TASK_FAILED
 from konik.api.pb.ids_pb2 import CheckpointId, NodeRunId, TaskRunId, UserTaskRunId, WfRunId
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live import kept, threads, totals, wakeups
 from konik.statemachine.engines.python.live.host import RunHost
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.failures import RAISED
 from konik.statemachine.programs.session import Session
 from konik.statemachine.programs.storage.cells import take_over_result
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.events import guids
 from konik.statemachine.runs.tasks import attempts, queue, task_runs
-from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.timing import timers
@@ -63,6 +64,35 @@ def on_handler_rescued(run: Run, handler: ThreadRun) -> None:
         wakeups.remove(run, _unlisted(0, 0), handler.number)
         run.wf_run.handlers_kept -= 1
         run.save()
+
+
+def on_migrated(run: Run, old: Plan) -> None:
+    """Applies `on_thread_end` to the threads that have ended under a version that has kept them all, or reverts it."""
+    if run.plan.drops_history != old.drops_history and version.WHOLE_REQUESTS.is_active(run.context.txn):
+        first = NodeRunId(wf_run_id=run.wf_run.id, thread_run_number=run.wf_run.earlier_threads + 1)
+        run.context.send(_on_review_threads, first)
+
+
+@messages.on("ReviewEndedThreads", NodeRunId)
+def _on_review_threads(context: Context, first: NodeRunId) -> None:
+    if (run := wf_runs.find(context, first.wf_run_id)) is None:
+        return
+    start = run.prefix + tables.inactive_thread_run_part(first.thread_run_number)
+    found = context.scan(start, keys.after(run.prefix + keys.PART_INACTIVE_THREAD_RUN))
+    portion = [keys.last_number(key) for key, _ in islice(found, limits.DROPPED_PER_TRANSACTION_MAX)]
+    for thread in map(run.thread, portion):
+        _forget_end(run, thread)
+        if run.plan.drops_history and thread.status in TERMINAL and not thread.is_unraised:
+            on_thread_end(run, thread)
+    if len(portion) == limits.DROPPED_PER_TRANSACTION_MAX:
+        context.send(_on_review_threads, NodeRunId(wf_run_id=first.wf_run_id, thread_run_number=portion[-1] + 1))
+
+
+def _forget_end(run: Run, thread: ThreadRun) -> None:
+    if thread.type == INTERRUPT:
+        on_handler_rescued(run, thread)
+    else:
+        wakeups.remove(run, _unlisted(thread.parent_thread_id, thread.group_position), thread.number)
 
 
 def _unlisted(parent: int, position: int) -> bytes:

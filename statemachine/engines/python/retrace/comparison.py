@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 
 from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import KeptRepair, TraceCursor
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
@@ -25,6 +26,7 @@ from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer, Tu
 from konik.statemachine.engines.python.retrace.workspace import Workspace
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.runs import failures
+from konik.statemachine.runs.incidents import steps
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.encoding import milliseconds
 
@@ -57,7 +59,10 @@ class VersionComparison(Pass):
         if not record.is_a_note:
             self.compare_times(thread)
             self._compare_conditions([thread.number], record.ms)
-        begins_cut = not new.HasField("cut") and record.plan.kind == "nop" and _ends_in_error_of_code(record)
+        may_cut = thread.number not in self.progress.still_failing
+        begins_cut = (
+            may_cut and not new.HasField("cut") and record.plan.kind == "nop" and _ends_in_error_of_code(record)
+        )
         if begins_cut and not self._catches_handler_failure(record):
             new.cut.position, new.cut.through = record.position, thread.current_node_position
         own_node, had_crashed = own.node, own.has_crashed
@@ -65,7 +70,7 @@ class VersionComparison(Pass):
             before = matching.follow(self.own, record)
         except Untraceable as error:
             raise passes.as_own(error) from None
-        if own.has_crashed and not had_crashed and self.own.is_faithful and not new.HasField("cut"):
+        if may_cut and own.has_crashed and not had_crashed and self.own.is_faithful and not new.HasField("cut"):
             for finding in cleanups.since(record, record.position):
                 new.cut.position, new.cut.through = record.position, thread.current_node_position
                 new.cut.follows_failed_code = True
@@ -82,6 +87,16 @@ class VersionComparison(Pass):
         if self.own.is_faithful and new.HasField("cut"):
             new.cut.own_node = new.cut.own_node or own_node
         self._compare_conditions(self.new.cursors, record.ms)
+        if self.own.plan.hold_ms != self.new.plan.hold_ms and not new.HasField("cut"):
+            self._compare_past_hold(record, own, has_crashed=own.has_crashed and not had_crashed)
+
+    def _compare_past_hold(self, record: PastStep, own: TraceCursor, *, has_crashed: bool) -> None:
+        failure = next(iter(record.node_run.failures), None)
+        is_error = failure is not None and failures.status_of(failure) == ERROR and not self.own.catches(own, failure)
+        is_rescued = any(each.kind in (Repair.RESCUE, Repair.SKIP) for each in record.node_run.repairs)
+        if (is_error or has_crashed) and not (is_rescued or record.is_abandoned or failure_holds.is_held(record)):
+            if version.WHOLE_REQUESTS.is_active(self.run.context.txn):
+                self.add(findings.change("the new hold time does not apply to an earlier failure"))
 
     def _catches_handler_failure(self, record: PastStep) -> bool:
         """Returns whether this record or a later one catches a handler's pending failure. A cut would lose that."""
@@ -100,7 +115,8 @@ class VersionComparison(Pass):
                 done = "compensated" if record.plan.node.compensates else "cleaned up"
                 raise Untraceable(f"it has already {done} after its code failed", findings.place_of(record.plan))
         is_retried = self.own.is_faithful and cleanups.has_failed_at(record)
-        after = matching.follow(self.new, record, before.request, may_cut=is_retried or _can_give_up(record))
+        may_cut = is_retried or (record.thread.number not in self.progress.still_failing and _can_give_up(record))
+        after = matching.follow(self.new, record, before.request, may_cut=may_cut)
         if is_retried:
             cleanups.repeat(record, self.new, after)
         if after.has_clause != before.has_clause:
@@ -148,6 +164,12 @@ class VersionComparison(Pass):
             self.add(findings.timing(node))
         elif step.status not in TERMINAL:
             self.add(findings.change("a timer changes", findings.place_of(node)))
+        elif steps.is_held(step) and version.WHOLE_REQUESTS.is_active(self.run.context.txn):
+            old_ms, new_ms = ([it.due_ms for it in each.alarms if it.kind == it.DEADLINE] for each in cursors)
+            if old_ms != new_ms:
+                is_over = any(due_ms <= self.run.now_ms for due_ms in new_ms)
+                text = "a deadline has passed, and ends the hold" if is_over else "a timer changes"
+                self.add(findings.change(text, findings.place_of(node)))
 
     def _compare_conditions(self, numbers: Iterable[int], ms: int) -> None:
         """A condition must become true at the same point of the history."""

@@ -6,7 +6,7 @@ A move to the run's own version runs its failed code again.
 from itertools import chain
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
-from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.node_run_pb2 import Failure, Repair
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, Verdict
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
@@ -129,7 +129,9 @@ def _judge(
         compared = (IdentityComparison if has_identity else VersionComparison)(run, space, plan)
         if not compared.advance(fuel):
             return compared.unfinished(), compared
-        _conclude(compared)
+        if not _conclude(compared):
+            space.start_again()
+            return compared.unfinished(), compared
         if isinstance(compared, IdentityComparison) and not compared.settle():
             return compared.unfinished(), compared
         has_restart_arguments = run.wf_run.restarts and plan.programs.module.definitions.inputs
@@ -188,8 +190,11 @@ def _require_mask(name: str, before: ThreadPlan, after: ThreadPlan) -> None:
 # The end of the history
 
 
-def _conclude(compared: VersionComparison) -> None:
-    """Checks the run's own trace, takes the new one to the present, and adds the findings about that."""
+def _conclude(compared: VersionComparison) -> bool:
+    """Checks the run's own trace, takes the new one to the present, and adds the findings about that.
+
+    Returns False if failed code fails again. A further pass then runs it at its own time, and abandons nothing.
+    """
     run, present = compared.run, compared.present()
     passes.check(compared.own, present)
     lasts = [history.last_record(run, thread) for thread in present]
@@ -199,8 +204,9 @@ def _conclude(compared: VersionComparison) -> None:
     if run.wf_run.status == ERROR and not any(compared.new.cursors[each.number].HasField("cut") for each in present):
         _catch(compared, lasts)
     continuing = [last for last in lasts if compared.new.cursors[last.thread.number].HasField("cut")]
-    for last in continuing:
-        _continue(compared, last)
+    if failing := [last.thread.number for last in continuing if not _continue(compared, last)]:
+        compared.progress.still_failing.extend(failing)
+        return False
     if continuing and run.wf_run.status == ERROR:
         _check_revival(compared, lasts)
     elif run.wf_run.status == ERROR:
@@ -213,6 +219,7 @@ def _conclude(compared: VersionComparison) -> None:
             compared.add(finding)
     _compare_interrupts(compared)
     _compare_values(compared, present)
+    return True
 
 
 def _check_place(compared: VersionComparison, last: PastStep) -> None:
@@ -220,6 +227,11 @@ def _check_place(compared: VersionComparison, last: PastStep) -> None:
     assert cursor is not None, "a present thread is not in the trace"
     if cursor.cut.repeats:
         return
+    if last.thread.number in compared.progress.still_failing and comparison.awaits_repair(last):
+        error = findings.error_class(last.node_run.failures[-1])
+        if not _is_same_failure(cursor.failure, last.node_run.failures[-1]):
+            raise Untraceable(f"the new code fails with {error}", cursor.failure.place)
+        compared.add(findings.change(f"{repairs.STILL_FAILS} {error}", cursor.failure.place))
     if cursor.HasField("cut"):
         if not comparison.awaits_repair(last) and not (comparison.is_waiting(last) and not migration.is_answered(last)):
             raise Untraceable("it has just finished a step that the new code does not have; try again")
@@ -237,7 +249,11 @@ def _fails_alike(compared: VersionComparison, last: PastStep) -> bool:
     cursor, recorded = compared.new.cursors[last.thread.number], last.node_run.failures
     if cursor.state != FAILED or compared.new.node(cursor).kind != "nop" or len(recorded) != 1:
         return False
-    return (cursor.failure.classes, cursor.failure.text) == (recorded[0].classes, recorded[0].text)
+    return _is_same_failure(cursor.failure, recorded[0])
+
+
+def _is_same_failure(one: Failure, other: Failure) -> bool:
+    return (one.classes, one.text) == (other.classes, other.text)
 
 
 def _catch(compared: VersionComparison, lasts: list[PastStep]) -> None:
@@ -249,8 +265,11 @@ def _catch(compared: VersionComparison, lasts: list[PastStep]) -> None:
             return
 
 
-def _continue(compared: VersionComparison, last: PastStep) -> None:
-    """Runs what replaces the thread's failed code, at the present time. Requires that it gets to a step."""
+def _continue(compared: VersionComparison, last: PastStep) -> bool:
+    """Runs what replaces the thread's failed code, at the present time.
+
+    Returns True if it gets to a step, and False if another version raises the same class of error.
+    """
     run, new = compared.run, compared.new
     cursor = new.cursors[last.thread.number]
     if last.plan.kind == "nop" or cursor.cut.position > last.position:
@@ -263,11 +282,22 @@ def _continue(compared: VersionComparison, last: PastStep) -> None:
     if failure is not None and failures.status_of(failure) == ERROR:
         error = findings.error_class(failure)
         is_own = new.plan.spec.id == run.wf_run.wf_spec_id
+        if not is_own and _may_keep_failure(compared, last, failure):
+            return False
         raise Untraceable(
             f"the code fails again with {error}" if is_own else f"the new code fails with {error}", failure.place
         )
     if last.failure is not None:
-        compared.add(findings.change("the new code gets past the failure", last.failure.place))
+        compensates = new.node(cursor).node.compensates and version.WHOLE_REQUESTS.is_active(run.context.txn)
+        text = "the new code compensates after the failure" if compensates else "the new code gets past the failure"
+        compared.add(findings.change(text, last.failure.place))
+    return True
+
+
+def _may_keep_failure(compared: VersionComparison, last: PastStep, raised: Failure) -> bool:
+    is_alike = last.failure is not None and last.failure.classes == raised.classes and not outcomes.has_started(last)
+    is_first_pass = not compared.progress.still_failing
+    return is_alike and is_first_pass and version.WHOLE_REQUESTS.is_active(compared.run.context.txn)
 
 
 def _check_revival(compared: VersionComparison, lasts: list[PastStep]) -> None:
@@ -288,6 +318,9 @@ def _check_ending(compared: VersionComparison, lasts: list[PastStep]) -> None:
     for last in lasts:
         if compared.new.would_clean_up(last) and not compared.own.would_clean_up(last):
             raise Untraceable("it has failed where the new code would have cleaned up", findings.place_of(last.plan))
+    run, plan = compared.run, compared.new.plan
+    if run.expiry_ms(run.plan) != run.expiry_ms(plan) and version.WHOLE_REQUESTS.is_active(run.context.txn):
+        compared.add(findings.change("the new retention applies, counted from the failure"))
 
 
 def _is_inside_caught(compared: VersionComparison, thread: ThreadRun) -> bool:
@@ -353,6 +386,8 @@ def _move(compared: VersionComparison) -> None:
         cleanups.mark(history.last_record(run, thread), cursors[thread.number].cut)
     if continuing and run.wf_run.status == ERROR:
         rescue.resume(run, continuing)
+    elif run.wf_run.status == ERROR:
+        switch.change_retention(run, compared.own.plan)
     for thread in present:
         if thread.status == RUNNING:  # A paused thread is woken when it resumes, in the order that it has had so far.
             wakeups.wake(run, thread.number)

@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from konik.api.pb.enums_pb2 import TASK_PENDING, TASK_SCHEDULED
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits, version
@@ -102,7 +103,7 @@ def compare(record: PastStep, own: Tracer, new: Tracer, earlier: Sequence[Findin
     if cursor.replaces:
         yield findings.replaced(record.plan, step)
     elif not set(changed).isdisjoint(OPTIONS):
-        yield findings.change(f"the open step {name} gets other options", place)
+        yield findings.change(f"the open step {name} gets other options{_effect_of_options(record)}", place)
     if step.kind == "task":
         _drop_kept_arguments(record, request)
     if STEPS[step.kind].change is not None:
@@ -110,6 +111,13 @@ def compare(record: PastStep, own: Tracer, new: Tracer, earlier: Sequence[Findin
         new.run.context.fuel += request.ByteSize()
         if cursor.replaces and new.trace.ByteSize() > limits.HEAP_BYTES_RETRACED_MAX:
             raise Untraceable("it has too many open calls with large arguments that change", place)
+
+
+def _effect_of_options(record: PastStep) -> str:
+    if record.plan.kind != "task" or is_unseen(record):
+        return ""
+    is_retrying = task.task_of(record).task_run.status in (TASK_PENDING, TASK_SCHEDULED)
+    return " for its pending retry, which is still made" if is_retrying else " from its next attempt"
 
 
 def _drop_kept_arguments(record: PastStep, request: Node) -> None:

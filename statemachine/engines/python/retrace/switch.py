@@ -16,6 +16,7 @@ from konik.statemachine.engines.python.live import (
     migration,
     mirror,
     node_runs,
+    pruning,
     rescue,
     threads,
     timeouts,
@@ -26,7 +27,7 @@ from konik.statemachine.engines.python.live.steps import STEPS
 from konik.statemachine.engines.python.retrace import findings, history, outcomes, workspace
 from konik.statemachine.engines.python.retrace.history import PastStep
 from konik.statemachine.engines.python.retrace.tracer import AT_STEP, FAILED, Tracer
-from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import failures, indexed_inputs, user_tasks
@@ -37,6 +38,7 @@ from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.timing import timers
 
 
 def abandon(last: PastStep, cut: TraceCursor.Cut) -> None:
@@ -101,8 +103,11 @@ def carry_over(last: PastStep, old: Tracer, new: Tracer) -> None:
         _set_alarms(last, own.alarms, cursor.alarms)
     if cursor.HasField("request"):
         _change(last, requests.as_step(node, cursor.request))
-    if failure_holds.is_held(last) and version.WHOLE_REQUESTS.is_active(last.run.context.txn):
-        _change_hold(current_node(last.run, last.thread), cursor, hold_ms)
+    if version.WHOLE_REQUESTS.is_active(last.run.context.txn):
+        if failure_holds.is_held(last):
+            _change_hold(current_node(last.run, last.thread), cursor, hold_ms)
+        if bool(hold_ms) != bool(new.plan.hold_ms):
+            failure_holds.review_abort(current_node(last.run, last.thread))
     last.run.save_node_run(node_run)
 
 
@@ -162,6 +167,15 @@ def install(new: Tracer, present: list[ThreadRun]) -> None:
     for thread in present:
         mirror.rebuild(run, thread, inputs, new.trace.assigned)
     indexed_inputs.update(run)
+    pruning.on_migrated(run, old)
+
+
+def change_retention(run: Run, old: Plan) -> None:
+    """Call it for a run that has moved, and stays failed."""
+    if (old_ms := run.expiry_ms(old)) != run.expiry_ms(run.plan) and version.WHOLE_REQUESTS.is_active(run.context.txn):
+        if old_ms is not None:
+            timers.stop(run.context, old_ms, run.prefix + keys.PART_WF_RUN)
+        run.start_retention()
 
 
 def _change_version(new: Tracer) -> None:

@@ -50,8 +50,8 @@ class Workspace:
         self.heaps = ScratchHeap(0), ScratchHeap(1)
 
     def start_again(self) -> None:
-        """Like `clear`, but the next `store` also deletes the cells of earlier slices."""
-        self.progress = RetracingProgress(purpose=self.progress.purpose)
+        """Begins a further pass. The next `store` also deletes the cells of earlier slices."""
+        self.progress = RetracingProgress(purpose=self.progress.purpose, still_failing=self.progress.still_failing)
         for heap in self.heaps:
             heap.written |= dict.fromkeys(heap.cells())
 

@@ -117,6 +117,13 @@ def follow_unwinding(at: At) -> None:
             _set_unwinding(at, True)
 
 
+def review_abort(at: At) -> None:
+    """Call it when a move turns holds on or off. Only a version with holds notes that an abort is being raised."""
+    if at.thread.aborted and not abort.is_pending(at.thread):
+        is_raising = any("Aborted" in each.classes for each in at.node_run.failures) or abort.is_cleanup(at)
+        _set_unwinding(at, is_raising and at.run.plan.hold_ms > 0)
+
+
 def _source(at: At) -> ThreadRun | None:
     """Returns the handler, branch or child workflow whose failure has become that of the NodeRun."""
     group, waiting = at.node_run.start_multiple_threads.group, at.node_run.wait_for_child_wf

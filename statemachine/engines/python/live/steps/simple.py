@@ -1,10 +1,13 @@
 """Steps without work of their own: ENTRYPOINT, EXIT and THROW_EVENT."""
 
+from contextlib import suppress
+
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import blocks, restarts, totals
 from konik.statemachine.engines.python.live.control import abort, discarding
 from konik.statemachine.engines.python.live.steps.step import StepType, value_of
+from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.throw_event import THROW_EVENT_NODE
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, WORKFLOW_EVENTS, external_event_key, workflow_event_key
@@ -30,6 +33,18 @@ def _interrupt_content(at: At) -> VariableValue | None:
 
 def _return(at: At) -> None:
     discarding.check_exit(at)
+    _store_result(at)
+
+
+def _change_result(old: At, at: At) -> None:
+    if at.thread.number == 0:
+        at.thread.ClearField("output")
+        with suppress(*failures.NODE_ERRORS):  # `_may_end` will raise it.
+            _store_result(at)
+        at.run.save()
+
+
+def _store_result(at: At) -> None:
     if at.plan.node.exit.HasField("return_content"):
         content = at.plan.node.exit.return_content
         output = value_of(at, content)
@@ -75,5 +90,5 @@ def _throw(at: At) -> None:
 
 
 ENTRYPOINT = StepType(proceed=_begin, output=_interrupt_content)
-EXIT = StepType(_return, _may_end)
+EXIT = StepType(_return, _may_end, change=_change_result)
 THROW_EVENT = StepType(arrive=_throw)
