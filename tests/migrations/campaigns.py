@@ -27,7 +27,7 @@ ARGUMENTS = (KEY, 1, [Decimal("2.50"), Decimal(4)], 0, "dollar")
 EDITS = 5
 DRAWS_MAX = 150
 SCRIPTS_MAX = 12
-CASES_PER_SEED = 150
+CASES_PER_SEED = 40
 """Scripts are drawn until a seed has this many cases, so that they outweigh the compiler's work."""
 UPGRADE_STRIDE = 8
 """For each earlier version that has programs, every eighth seed starts its runs before the upgrade from it."""

@@ -196,7 +196,8 @@ class Cluster:
 
     def state(self):
         """Returns a value that is equal for two clusters that will behave alike."""
-        return {key: value for key, value in self.engine.view.pairs.items() if key[0] not in _BOOKKEEPING}
+        pairs, scratch = self.engine.view.pairs, keys.wf_run(self.engine.tenant, ROOT) + keys.PART_WORKSPACE
+        return {key: it for key, it in pairs.items() if key[0] not in _BOOKKEEPING and not key.startswith(scratch)}
 
     @property
     def now_s(self):

@@ -5,6 +5,7 @@ id, start time and random values.
 """
 
 import inspect
+import re
 import traceback
 from collections import Counter
 from difflib import unified_diff
@@ -13,7 +14,7 @@ from itertools import zip_longest
 from math import inf
 from typing import NamedTuple
 
-from konik.api.pb.enums_pb2 import HALTED, TASK_PENDING, TASK_RUNNING, TASK_SCHEDULED
+from konik.api.pb.enums_pb2 import ERROR, HALTED, TASK_PENDING, TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
 from konik.statemachine.version import KNOWN, PYTHON_WORKFLOWS, RETRACEABLE_HISTORY
 from tests.migrations import laws, variables
@@ -69,7 +70,7 @@ class Moment:
 
     @cached_property
     def past(self):
-        """What cannot be changed any more: the attempts, the forms that were shown, and the finished steps."""
+        """What cannot be changed any more: attempts, shown forms, events, finished steps and rescues."""
         forms = [
             (each.user_task_def_id.name, each.user_id, each.user_group, each.notes)
             for _, each in self.records.ordered("PART_USER_TASK_RUN")
@@ -80,11 +81,21 @@ class Moment:
             for at, each in self.records.steps.items()
             if each.HasField("end_time") and (kind := each.WhichOneof("node_type")) not in (None, "exit")
         ]
-        return [each[:-1] for each in self.calls], forms, events, steps
+        rescues = [each for each, status in self.answers if (each[1], status) == ("rescue", "OK")]
+        return [each[:-1] for each in self.calls], forms, events, steps, self.records.event_contents, rescues
 
     @property
-    def rates(self):
-        return [(each.id, each.spent, each.spent_at_ms) for each in self.records["LIMIT_KEY"] if each.spent]
+    def holds(self):
+        """The failures that are or were held, and the times at which holds have expired."""
+        held = [(at[:2], each.hold) for at, each in self.records.steps.items() if each.HasField("hold")]
+        return [(thread, each.outcome, each.outcome == each.EXPIRED and each.until) for thread, each in held]
+
+    @property
+    def grants(self):
+        """What the rates have spent, and when the attempts that are over or paused have entered their queues."""
+        rates = [(each.id, each.spent, each.spent_at_ms) for each in self.records["LIMIT_KEY"] if each.spent]
+        attempts = [it for _, each in self.records.ordered("PART_TASK_RUN") for it in each.attempts]
+        return rates, [each.schedule_time for each in attempts if each.paused or each.HasField("end_time")]
 
 
 def _subject(records, step):
@@ -249,13 +260,19 @@ class Comparison:
                 name for name, value in cluster.variables().items() if value not in (values.get(name, value), MASKED)
             ]:
                 broken.append(("a verdict lists each change", f"it is SAME, although {changed} change"))
-        if reason := (after.past, after.rates) != (twin.past, twin.rates) and _why_no_twin(before, twin, has_waited):
+        reason = (after.past, after.grants) != (twin.past, twin.grants) and _why_no_twin(before, twin, has_waited)
+        if not reason and before.holds != twin.holds and _has_other_holds(old, new, verdict):
+            reason = "a failure would have been held for another time"
+            broken += laws.after_another_hold_time(cluster, verdict)
+        if reason:
             self.counts[f"have no twin: {reason}"] += 1
             if has_waited and verdict.kind == Verdict.SAME and before.past != after.past:
                 broken.append(("a verdict says that a failed run continues", _reasons(verdict)))
             _require_none([*broken, *laws.at_the_end(cluster, self._finish(index).records)])
             return False
-        if _running_options(before) != _running_options(twin):
+        if _running_options(after) != _running_options(twin):
+            if not any("from its next attempt" in each.text for each in verdict.findings):
+                broken.append(("a verdict says that an attempt keeps its options", _reasons(verdict)))
             # An attempt keeps the options with which it has started, so the two are alike only from the next one on.
             after, twin, is_plain = self._after_crash(after), self._after_crash(twin), False
         expected = self._course(new).ending if is_plain else self._finish(index, twin)
@@ -348,7 +365,7 @@ class Comparison:
         stage = inf if cluster.has_done("rewind") else int(cluster.variables().get("stage", 0))
         is_unreached = stage < (changed := _first_changed_stage(old, new)) or changed == inf
         is_unreached |= has_same_past and _edit_name(old, new) in _EDITS_OF_CALLS
-        is_healthy = is_live(root) and not any(map(has_failed, runs)) and not root.HasField("rewind")
+        is_healthy = is_live(root) and all(each.status != ERROR for each in runs) and not root.HasField("rewind")
         return is_unreached and is_healthy and not _may_lack_history(root)
 
     def _migrations(self, runs, new):
@@ -388,7 +405,7 @@ class Comparison:
         return [f"state: {name}" for name, is_true in states.items() if is_true]
 
     def _migrate(self, migrations, new, is_thorough):
-        """Moves all runs or none of them. Returns the worst verdict."""
+        """Moves all runs or none of them. Returns the worst verdict, with the findings of all."""
         cluster, state = self.cluster, self.cluster.state()
         cluster.code = self._codes[new]
         cluster.make_current(cluster.code.specs)
@@ -409,14 +426,21 @@ class Comparison:
                 raise Violation("a run has the version that its verdict states", _reasons(verdict))
             if not verdict.moves and cluster.state() != state:
                 raise Violation("a run that stays is untouched", "the state has changed")
-        return max(verdicts, key=lambda each: each.kind)
+        worst = max(verdicts, key=lambda each: each.kind)
+        return Verdict(kind=worst.kind, moves=worst.moves, findings=[it for each in verdicts for it in each.findings])
 
     def _check_consents(self, migrations, before, index):
         """No twin says how such a run ends. It must move, keep the laws, and continue without an internal error."""
         cluster, consents = self.cluster, []
         for id, migrate in migrations:
             if (verdict := cluster.migrate(id, migrate)).kind == Verdict.DIFFERS:
-                migrate.accept.extend(sorted({each.consent for each in verdict.findings if each.consent}))
+                listed = sorted({each.consent for each in verdict.findings if each.consent})
+                for withheld in listed if len(listed) > 1 else ():
+                    self.counts["subsets of consents"] += 1
+                    migrate.accept[:] = [each for each in listed if each != withheld]
+                    if cluster.migrate(id, migrate).moves:
+                        raise Violation("no consent implies another", f"it moves without {withheld}")
+                migrate.accept[:] = listed
                 if not (accepted := cluster.migrate(id, migrate)).moves:
                     raise Violation("the listed consents suffice", f"{_reasons(verdict)}, then {_reasons(accepted)}")
                 consents += migrate.accept
@@ -493,6 +517,11 @@ def _until(moment, time_ms):
     steps = [each for each in records["PART_NODE_RUN"] if place(each.id) in records.abandoned]
     attempts = [each for each in moment.calls if each.time_ms <= time_ms]
     return attempts, [(each.end_time, _subject(records, each)) for each in steps]
+
+
+def _has_other_holds(old, new, verdict):
+    periods = [re.findall(r"hold_failures=.*?\)", each.source) for each in (old, new)]
+    return periods[0] != periods[1] or "ends the hold" in _reasons(verdict)
 
 
 def _why_no_twin(run, twin, has_waited):

@@ -162,6 +162,21 @@ class Editor:
         block.statements = [self._new(f"def {name}(count: int) -> None:", body, f"{name}(count)")]
         return NO_STAGE
 
+    def inline_helper(self):
+        """The helper's variables become those of its caller, under new names."""
+        if not (calls := self._matches(r"^(\w+) = (helper_\d+)\(key, (.*)\)$", self._blocks())):
+            return None
+        parts, index, call, *_ = self.pick(*calls)
+        (helper,) = (each for each in self.program.functions.statements if f"def {call[2]}(" in each.parts[0])
+        *body, last = helper.blocks[0].lines()
+        if any(line.endswith("return total") for line in body):
+            return None
+        own = r'(?<![\w."])(given|total|label|amount|items|alias|order|began|(branch|round|error)_\d+)\b'
+        renamed = partial(re.sub, own, rf"\1_{self.author.new_id()}")
+        result = renamed(last.removeprefix("return "))
+        parts[index : index + 1] = [f"{renamed('given')} = {call[3]}", *map(renamed, body), f"{call[1]} = {result}"]
+        return NO_STAGE
+
     def reorder_parameters(self):
         settings = self.program.settings
         settings["parameters"] = ", ".join(reversed(settings["parameters"].split(", ")))
@@ -324,6 +339,7 @@ WEIGHTS = {
     Editor.wrap_without_effect: 2,
     Editor.extract_function: 3,
     Editor.extract_helper: 4,
+    Editor.inline_helper: 8,
     Editor.reorder_parameters: 1,
     Editor.add_task_parameter: 2,
     Editor.insert: 6,

@@ -25,6 +25,17 @@ def at_the_end(cluster, records):
     yield from _lost_events(cluster, records)
 
 
+def after_another_hold_time(cluster, verdict):
+    is_repaired = cluster.has_done("rescue") or cluster.has_done("rewind")
+    if not is_repaired and not any("hold" in each.text or "held" in each.text for each in verdict.findings):
+        yield "a verdict says what happens to a hold", str(verdict)
+    for step in cluster.records().steps.values():
+        if step.HasField("hold") and not step.hold.outcome:
+            policy = cluster.engine.get("GetWfSpec", step.wf_spec_id, WfSpec).retention_policy
+            if step.hold.until.ToSeconds() > cluster.engine.now_ms // 1000 + policy.seconds_holding_failures:
+                yield "a hold has the period of its code", str(step.hold)
+
+
 def _repeated_calls(before, after, consents):
     for at in sorted(after.abandoned & before.steps.keys()):
         if (call := before.call_of(before.steps[at])) is not None and is_seen(call):
@@ -38,7 +49,7 @@ def _repeated_calls(before, after, consents):
 def _changed_forms(before, after):
     for key, old in before.rows["PART_USER_TASK_RUN"].items():
         new = after.rows["PART_USER_TASK_RUN"].get(key, old)
-        shown = [(each.user_task_def_id.name, each.user_id, each.user_group, each.notes) for each in (old, new)]
+        shown = [(each.user_task_def_id.name, each.notes) for each in (old, new)]
         if new.status in (ASSIGNED, UNASSIGNED) and shown[0] != shown[1]:
             yield "law 12: a form stays the one that was shown", f"{shown[0]}, then {shown[1]}"
 

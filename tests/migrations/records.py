@@ -7,7 +7,10 @@ from itertools import zip_longest
 
 from google.protobuf.message import Message
 
+from konik.api.pb.enums_pb2 import TASK_RUNNING
 from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.statemachine.runs.tasks.task_runs import ROUTE, copy_fields
+from konik.statemachine.runs.user_tasks import OPEN
 from konik.statemachine.storage import keys, tables
 
 
@@ -29,6 +32,10 @@ IGNORED = _listed(
         "it is a hint to look for interrupts": "WfRun.has_stored_interrupts",
         "a move creates the variables that are new": "Variable.created_at",
         "a move neither writes nor deletes past log lines": "NodeRun.logs",
+        "it says which version has drawn with which seed; the draws are compared": "PART_SEEDS",
+        "it names the parameters with which the run has started; their values are compared": "WfRun.passed_inputs",
+        "a refused repair leaves its scratch data, and the next one deletes it": "PART_WORKSPACE",
+        "a permit on other terms is requested at the move": "Permit.since",
         "they quote a line of the code that has raised": "Failure.place Failure.message NodeRun.error_message "
         "ThreadRun.error_message",
     }
@@ -38,6 +45,7 @@ PAST = _listed(
         "they name the code that has run": "NodeRun.wf_spec_id NodeRun.node_name NodeRun.thread_spec_name "
         "ThreadRun.wf_spec_id ThreadRun.thread_spec_name StartMultipleThreadsRun.thread_spec_name "
         "RunChildWfNodeRun.wf_spec_id ExitRun.restarted_in UserTaskRun.user_task_def_id TaskRun.task_def_revision",
+        "only a version with holds notes an abort": "ThreadRun.is_unwinding",
         "they are the options with which the step has run": "NodeRun.timeout NodeRun.deadline FailureHold.until "
         "SleepNodeRun.maturation_time GroupRun.limit TaskRun.timeout_seconds TaskRun.total_attempts "
         "TaskRun.exponential_backoff TaskRun.unlimited_retries TaskRun.non_retryable TaskRun.permits TaskRun.queue",
@@ -109,7 +117,15 @@ def _table(key):
 @lru_cache(50_000)
 def _row(key, raw):
     table = _table(key)
-    return table, _TYPES[table].FromString(raw) if table in _TYPES else (key, raw)
+    record = _TYPES[table].FromString(raw) if table in _TYPES else (key, raw)
+    if table == "LIMIT_KEY" and not record.spent:  # It only dates what was spent.
+        record.spent_at_ms = 0
+    if table == "PART_TASK_RUN" and record.HasField("next_attempt") and record.status != TASK_RUNNING:
+        copy_fields(record.next_attempt, record, ROUTE).ClearField("next_attempt")  # A rescue would use these.
+    if table == "PART_USER_TASK_RUN":  # A move adds an assignment to the form's history. The assignee is compared.
+        for event in [each for each in record.events if each.HasField("assigned")]:
+            record.events.remove(event)
+    return table, record
 
 
 class Records:
@@ -143,6 +159,17 @@ class Records:
     @cached_property
     def calls(self):
         return {(each.id.wf_run_id.id, each.id.task_guid): each for each in self["PART_TASK_RUN"]}
+
+    @property
+    def event_contents(self):
+        """The row of a queue precedes those of its events, whose keys extend its key."""
+        events, queue = [*self["CORRELATED_EVENT"], *self["PART_EXTERNAL_EVENT"]], b"\xff"
+        for key, raw in self["EVENT_QUEUE"]:
+            if key.startswith(queue):
+                events.append(tables.QUEUED_EVENTS.parse(raw))
+            else:
+                queue = key
+        return {each.content.str for each in events}
 
     def call_of(self, step):
         return self.calls.get((step.id.wf_run_id.id, step.task.task_run_id.task_guid))
@@ -187,9 +214,10 @@ class Records:
     def _is_leftover(self, table, key, record):
         """Whether a row has no effect on the run any more, so that only one of the two may have it."""
         if table == "TIMER":
-            if record.HasField("sleep"):  # A sleep ignores the timer of an end that was changed.
-                step = self.steps.get(place(record.sleep))
-                return not step or step.sleep.maturation_time.ToMilliseconds() != int.from_bytes(key[1:9])
+            if record.HasField("sleep"):  # A sleep ignores its timer if it was cancelled, or its end was changed.
+                if (step := self.steps.get(place(record.sleep))) is None or step.HasField("end_time"):
+                    return True
+                return step.sleep.maturation_time.ToMilliseconds() != int.from_bytes(key[1:9])
             if record.HasField("user_task_action"):  # A closed form ignores its reminders.
                 step = self.steps.get(place(record.user_task_action.node_run_id))
                 return not step or step.HasField("end_time")
@@ -199,14 +227,23 @@ class Records:
         if table not in ("PART_KEPT_VALUE", "PART_VARIABLE", "PART_THREAD_SET"):
             return False
         run, rest = key[: (end := keys.end_of_wf_run(key))], key[end + 1 :]
-        if table == "PART_THREAD_SET":  # The threads that are to look at their steps again after a handler.
-            return rest[:1] == b"\x03"
+        if table == "PART_THREAD_SET":  # Needless wake-ups after a handler, and the list that saves such wake-ups.
+            return rest[:1] in (b"\x03", b"\x09") or (rest[:1] == b"\x06" and self._has_offer(keys.last_number(key)))
         if table == "PART_KEPT_VALUE":  # The first value of an input that still has it, or that the code lacks.
             variable = self.rows["PART_VARIABLE"].get(run + rest)
             return rest[:1] == keys.PART_VARIABLE and (variable is None or variable.value == record.value)
         # A finished branch or handler keeps the variables of its own version.
         thread = self.rows["PART_INACTIVE_THREAD_RUN"].get(run + keys.PART_INACTIVE_THREAD_RUN + rest[:4])
         return thread is not None and thread.thread_run.HasField("end_time")
+
+    def _has_offer(self, thread):
+        """Version 2 leaves a paused thread among those that expect an event, and does not mark its offer as held."""
+        offered = (at[1] for at, each in self.steps.items() if each.external_event.offered_guid)
+        return self.is_of_version_2 and thread in offered
+
+    @cached_property
+    def is_of_version_2(self):
+        return not all(each.machine_version for each in self["PART_WF_RUN"])
 
     def watched_deadlines(self):
         """A workflow's deadline needs its own timer only during a pause or a handler. Further ones do nothing."""
@@ -223,7 +260,9 @@ class Records:
         if table == "PART_CLAIM" and before.permits[0].is_granted and before.permits[0].id == now.permits[0].id:
             return GRANTED
         if table == "PART_USER_TASK_RUN":
-            before = self.steps.get(place(before.node_run_id))
+            return frozenset() if before.status in OPEN else PAST
+        if table == "PART_NODE_RUN" and self.is_of_version_2 and not before.HasField("end_time"):
+            return frozenset(["ExternalEventNodeRun.offer_is_held"])  # See `_has_offer`.
         before = getattr(before, "thread_run", before)
         is_over = table != "PART_WF_RUN" and hasattr(before, "end_time") and before.HasField("end_time")
         return PAST if is_over else frozenset()
