@@ -70,7 +70,7 @@ class Moment:
 
     @cached_property
     def past(self):
-        """What cannot be changed any more: attempts, shown forms, events, finished steps and rescues."""
+        """What cannot be changed any more: attempts, shown forms, events, finished steps and repairs."""
         forms = [
             (each.user_task_def_id.name, each.user_id, each.user_group, each.notes)
             for _, each in self.records.ordered("PART_USER_TASK_RUN")
@@ -81,8 +81,8 @@ class Moment:
             for at, each in self.records.steps.items()
             if each.HasField("end_time") and (kind := each.WhichOneof("node_type")) not in (None, "exit")
         ]
-        rescues = [each for each, status in self.answers if (each[1], status) == ("rescue", "OK")]
-        return [each[:-1] for each in self.calls], forms, events, steps, self.records.event_contents, rescues
+        repairs = [each for each, status in self.answers if each[1] in ("rescue", "rewind") and status == "OK"]
+        return [each[:-1] for each in self.calls], forms, events, steps, self.records.event_contents, repairs
 
     @property
     def holds(self):
@@ -521,7 +521,7 @@ def _until(moment, time_ms):
 
 def _has_other_holds(old, new, verdict):
     periods = [re.findall(r"hold_failures=.*?\)", each.source) for each in (old, new)]
-    return periods[0] != periods[1] or "ends the hold" in _reasons(verdict)
+    return periods[0] != periods[1] or any(re.search("deadline.* hold", each.text) for each in verdict.findings)
 
 
 def _why_no_twin(run, twin, has_waited):

@@ -35,7 +35,8 @@ IGNORED = _listed(
         "it says which version has drawn with which seed; the draws are compared": "PART_SEEDS",
         "it names the parameters with which the run has started; their values are compared": "WfRun.passed_inputs",
         "a refused repair leaves its scratch data, and the next one deletes it": "PART_WORKSPACE",
-        "a permit on other terms is requested at the move": "Permit.since",
+        "it counts the form's assignments, and a move can add one": "UserTaskTriggerReference.user_task_event_number",
+        "a permit on other terms is requested at the move": "Permit.since TaskAttempt.schedule_time",
         "they quote a line of the code that has raised": "Failure.place Failure.message NodeRun.error_message "
         "ThreadRun.error_message",
     }
@@ -45,6 +46,8 @@ PAST = _listed(
         "they name the code that has run": "NodeRun.wf_spec_id NodeRun.node_name NodeRun.thread_spec_name "
         "ThreadRun.wf_spec_id ThreadRun.thread_spec_name StartMultipleThreadsRun.thread_spec_name "
         "RunChildWfNodeRun.wf_spec_id ExitRun.restarted_in UserTaskRun.user_task_def_id TaskRun.task_def_revision",
+        "they name the assignee that a reminder has had": "UserTaskTriggerReference.user_id "
+        "UserTaskTriggerReference.user_group",
         "only a version with holds notes an abort": "ThreadRun.is_unwinding",
         "they are the options with which the step has run": "NodeRun.timeout NodeRun.deadline FailureHold.until "
         "SleepNodeRun.maturation_time GroupRun.limit TaskRun.timeout_seconds TaskRun.total_attempts "
@@ -190,6 +193,9 @@ class Records:
         for run, name, cell in reached:
             addresses, _, content = cell.partition(b"|")
             for address in addresses.split():
+                if (cells := objects[run, address]) and cells[0][2].startswith(b'|["scalar"'):
+                    content = content.replace(b"[%s]" % address, cells[0][2])  # Equal ones may share a cell.
+                    continue
                 if (run, address) not in numbers:
                     numbers[run, address] = len(numbers)
                     reached += objects[run, address]

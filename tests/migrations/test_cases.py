@@ -49,6 +49,7 @@ CASES = {
         "undo(note, key)\nwith parallel():\n    flaky(2)\n    paid.wait(key)",
         [(120, "rescue"), (180, MOVE)],
     ),
+    "a wait that is replaced during a pause": ("paid.wait(key)", "own.wait(key)", [(60, "pause"), (120, MOVE)]),
     "the caught failure of a handler": (
         FAILING_HANDLER,
         f"{FAILING_HANDLER}\nnote(key)",

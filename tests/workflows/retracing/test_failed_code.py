@@ -197,8 +197,8 @@ def test_a_held_run_stays_held_if_the_new_code_times_out_too():
     cluster.skip(HOUR)
     deploy(cluster, flow, hold_failures=2 * DAY)
     assert findings(run.migrate()) == [
-        "the new code still fails with TimeoutError",
         "the failure is held for another time",
+        "the new code still fails with TimeoutError",
     ]
     cluster.skip(2 * DAY - HOUR)
     assert run.is_held
@@ -250,3 +250,18 @@ def test_a_further_compensation_is_not_reported_as_a_fix():
     deploy(cluster, undoing(["a", "b"]))
     assert findings(run.migrate())[0] == "the new code compensates after the failure"
     assert (made(cluster), run.status) == (["charge -1", "release b", "release a"], "ERROR")
+
+
+def test_a_branch_that_cannot_be_rescued_does_not_get_its_temporaries_back():
+    def flow() -> None:
+        for cents in parallel([-1]):
+            undo(release, "seat")
+            charge(cents)
+
+    def names():
+        return {key for key in cluster.engine.view.pairs if b"%undo" in key}
+
+    cluster, run = started(flow)
+    before = names()
+    deploy(cluster, flow, retention=DAY)
+    assert (run.migrate().moved, names()) == (1, before)

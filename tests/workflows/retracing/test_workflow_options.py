@@ -92,6 +92,17 @@ def test_the_report_says_what_a_deadline_does_to_a_hold(hours, text):
     assert findings(run.migrate()) == [text]
 
 
+@pytest.mark.parametrize("is_held", [True, False])
+def test_the_report_says_what_the_deadline_of_a_run_does_to_held_code(is_held):
+    def flow(size: int) -> int:
+        return [1 // size, charge(1)][0]
+
+    cluster, run = started(flow, 0, hold_failures=DAY)
+    cluster.skip(2 * HOUR if is_held else DAY)
+    deploy(cluster, flow, hold_failures=DAY, deadline=HOUR)
+    assert findings(run.migrate())[0].endswith("ends the hold" if is_held else "does not apply to an earlier hold")
+
+
 @pytest.mark.parametrize("old", [None, HOUR, 3 * DAY])
 def test_a_run_that_stays_failed_gets_the_new_retention(old):
     cluster, run = started(failing(DAY), retention=old)

@@ -3,7 +3,6 @@
 from collections.abc import Iterable
 
 from konik.api.pb.enums_pb2 import ERROR
-from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import KeptRepair, TraceCursor
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
@@ -13,6 +12,7 @@ from konik.statemachine.engines.python.retrace import (
     alignment,
     cleanups,
     findings,
+    held_failures,
     history,
     matching,
     open_steps,
@@ -26,7 +26,6 @@ from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer, Tu
 from konik.statemachine.engines.python.retrace.workspace import Workspace
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.runs import failures
-from konik.statemachine.runs.incidents import steps
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.encoding import milliseconds
 
@@ -87,16 +86,11 @@ class VersionComparison(Pass):
         if self.own.is_faithful and new.HasField("cut"):
             new.cut.own_node = new.cut.own_node or own_node
         self._compare_conditions(self.new.cursors, record.ms)
-        if self.own.plan.hold_ms != self.new.plan.hold_ms and not new.HasField("cut"):
-            self._compare_past_hold(record, own, has_crashed=own.has_crashed and not had_crashed)
-
-    def _compare_past_hold(self, record: PastStep, own: TraceCursor, *, has_crashed: bool) -> None:
-        failure = next(iter(record.node_run.failures), None)
-        is_error = failure is not None and failures.status_of(failure) == ERROR and not self.own.catches(own, failure)
-        is_rescued = any(each.kind in (Repair.RESCUE, Repair.SKIP) for each in record.node_run.repairs)
-        if (is_error or has_crashed) and not (is_rescued or record.is_abandoned or failure_holds.is_held(record)):
-            if version.WHOLE_REQUESTS.is_active(self.run.context.txn):
-                self.add(findings.change("the new hold time does not apply to an earlier failure"))
+        has_crashed = own.has_crashed and not had_crashed
+        if (has_crashed or record.failure is not None) and not new.HasField("cut"):
+            found = held_failures.compare(record, self.own, self.new, has_crashed=has_crashed)
+            for finding in found if version.WHOLE_REQUESTS.is_active(self.run.context.txn) else ():
+                self.add(finding)
 
     def _catches_handler_failure(self, record: PastStep) -> bool:
         """Returns whether this record or a later one catches a handler's pending failure. A cut would lose that."""
@@ -164,12 +158,6 @@ class VersionComparison(Pass):
             self.add(findings.timing(node))
         elif step.status not in TERMINAL:
             self.add(findings.change("a timer changes", findings.place_of(node)))
-        elif steps.is_held(step) and version.WHOLE_REQUESTS.is_active(self.run.context.txn):
-            old_ms, new_ms = ([it.due_ms for it in each.alarms if it.kind == it.DEADLINE] for each in cursors)
-            if old_ms != new_ms:
-                is_over = any(due_ms <= self.run.now_ms for due_ms in new_ms)
-                text = "a deadline has passed, and ends the hold" if is_over else "a timer changes"
-                self.add(findings.change(text, findings.place_of(node)))
 
     def _compare_conditions(self, numbers: Iterable[int], ms: int) -> None:
         """A condition must become true at the same point of the history."""

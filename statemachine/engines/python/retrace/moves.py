@@ -3,8 +3,6 @@
 A move to the run's own version runs its failed code again.
 """
 
-from itertools import chain
-
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Failure, Repair
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, Verdict
@@ -214,8 +212,7 @@ def _conclude(compared: VersionComparison) -> bool:
     if not continuing and compared.new.plan.spec.id == run.wf_run.wf_spec_id:
         raise Untraceable("it has this version already")
     if version.WHOLE_REQUESTS.is_active(run.context.txn):
-        holds = (open_steps.compare_hold(last, compared.new.plan) for last in lasts if last not in continuing)
-        for finding in chain(*holds, open_steps.moved_calls(compared.own, compared.new, compared.progress.findings)):
+        for finding in open_steps.moved_calls(compared.own, compared.new, compared.progress.findings):
             compared.add(finding)
     _compare_interrupts(compared)
     _compare_values(compared, present)
@@ -373,6 +370,10 @@ def _move(compared: VersionComparison) -> None:
     for last in lasts:
         if cursors[last.thread.number].HasField("cut"):
             switch.abandon(last, cursors[last.thread.number].cut)
+    continuing = [thread for thread in present if cursors[thread.number].HasField("cut")]
+    if version.WHOLE_REQUESTS.is_active(run.context.txn) and not (continuing and run.wf_run.status == ERROR):
+        for thread in (each for each in present[1:] if each.status in TERMINAL):
+            new.forget_temporaries(thread)
     new.finish()
     switch.install(new, present)
     if isinstance(compared, IdentityComparison):
@@ -380,7 +381,6 @@ def _move(compared: VersionComparison) -> None:
     for last in lasts:
         if not cursors[last.thread.number].HasField("cut"):
             switch.carry_over(last, compared.own, new)
-    continuing = [thread for thread in present if cursors[thread.number].HasField("cut")]
     for thread in continuing:
         switch.continue_thread(run, thread, cursors[thread.number])
         cleanups.mark(history.last_record(run, thread), cursors[thread.number].cut)

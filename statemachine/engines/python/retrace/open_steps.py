@@ -18,7 +18,6 @@ from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live import migration
-from konik.statemachine.engines.python.live.control import failure_holds
 from konik.statemachine.engines.python.live.steps import STEPS, task, waits
 from konik.statemachine.engines.python.retrace import alignment, findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
@@ -136,13 +135,6 @@ def _require_blocks(old: Node, new: Node, earlier: Sequence[Finding], place: str
         if (each.limit, each.key.literal_value) not in held and each.limit not in named:
             text = f"it has no permit of {each.limit}, under which the new code takes its open step; try again later"
             raise Untraceable(text, place)
-
-
-def compare_hold(last: PastStep, plan: Plan) -> Iterator[Finding]:
-    run = last.run
-    if failure_holds.is_held(last) and plan.hold_ms != run.plan.hold_ms:
-        is_over = failure_holds.start_of(last, run.plan.hold_ms) + plan.hold_ms <= run.now_ms
-        yield findings.change("the held failure is released" if is_over else "the failure is held for another time")
 
 
 def moved_calls(own: Tracer, new: Tracer, earlier: Sequence[Finding]) -> Iterator[Finding]:

@@ -130,9 +130,13 @@ class Tracer:
                 )
             if thread.type != CHILD or _has_decided(self.run, thread):
                 self.trace.failures[thread.number].CopyFrom(cursor.failure)
-        if not thread.rescuable:
-            self.session.forget(thread.number, self.plan.threads[cursor.thread_spec].spec.temporaries)
+        self.forget_temporaries(thread)
         del self.cursors[thread.number]
+
+    def forget_temporaries(self, ended: ThreadRun) -> None:
+        if not ended.rescuable:
+            spec = self.plan.threads[self.cursors[ended.number].thread_spec].spec
+            self.session.forget(ended.number, spec.temporaries)
 
     def apply(self, repair: KeptRepair, sequence: int) -> None:
         if not repair.name:

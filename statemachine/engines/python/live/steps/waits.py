@@ -2,7 +2,7 @@
 
 from datetime import timedelta
 
-from konik.api.pb.enums_pb2 import TASK_RUNNING
+from konik.api.pb.enums_pb2 import HALTED, TASK_RUNNING
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, messages, version
@@ -80,6 +80,8 @@ def _change_event(old: At, at: At) -> None:
         external_events.stop_waiting(old)
         waiting.Clear()
         _expect_event(at)
+        if at.thread.status == HALTED:  # A paused thread must notice its event too, to get its turn.
+            wakeups.wake(at.run, at.thread.number)
 
 
 def is_unanswered(at: At) -> bool:

@@ -1,0 +1,66 @@
+"""Says what another hold time or deadline means for a run's failures. `switch.py` gives it to those that are held."""
+
+from collections.abc import Iterator
+
+from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.node_run_pb2 import Repair
+from konik.api.pb.repairs_pb2 import Finding
+from konik.statemachine import limits
+from konik.statemachine.engines.python.kernel import requests
+from konik.statemachine.engines.python.live.control import failure_holds
+from konik.statemachine.engines.python.retrace import findings, history
+from konik.statemachine.engines.python.retrace.history import PastStep
+from konik.statemachine.engines.python.retrace.tracer import AT_STEP, Tracer
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.storage.encoding import milliseconds
+
+
+def compare(record: PastStep, own: Tracer, new: Tracer, *, has_crashed: bool) -> Iterator[Finding]:
+    """Both tracers have just followed the record. `has_crashed` says that the code before it has raised an error."""
+    if record.is_abandoned:
+        return
+    if own.plan.hold_ms != new.plan.hold_ms:
+        yield from _compare_periods(record, own, new, has_crashed=has_crashed)
+    if record.node_run.HasField("hold"):
+        yield from _compare_deadlines(record, own, new)
+
+
+def _compare_periods(record: PastStep, own: Tracer, new: Tracer, *, has_crashed: bool) -> Iterator[Finding]:
+    if failure_holds.is_held(record):
+        is_over = failure_holds.start_of(record, own.plan.hold_ms) + new.plan.hold_ms <= record.run.now_ms
+        yield findings.change("the held failure is released" if is_over else "the failure is held for another time")
+    elif not any(each.kind in (Repair.RESCUE, Repair.SKIP) for each in record.node_run.repairs):
+        errors = (each for each in record.node_run.failures if failures.status_of(each) == ERROR)
+        if has_crashed or any(not own.catches(own.cursors[record.thread.number], each) for each in errors):
+            yield findings.change("the new hold time does not apply to an earlier failure")
+
+
+def _compare_deadlines(record: PastStep, own: Tracer, new: Tracer) -> Iterator[Finding]:
+    number = record.thread.number
+    old_ms, new_ms, node = _deadline_ms(own, number), _deadline_ms(new, number), new.node(new.cursors[number])
+    if old_ms == new_ms:
+        return
+    if failure_holds.is_held(record):
+        text = "a deadline has passed, and ends the hold" if new_ms <= record.run.now_ms else "a timer changes"
+        yield findings.change(text, findings.place_of(node))
+    elif min(old_ms, new_ms) <= _end_ms(record):
+        yield findings.change("the new deadline does not apply to an earlier hold", findings.place_of(node))
+
+
+def _deadline_ms(tracer: Tracer, thread: int) -> int:
+    """A program has only the deadline of its run."""
+    if (cursor := tracer.cursors[thread]).state == AT_STEP:
+        return next((each.due_ms for each in cursor.alarms if each.kind == each.DEADLINE), limits.TIME_MS_MAX)
+    try:
+        time = requests.value(tracer.plan.entrypoint.spec.deadline, tracer.evaluator(0))
+    except NodeFailed:
+        return limits.TIME_MS_MAX
+    return milliseconds(time.utc_timestamp) if time.HasField("utc_timestamp") else limits.TIME_MS_MAX
+
+
+def _end_ms(record: PastStep) -> int:
+    """Returns the latest time at which a finished hold can have ended."""
+    run, thread = record.run, record.thread
+    left_ms = milliseconds(thread.end_time) if record.is_last else history.record(run, thread, record.position + 1).ms
+    return min(left_ms or run.now_ms, milliseconds(record.node_run.hold.until))
