@@ -58,7 +58,7 @@ POLL_INTERVAL_S = 0.1
 MOVE_S = 1.0
 # How long to look for a gap after a kill.
 WATCH_S = 5.0
-# How long runs may take to complete after the last command. A task that was lost on the way must time out first.
+# How long runs may take to complete after the last command or report. A lost task must time out first.
 COMPLETE_MAX_S = 3 * TASK_TIMEOUT_S + 15.0
 READERS = 16
 
@@ -278,7 +278,7 @@ async def _round(cluster: Cluster, settings: Settings, load: Load) -> float:
 
 async def read_back(client: Client, journal: Observations) -> dict[str, Held]:
     """Reads every run of the journal. Acknowledged runs get COMPLETE_MAX_S to complete first."""
-    deadline = time.monotonic() + COMPLETE_MAX_S
+    started = time.monotonic()
     waiting = deque(sorted(journal.asked))
     held: dict[str, Held] = {}
 
@@ -286,6 +286,7 @@ async def read_back(client: Client, journal: Observations) -> dict[str, Held]:
         while waiting:
             run = waiting.popleft()
             status = await _status(client, run)
+            deadline = max([started, *journal.acknowledged_at[-1:]]) + COMPLETE_MAX_S
             if status == LHStatus.RUNNING and run in journal.runs and time.monotonic() < deadline:
                 waiting.append(run)
                 await asyncio.sleep(POLL_INTERVAL_S)

@@ -3,12 +3,14 @@
 import asyncio
 import time
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import grpc.aio
 import pytest
 from rich.console import Console
 
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.bench.load import STEPS, WORKFLOW, ten_steps
 from konik.bench.report import Report, progress
 from konik.bench.scenarios import cases, failover, instructions, latency, search, throughput
@@ -135,6 +137,22 @@ async def test_searches_are_timed_at_the_node_and_for_the_caller_while_others_go
     assert report.server_cpu_ms_per_workflow and min(report.server_cpu_ms_per_workflow.values()) > 0
     assert report.memory_max_mib and min(report.memory_max_mib.values()) > 1
     assert report.restart_s is None and not report.refused_commands
+
+
+async def test_the_audit_waits_for_a_worker_that_is_still_clearing_its_backlog(monkeypatch: Any) -> None:
+    journal, clock = failover.Observations(asked={"run"}, runs={"run"}), SimpleNamespace(now=0.0)
+
+    async def get_wf_run(run):
+        clock.now += failover.COMPLETE_MAX_S
+        journal.acknowledged_at.append(clock.now)
+        return WfRun(status="RUNNING" if len(journal.acknowledged_at) < 3 else "COMPLETED")
+
+    async def call(rpc, request, answer):
+        return answer()
+
+    monkeypatch.setattr(failover, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    held = await failover.read_back(SimpleNamespace(get_wf_run=get_wf_run, call=call), journal)
+    assert held["run"].status == failover.LHStatus.COMPLETED
 
 
 @pytest.fixture
