@@ -87,12 +87,13 @@ def test_the_tests_of_that_example_pass(commit, tmp_path):
 
 
 @pytest.mark.parametrize("commit", SINCE_0_2)
-def test_the_recorded_workflows_are_deployed_with_todays_sdk_after_that_of_a_release(commit, tmp_path):
+@pytest.mark.parametrize("further", [(), ("workflows.py",)], ids=["alone", "with_littlehorses_client"])
+def test_the_recorded_workflows_are_deployed_with_todays_sdk_after_that_of_a_release(commit, further, tmp_path):
     with Cluster(tmp_path, size=1) as cluster:
         (address,) = cluster.bootstrap().addresses
         for program in ("graphs.py", "functions.py"):
             python(HERE / "recording" / program, address, interpreter=release(commit).python)
-        for program in ("graphs.py", "functions.py", "workflows.py"):
+        for program in ("graphs.py", "functions.py", *further):
             python(HERE / "recording" / program, address)
 
 
