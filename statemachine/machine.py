@@ -12,18 +12,7 @@ import pkgutil
 from collections import Counter
 from collections.abc import Callable, Iterator
 
-from konik.statemachine import (
-    budget,
-    commands,
-    dedup,
-    engines,
-    limits,
-    meta,
-    metrics,
-    queries,
-    runs,
-    version,
-)
+from konik.statemachine import budget, commands, dedup, engines, limits, meta, metrics, queries, runs, version
 from konik.statemachine.commands import security
 from konik.statemachine.commands.reviews import rounds
 from konik.statemachine.context import Reader

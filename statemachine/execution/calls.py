@@ -4,19 +4,9 @@ from collections.abc import Iterator
 
 from google.protobuf.message import Message
 
-from konik.statemachine import (
-    dedup,
-)
+from konik.statemachine import dedup
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.entry import (
-    Accepted,
-    Command,
-    Effect,
-    Result,
-    TransactionOutput,
-    ok,
-    rejected,
-)
+from konik.statemachine.entry import Accepted, Command, Effect, Result, TransactionOutput, ok, rejected
 from konik.statemachine.execution.deliveries import Deliveries
 from konik.statemachine.execution.transactions import EntryProgress, Transactions
 from konik.statemachine.queries.merging import merges

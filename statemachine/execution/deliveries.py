@@ -4,13 +4,9 @@ from bisect import insort
 from collections import deque
 from collections.abc import Iterator
 
-from konik.statemachine import (
-    messages,
-)
+from konik.statemachine import messages
 from konik.statemachine.context import Context, Sent
-from konik.statemachine.entry import (
-    TransactionOutput,
-)
+from konik.statemachine.entry import TransactionOutput
 from konik.statemachine.execution.transactions import EntryProgress, Transactions
 from konik.statemachine.partitions import outbox
 from konik.statemachine.storage.tables import DEFERRED

@@ -5,9 +5,7 @@ from functools import partial
 
 from konik.api.pb.internal_pb2 import Timer
 from konik.statemachine.context import Context
-from konik.statemachine.entry import (
-    TransactionOutput,
-)
+from konik.statemachine.entry import TransactionOutput
 from konik.statemachine.execution.deliveries import Deliveries
 from konik.statemachine.execution.transactions import EntryProgress, Transactions
 from konik.statemachine.runs import dispatch

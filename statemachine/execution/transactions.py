@@ -4,16 +4,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from konik.statemachine import (
-    internal_errors,
-    limits,
-    version,
-)
+from konik.statemachine import internal_errors, limits, version
 from konik.statemachine.budget import FuelBudget
 from konik.statemachine.context import Context, Counted, Plans
-from konik.statemachine.entry import (
-    Command,
-)
+from konik.statemachine.entry import Command
 from konik.statemachine.feed import recording
 from konik.statemachine.partitions import definitions, outbox
 from konik.statemachine.rejection import Code, Rejection
