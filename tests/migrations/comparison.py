@@ -362,6 +362,8 @@ class Comparison:
         root, cluster = runs[0], self.cluster
         if cluster.has_done("assign") and {"rename", "extract_helper"} & {each.name for each in old.edits ^ new.edits}:
             return False
+        if cluster.has_done("upgrade") and "add_task_parameter" in {each.name for each in old.edits ^ new.edits}:
+            return False  # The code was registered before version 4, which stores the arguments that are defaults.
         stage = inf if cluster.has_done("rewind") else int(cluster.variables().get("stage", 0))
         is_unreached = stage < (changed := _first_changed_stage(old, new)) or changed == inf
         is_unreached |= has_same_past and _edit_name(old, new) in _EDITS_OF_CALLS

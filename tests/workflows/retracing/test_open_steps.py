@@ -104,6 +104,25 @@ def test_a_paused_call_keeps_its_place_among_the_waiters_of_a_limit():
     assert made(cluster)[1:] == ["charge 1", "charge 100"]
 
 
+def test_an_unchecked_move_ends_an_endless_retry_too():
+    def retrying(retries):
+        configured = charge.options(retries=retries)
+
+        def flow() -> int:
+            for _ in range(20):
+                note("a")
+            return configured(-1)
+
+        return flow
+
+    cluster = Cluster(old := workflow(name="flow", keep_steps=10)(retrying("unlimited")), retries=True)
+    run = cluster.start(old)
+    deploy(cluster, retrying(0), keep_steps=10)
+    assert findings(run.migrate(accept=["unchecked"])) == ["unchecked"]
+    cluster.skip(timedelta(minutes=1))
+    assert run.status == "ERROR"
+
+
 def test_a_pending_retry_is_made_although_the_new_code_has_none():
     shop = Unserved(charging(1, retries=1, backoff=HOUR))
     shop.engine.fail(shop.engine.poll("charge"))

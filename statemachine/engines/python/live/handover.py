@@ -13,12 +13,14 @@ from konik.statemachine.engines.python.live import masks, migration, threads, tr
 from konik.statemachine.engines.python.live.control import interrupts
 from konik.statemachine.engines.python.live.evaluation import evaluator
 from konik.statemachine.engines.python.live.host import ReadOnlyHost
+from konik.statemachine.engines.python.live.steps import task
 from konik.statemachine.plan import pairing
 from konik.statemachine.plan.carryover import WAITS, Carryover, Mismatch, carryover, carryover_during
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import Session
 from konik.statemachine.rejection import Rejection, failed_precondition
+from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
@@ -50,12 +52,21 @@ def hand_over(run: Run, plan: Plan, *, is_dry: bool) -> None:
         _move_branch(run, member, old, branches)
     if continues:
         migration.relabel(run, at.node_run, plan.entrypoint.name, target.name)
+        if target.kind == "task" and not at.node_run.failures and version.WHOLE_REQUESTS.is_active(run.context.txn):
+            _change_options(current_node(run, at.thread))
     else:
         transitions.arrive(run, at.thread, target, preamble=found.preamble, waited_ms=waited_ms)
     if plan.entrypoint.interrupts:  # A new handler gets the events that no wait has taken.
         run.wf_run.has_stored_interrupts = True
     wakeups.wake(run, 0)
     wakeups.wake_all(run, wakeups.LIVE)  # A condition watches the names of temporaries.
+
+
+def _change_options(at: At) -> None:
+    try:
+        task.adapt_unchecked(at)
+    except failures.NODE_ERRORS:
+        raise failed_precondition("the new options of the current call are invalid, or name a deleted limit") from None
 
 
 def _require_standing(at: At, plan: Plan) -> None:

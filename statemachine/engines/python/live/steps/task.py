@@ -66,6 +66,12 @@ def _adapt(at: At, task: Task, *, with_call: bool = False) -> None:
     changes.apply(task, wanted)
 
 
+def adapt_unchecked(at: At) -> None:
+    """Like `_adapt`, after an unchecked handover. That drops temporaries, and the task may then keep its options."""
+    with suppress(NodeFailed):
+        _adapt(at, task_of(at))
+
+
 def repeat_or_replace(at: At, earlier: TaskRun) -> None:
     """Like `repeat`, after an operator has set variables. If they change the inputs, it is a new call."""
     inputs = creation.inputs(at.run, at.plan.node.task, Scope(at.run, at.thread))
@@ -92,8 +98,7 @@ def repeat(at: At, earlier: TaskRun, *, is_recomputed: bool = False) -> None:
         if is_recomputed:
             _adapt(at, task)
         elif earlier.source.wf_spec_id != at.node_run.wf_spec_id:
-            with suppress(NodeFailed):  # An unchecked handover requires the same options, and drops their temporaries.
-                _adapt(at, task)
+            adapt_unchecked(at)
     task.task_run.source.wf_spec_id.CopyFrom(at.node_run.wf_spec_id)
     if task.task_run.status != TASK_SUCCESS:
         attempts.reopen(task)
