@@ -42,13 +42,19 @@ _FUNCTION, _STATEMENT = "%language", "language version (needs Konik 0.3.0)"
 """How a module states its language version. `statemachine/programs/language.py` has the reasons."""
 
 EXCEPTIONS: Final = "exceptions"
-"""The key of a module that has the paths of its exception classes. The first language version lacks it."""
+"""The key of a module that has the paths of its exception classes."""
 
 LOCALS: Final = "locals"
-"""The key of a module that has the types of the workflow's variables. The first language version lacks it."""
+"""The key of a module that has the types of the workflow's variables."""
 
 ZONES: Final = "zones"
-"""The key of a module that has the rules of its time zones. The first language version lacks it."""
+"""The key of a module that has the rules of its time zones."""
+
+MASKS: Final = "masks"
+"""The key of a module that says where its masks originate."""
+
+_SINCE: Final = {EXCEPTIONS: 3, LOCALS: 3, ZONES: 3, MASKS: 4}
+"""The first language version that has each of these keys."""
 
 _ACTIVATION_WAIT_S, _POLL_S = 10.0, 0.05
 """The leader raises the version shortly after a cluster starts, or after its last node is upgraded."""
@@ -102,13 +108,9 @@ def language_of(module: str) -> int:
 
 def with_language(module: str, language: int) -> str:
     """Returns the module with another language version. For the first one, the text is that of release 0.2.0."""
-    document = json.loads(module)
+    document = {key: part for key, part in json.loads(module).items() if _SINCE.get(key, 0) <= language}
     functions = document.setdefault("functions", {})
     functions.pop(_FUNCTION, None)
-    if language == PROGRAMS:
-        document.pop(EXCEPTIONS, None)
-        document.pop(LOCALS, None)
-        document.pop(ZONES, None)
-    else:
+    if language != PROGRAMS:
         functions[_FUNCTION] = {"parameters": [], "body": [[_STATEMENT, language]]}
     return json.dumps(document, separators=(",", ":"))

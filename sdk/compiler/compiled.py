@@ -20,7 +20,7 @@ from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
-from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, LOCALS, with_language
+from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, LOCALS, MASKS, with_language
 from konik.sdk.compiler import catalog, decimals, graph, ir, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
@@ -30,6 +30,7 @@ from konik.sdk.compiler.identity import Identities
 from konik.sdk.compiler.input_index import input_index
 from konik.sdk.compiler.ir import Place, Thread, Variable
 from konik.sdk.compiler.libraries import refusing_at_users_line
+from konik.sdk.compiler.mask_table import mask_table
 from konik.sdk.compiler.masking import holds_mask
 from konik.sdk.compiler.module import Module, content_type, unique
 from konik.sdk.compiler.operands import Known
@@ -145,6 +146,8 @@ def compile_source(
     request.sources.extend(source_texts([source, *found.sources], found.declarations, request))
     # Last, so that the number and the paths disclose no constant.
     module = zones.with_zones(_with_locals(_with_exceptions(request.module, to), to, inputs), assembler.zones)
+    if assembler.has_masks or to.masking.declared:
+        module = json.dumps(json.loads(module) | {MASKS: mask_table(to, inputs, assembler.programs)})
     request.module = with_language(module, LANGUAGE)
     return Compiled(
         request,
@@ -312,6 +315,8 @@ class Assembler:
         self.needs: dict[str, int] = {}
         self.has_masks = False
         """Whether a program or the argument of a step is masked."""
+        self.programs: dict[str, ir.Block] = {}
+        """The code of each graph node, by the names of its thread and the node."""
         self.zones: set[str] = set()
         """The keys of the time zones whose rules the programs need."""
         self._to, self._inputs = to, inputs
@@ -390,6 +395,7 @@ class Assembler:
             spec.deadline.program = self._json(["encode", thread.deadline, "datetime"], [])
         for name, each in graph.nodes_of(thread).items():
             node, places = each.node, [each.place] if each.place else []
+            self.programs[f"{thread.name}/{name}"] = each.program or [argument.code for argument in each.arguments]
             for edge, catch in zip(node.failure_edges, each.catches, strict=True):
                 edge.only_if = catch.only_if.name if catch.only_if else ""
             for argument in each.arguments:

@@ -254,9 +254,9 @@ def fresh(code: Code, kept: Container[int] = ()) -> Code:
 class Output(list[Any]):
     """The expression for the output of a step, which may be computed from what the step was `given`."""
 
-    def __init__(self, type: Any, given: list[Code]) -> None:
+    def __init__(self, type: Any, given: list[Code], annotation: Any) -> None:
         super().__init__(["output", type])
-        self.given = given
+        self.given, self.annotation = given, annotation
 
 
 MODULE = Variable("module", None)

@@ -11,16 +11,17 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, get_args
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.ir import Block, Code, Output, Sensitivity, Thread, Variable, leaves_of, root_of
 from konik.sdk.compiler.module import Module, content_type
-from konik.sdk.compiler.types import class_of, is_immutable
+from konik.sdk.compiler.types import Annotation, class_of, is_immutable
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language.primitives import Failure
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record
+from konik.sdk.values.typedefs import remarks
 
 _SECRET = Sensitivity(None, True)
 
@@ -38,6 +39,8 @@ class _Flow(NamedTuple):
 class Masking:
     declared: set[Variable] = field(default_factory=set)
     """Variables whose annotation is masked, or has a masked field."""
+    names: dict[Variable, str] = field(default_factory=dict)
+    """Those whose mask is not that of a record's field, each with the name that a migration's report has for it."""
     _assignments: list[_Flow] = field(default_factory=list)
     _mutations: list[_Flow] = field(default_factory=list)
     _derived: set[Variable] = field(default_factory=set)
@@ -54,6 +57,10 @@ class Masking:
         """The object of `receiver` may keep something of `value`."""
         root, is_deep = root_of(receiver), not isinstance(receiver, Variable)
         self._mutations += [_Flow(each, value, is_deep) for each in ([root] if root else _mutable_in(receiver))]
+
+    def values_of(self, variable: Variable) -> list[Code]:
+        """The expressions that are assigned to the variable, or stored in its object."""
+        return [each.value for each in chain(self._assignments, self._mutations) if each.variable is variable]
 
     def result_of(self, function: str) -> Variable:
         """A stand-in for the masked data that a function of the module makes without being given any."""
@@ -220,6 +227,10 @@ class Masking:
                 self._assignments += [_Flow(target, sources) for target in targets]
                 found.update(targets)
         return found
+
+
+def is_masked_whole(annotation: Annotation) -> bool:
+    return remarks(annotation).masked or any(map(is_masked_whole, get_args(annotation)))
 
 
 def holds_mask(kind: type) -> bool:

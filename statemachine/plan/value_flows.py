@@ -5,13 +5,15 @@ The compiler reuses temporaries, so they are followed along the edges. A variabl
 """
 
 import json
+import re
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
-from konik.statemachine.plan.dataflow import OUTCOME, branches_of, lists_in
+from konik.statemachine.plan import mask_tables
+from konik.statemachine.plan.dataflow import OUTCOME, branches_of, lists_in, local_name
 from konik.statemachine.plan.labels import label
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.values.walk import walk
@@ -19,6 +21,8 @@ from konik.statemachine.values.walk import walk
 _DRAWS: Final = ("uuid.uuid4", "random.")
 _STORING_METHODS: Final = ("add", "append", "appendleft", "extend", "extendleft", "insert", "setdefault", "update")
 _MEANT_TO_BE_READ: Final = ("user_task", "throw_event", "sleep", "start_multiple_threads")
+_HELPER: Final = re.compile(r'\["var","%[^"]*\.|\["function",')
+_COMPUTED: Final = re.compile(r'\["(var|function)",')
 _VISITS_MAX: Final = 500_000
 """The analysis is not metered, so this bounds its time."""
 
@@ -44,10 +48,17 @@ class ValueFlows:
         """The fields of each source that reach a masked place, and those that reach an unmasked one."""
         self.variables, self.steps = defaultdict[Source, dict[str, None]](dict), defaultdict[Source, set[str]](set)
         """The variables that each source reaches, the nearest first, and the steps that get it as an argument."""
+        self.table = mask_tables.read(module := json.loads(spec.module))
+        self.fields = {Source("input", name): each for name, each in (self.table.inputs if self.table else {}).items()}
+        """What the compiler has masked of each source that the code reads."""
+        self.has_masked_helper = False
+        """Whether masked code uses a helper's variable or function, whose own mask only the table records."""
+        self.unmasked_code = set[tuple[str, str]]()
+        """The expressions that give readers a computed value, each after its step or variable, if it has one."""
         self._spec, self._visits, threads = spec, 0, sorted(spec.thread_specs.items())
         self._is_masked = {v.var_def.name: v.var_def.type_def.masked for _, each in threads for v in each.variable_defs}
         self._drawing = set[str]()
-        self._find_drawing(json.loads(spec.module).get("functions", {}))
+        self._find_drawing(module.get("functions", {}))
         self._contents = dict.fromkeys(self._is_masked, _NOTHING)
         self._arriving = defaultdict[tuple[str, str], dict[str, _Parts]](dict)
         for name in inputs:
@@ -67,13 +78,21 @@ class ValueFlows:
         """Returns what a variable may hold, or a temporary on arrival at a node."""
         return sorted({source for source, _ in self._contents.get(name) or self._arriving[at].get(name, _NOTHING)})
 
+    def has_masked_arguments(self, error: Source) -> bool:
+        """If the step has, the compiler masks every name for its error."""
+        return any(getattr(part, "masked", False) for _, part in walk(self._node_at(error.node), ""))
+
     def _node_at(self, at: tuple[str, str]) -> Node:
         return self._spec.thread_specs[at[0]].nodes[at[1]]
 
     def _visit(self, at: tuple[str, str]) -> None:
         self._thread, self._node, self._place = at[0], (node := self._node_at(at)), ""
         held, (kind, name, _) = dict(self._arriving[at]), label(node)
+        for source, _ in held.get(OUTCOME, ()):
+            if self.table and source.kind == "result" and (fields := self.table.outputs.get("/".join(at))):
+                self.fields[source] = fields
         if kind == "nop":
+            self.has_masked_helper |= node.nop.masked and bool(_HELPER.search(node.nop.program))
             self._read(json.loads(node.nop.program or "[]"), held)
         else:
             self._read_arguments(kind, name, held)
@@ -98,6 +117,8 @@ class ValueFlows:
                     self.steps[source].add(step)
                 if argument.masked or "variables[" in path or not (is_result or kind in _MEANT_TO_BE_READ):
                     self._reach(parts, argument.masked)
+                    self._note(step, json.loads(argument.program), argument.masked)
+                self.has_masked_helper |= argument.masked and bool(_HELPER.search(argument.program))
 
     def _read(self, code: Any, held: dict[str, _Parts]) -> _Parts:
         """Returns what an expression is computed from, and applies the code's assignments to `held`."""
@@ -130,6 +151,7 @@ class ValueFlows:
                     self._merge(other, held)
             case ["log", *parts]:
                 self._reach(self._read(parts, held), self._node.nop.masked)
+                self._note("", code, self._node.nop.masked)
             case ["do" | "raise" | "assert", *parts]:
                 self._use(parts, held)
             case ["method", owner, name, *arguments] if name in _STORING_METHODS:
@@ -164,17 +186,26 @@ class ValueFlows:
         parts = self._read(code, held)
         if self._node.HasField("nop") and not self._node.nop.masked:
             self._reach(frozenset(each for each in parts if each[0].kind != "error"), is_masked=False)
+            self._note("", code, is_masked=False)
         return parts
+
+    def _note(self, reader: str, code: Any, is_masked: bool) -> None:
+        if not is_masked and _COMPUTED.search(text := json.dumps(code)):
+            self.unmasked_code.add((reader, re.sub(r"%\d+", "%", text)))
 
     def _assign(self, target: Any, parts: _Parts, held: dict[str, _Parts], is_added: bool = False) -> None:
         match target:
             case ["var", str(name)] if name in self._contents:
                 self._reach(parts, is_masked := self._is_masked[name])
+                self._note(name, target, is_masked)
                 self._contents[name] |= {(source, None if is_masked else field) for source, field in parts}
                 for source, _ in parts:
                     self.variables[source][name] = None
             case ["var" | "local", str(name)]:
                 held[name] = parts | held.get(name, _NOTHING) if is_added else parts
+                for source, _ in parts if local_name(name) else ():
+                    if source.kind == "error" and not self.has_masked_arguments(source):
+                        self.fields[source] = {"": False}
                 for owner, _ in sorted(held.get(f"&{name}", ())) if is_added else ():
                     if not parts <= held.get(owner.name, _NOTHING):
                         self._assign(["var", owner.name], parts, held, is_added=True)

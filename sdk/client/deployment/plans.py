@@ -1,6 +1,7 @@
 """Deploys and rollbacks. Each is planned first, so that it can be shown, and refused before anything has changed."""
 
 import copy
+import json
 import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
@@ -27,7 +28,7 @@ from konik.sdk.client.deployment.registration import (
 from konik.sdk.client.deployment.specs import latest_version, required_inputs, started_by, version_text, versions
 from konik.sdk.client.deployment.tasks import TaskChange, task_change
 from konik.sdk.client.deployment.zone_rules import Zones, with_latest
-from konik.sdk.client.machine_version import language_of, require_version
+from konik.sdk.client.machine_version import MASKS, language_of, require_version
 from konik.sdk.client.migration_reports import MigrationReport
 from konik.sdk.client.migrations import Destination, OnProgress
 from konik.sdk.client.schedules import list_schedules
@@ -254,6 +255,7 @@ def refuse(refusals: Sequence[str], force: bool) -> None:
 
 def _has_same_code(one: WfSpec, other: WfSpec | PutWfSpecRequest) -> bool:
     is_same_source = bool(one.fingerprint) and one.fingerprint == other.fingerprint
+    is_same_source &= json.loads(one.module or "{}").get(MASKS) == json.loads(other.module or "{}").get(MASKS)
     is_same_language = language_of(one.module) == language_of(other.module)
     has_same_zones = Zones.of(one.module) == Zones.of(other.module)
     return is_same_source and is_same_language and has_same_zones and Contract.of(one) == Contract.of(other)

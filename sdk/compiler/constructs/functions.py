@@ -120,6 +120,7 @@ def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -
     to.module.functions[id] = {"parameters": list(parameters), "body": body}
     if remarks(hints.get("return")).masked:
         to.masking.declared.add(to.masking.result_of(id))
+        to.masking.names[to.masking.result_of(id)] = f"{source.function.__name__}()"
     mutated = {each.variable for each in to.accesses[accesses:] if each.is_mutation}
     to.module.mutated[id] = {name for name, variable in parameters.items() if variable in mutated}
     return id
@@ -135,9 +136,10 @@ def _inline(
     to: Translator,
 ) -> Operand:
     thread, inlined = to.require_thread(), ir.Inlined()
-    result = to.temporary(hints.get("return"))
+    result, function = to.temporary(hints.get("return")), getattr(tree, "name", "")
     if remarks(result.type).masked:
         to.masking.declared.add(result)
+        to.masking.names[result] = f"{function}()"
     scope = new_scope(source, tree, parent, thread, prefix=f"{result.name}.")
     activation = Activation(tree, inlined, result)
     for name, operand in bound.items():
@@ -148,7 +150,7 @@ def _inline(
         variable.type = type_of(operand)
         variable.assigned_types.append(variable.type)
         if name in hints:
-            declare(variable, hints[name], to)
+            declare(variable, hints[name], to, function)
         to.assign(variable, to.code(operand, node))
     if others := [scope.prefix + name for name in scope.bindings if name not in bound]:
         to.emit(["forget", *others])  # an earlier call may have left values in them

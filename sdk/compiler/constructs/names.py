@@ -5,12 +5,13 @@ import enum
 import inspect
 import types
 from contextlib import suppress
-from typing import get_args, get_type_hints
+from typing import get_type_hints
 
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.class_options import metaclass_method
 from konik.sdk.compiler.constructs import tables
 from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.masking import is_masked_whole
 from konik.sdk.compiler.module import content_type
 from konik.sdk.compiler.operands import NONE, Computed, Known, Operand, type_of
 from konik.sdk.compiler.source import parameters_of
@@ -20,7 +21,6 @@ from konik.sdk.compiler.uses import Operation
 from konik.sdk.language.primitives import Failure
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, library_of, record_of
-from konik.sdk.values.typedefs import remarks
 
 
 @expression.register
@@ -56,7 +56,7 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
     to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
     code, annotation = ["attribute", owner.code, name], _attribute_type(class_of(owner.type), name)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
-    if is_field and isinstance(owner.code, Variable | ir.Sensitivity) and not _is_masked_whole(owner.type):
+    if is_field and isinstance(owner.code, Variable | ir.Sensitivity) and not is_masked_whole(owner.type):
         return Computed(ir.Sensitivity(code, schema.is_masked(annotation)), annotation)
     return Computed(code, annotation)
 
@@ -74,10 +74,6 @@ def _varies(owner: object, name: str) -> bool:
         is_changing = isinstance(first, IMMUTABLE) and first != second
         return is_changing or not _CLOCKS.isdisjoint(member.fget.__code__.co_names)
     return False
-
-
-def _is_masked_whole(annotation: Annotation) -> bool:
-    return remarks(annotation).masked or any(map(_is_masked_whole, get_args(annotation)))
 
 
 def _attribute_type(kind: type[object] | None, name: str) -> Annotation:
@@ -216,10 +212,14 @@ def assigned(name: str, annotation: Annotation, node: ast.AST, to: Translator) -
     return variable
 
 
-def declare(variable: Variable, annotation: Annotation, to: Translator) -> None:
+def declare(variable: Variable, annotation: Annotation, to: Translator, function: str = "") -> None:
+    """`function` has the variable. By default it is the helper that is being translated, if any."""
     variable.type, variable.is_annotated = annotation, True
     if schema.is_masked(annotation):
         to.masking.declared.add(variable)
+        if is_masked_whole(annotation) or not is_record(class_of(annotation)):
+            function = function or "".join(getattr(each.tree, "name", "") for each in to.context.calls[1:][-1:])
+            to.masking.names[variable] = f"{function}.{variable.name.rpartition('.')[2]}".lstrip(".")
 
 
 def one_meaning(name: str) -> str:

@@ -174,7 +174,7 @@ def output(annotation: Annotation, node: ast.AST, to: Translator, given: Sequenc
     if annotation is NoneType:
         return NONE
     to.arrivals.append(annotation)
-    return Computed(marked(ir.Output(to.describe(annotation, node), list(given)), annotation), annotation)
+    return Computed(marked(ir.Output(to.describe(annotation, node), list(given), annotation), annotation), annotation)
 
 
 def call_task(called: object, node: ast.Call, to: Translator) -> Operand:

@@ -1,7 +1,7 @@
 """A masked value stays masked through a move, wherever the old and the new code keep it."""
 
 import logging
-from dataclasses import dataclass
+from dataclasses import dataclass, make_dataclass
 from typing import Annotated
 
 import pytest
@@ -170,3 +170,112 @@ def test_an_input_that_was_removed_does_not_return_without_its_mask():
     assert run.migrate(accept=["value:pin"]).moved
     deploy(cluster, taking(str))
     assert findings(run.migrate()) == [f"`pin` {SHOWN}"]
+
+
+def with_card(kind, read, *, is_whole=False):
+    card = make_dataclass("Card", [("number", kind), ("holder", str), ("code", Secret)])
+
+    def flow(card: Annotated[card, Var(masked=is_whole)]) -> None:
+        paid.wait("key")
+        if read:
+            note(card.number if read == "number" else card.holder)
+
+    return flow, card("4242", "ada", "123")
+
+
+@pytest.mark.parametrize(
+    "is_whole, kind, read, moves",
+    [
+        (False, str, "number", False),
+        (False, str, "", False),  # The version after it could read the field.
+        (True, Secret, "holder", False),
+        (False, Secret, "number", True),
+        (False, Secret, "holder", True),
+    ],
+)
+def test_a_field_that_the_old_code_never_read_keeps_its_mask(is_whole, kind, read, moves):
+    cluster, run = started(*with_card(Secret, "", is_whole=is_whole))
+    deploy(cluster, with_card(kind, read)[0])
+    assert run.migrate().moved == moves
+
+
+def with_helper(kind, name):
+    @task
+    def log_in() -> kind:
+        return "s3cret"
+
+    def store(box, value):
+        box.append(value)
+
+    def derive(user) -> kind:
+        return user[::-1]
+
+    def declared(user, pin):
+        token: kind = user[::-1]
+        paid.wait(pin[1:])
+        note(token)
+
+    def renamed(user, pin):
+        key: kind = user[::-1]
+        paid.wait(pin[1:])
+        note(key)
+
+    def returned(user, pin):
+        token = derive(user)
+        paid.wait(pin[1:])
+        note(token)
+
+    def stored(user, pin):
+        token = log_in()
+        box = []
+        store(box, token)
+        pin += "!"
+        paid.wait("key")
+        note(str(box))
+
+    def caught(user, pin):
+        token = log_in()
+        try:
+            int(token)
+        except ValueError as error:
+            text = str(error)
+        pin += "!"
+        paid.wait("key")
+        note(text)
+
+    helper = {each.__name__: each for each in (declared, renamed, returned, stored, caught)}[name]
+
+    def flow(user: str, pin: Secret) -> None:
+        note(user)
+        helper(user, pin)
+
+    return flow
+
+
+HELPERS = [("declared", "renamed"), *((each, each) for each in ("declared", "returned", "stored", "caught"))]
+
+
+@pytest.mark.parametrize("old, new", HELPERS)
+def test_a_helpers_variable_keeps_its_mask(old, new):
+    cluster, run = started(with_helper(Secret, old), "ada", "1234")
+    deploy(cluster, with_helper(str, new))
+    assert "is masked" in str(report := run.migrate()) and not report.moved
+    deploy(cluster, with_helper(Secret, new), keep_steps=1000)
+    assert run.migrate().moved
+
+
+@pytest.mark.parametrize(
+    "old, new",
+    [
+        (with_card(Secret, ""), with_card(str, "number")[0]),
+        *(((with_helper(Secret, old), "ada", "1234"), with_helper(str, new)) for old, new in HELPERS),
+    ],
+)
+def test_a_version_of_an_earlier_release_keeps_the_masks_that_it_may_have(monkeypatch, old, new):
+    with monkeypatch.context() as patch:
+        patch.setattr("konik.sdk.client.machine_version.LANGUAGE", 3)
+        cluster, run = started(*old)
+    deploy(cluster, new)
+    assert "masked" in str(report := run.migrate()) and not report.moved
+    deploy(cluster, old[0])
+    assert run.migrate().moved

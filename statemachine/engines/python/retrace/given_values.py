@@ -57,6 +57,8 @@ def _of_inputs(run: Run, plan: Plan) -> Iterator[Finding]:
             yield Finding(kind=Verdict.STAYS, text=text)
         elif name in old:
             yield _finding(name, f"it has a value for the parameter `{name}`, which the new code lacks")
+    if reason := masks.lost_declaration(run, plan):
+        yield Finding(kind=Verdict.STAYS, text=reason)
 
 
 def _finding(name: str, text: str) -> Finding:
