@@ -263,6 +263,8 @@ class Records:
         if table == "PART_TASK_RUN":
             is_over = before.attempts == now.attempts and (before.cancelled or now.attempts[-1].HasField("end_time"))
             return PAST | SEEN if is_over else SEEN if is_seen(before) else frozenset()
+        if table == "PART_KEPT_REPAIR" and self.abandoned:  # An abandoned step may have failed in only one of the two.
+            return frozenset(["KeptRepair.during_failure"])
         if table == "PART_CLAIM" and before.permits[0].is_granted and before.permits[0].id == now.permits[0].id:
             return GRANTED
         if table == "PART_USER_TASK_RUN":
