@@ -104,9 +104,11 @@ class Editor:
 
         # A run moves only within its workflow's name.
         calls = [each for each in self.calls(CALLEES[callee]) if name != "name" or '"flow"' not in each[2][0]]
-        if calls and callee[0].isupper() and "." not in callee or name in ("description", "concurrency"):
+        stage = self._replace(calls, changed)
+        if calls and (callee[0].isupper() and "." not in callee or name in ("description", "concurrency")):
             self.program.settings["result"] += "."  # A change of a definition alone may make no new version.
-        return self._replace(calls, changed)
+            return min(stage, len(self.program.stages) + 1)
+        return stage
 
     # Edits that change no behaviour
 
