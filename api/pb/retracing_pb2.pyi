@@ -12,18 +12,20 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class KeptRepair(_message.Message):
-    __slots__ = ("name", "value", "abandoned_from", "abandoned_through", "during_failure")
+    __slots__ = ("name", "value", "abandoned_from", "abandoned_through", "during_failure", "previous")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     ABANDONED_FROM_FIELD_NUMBER: _ClassVar[int]
     ABANDONED_THROUGH_FIELD_NUMBER: _ClassVar[int]
     DURING_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_FIELD_NUMBER: _ClassVar[int]
     name: str
     value: _values_pb2.VariableValue
     abandoned_from: int
     abandoned_through: int
     during_failure: bool
-    def __init__(self, name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., abandoned_from: _Optional[int] = ..., abandoned_through: _Optional[int] = ..., during_failure: bool = ...) -> None: ...
+    previous: _values_pb2.VariableValue
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., abandoned_from: _Optional[int] = ..., abandoned_through: _Optional[int] = ..., during_failure: bool = ..., previous: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
 
 class Seeds(_message.Message):
     __slots__ = ("ranges", "generation")
@@ -43,7 +45,7 @@ class Seeds(_message.Message):
     def __init__(self, ranges: _Optional[_Iterable[_Union[Seeds.Range, _Mapping]]] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class RetracingProgress(_message.Message):
-    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables", "is_rewound", "new_seed", "still_failing", "digests", "changed_by_body", "changed_from_outside")
+    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables", "is_rewound", "new_seed", "still_failing", "compensations", "digests", "changed_by_body", "changed_from_outside")
     class Place(_message.Message):
         __slots__ = ("next", "standing")
         NEXT_FIELD_NUMBER: _ClassVar[int]
@@ -51,6 +53,15 @@ class RetracingProgress(_message.Message):
         next: int
         standing: int
         def __init__(self, next: _Optional[int] = ..., standing: _Optional[int] = ...) -> None: ...
+    class Compensation(_message.Message):
+        __slots__ = ("thread", "position", "request")
+        THREAD_FIELD_NUMBER: _ClassVar[int]
+        POSITION_FIELD_NUMBER: _ClassVar[int]
+        REQUEST_FIELD_NUMBER: _ClassVar[int]
+        thread: int
+        position: int
+        request: _wf_spec_pb2.Node
+        def __init__(self, thread: _Optional[int] = ..., position: _Optional[int] = ..., request: _Optional[_Union[_wf_spec_pb2.Node, _Mapping]] = ...) -> None: ...
     class ThreadsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -78,6 +89,7 @@ class RetracingProgress(_message.Message):
     IS_REWOUND_FIELD_NUMBER: _ClassVar[int]
     NEW_SEED_FIELD_NUMBER: _ClassVar[int]
     STILL_FAILING_FIELD_NUMBER: _ClassVar[int]
+    COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     DIGESTS_FIELD_NUMBER: _ClassVar[int]
     CHANGED_BY_BODY_FIELD_NUMBER: _ClassVar[int]
     CHANGED_FROM_OUTSIDE_FIELD_NUMBER: _ClassVar[int]
@@ -94,10 +106,11 @@ class RetracingProgress(_message.Message):
     is_rewound: bool
     new_seed: Seeds.Range
     still_failing: _containers.RepeatedScalarFieldContainer[int]
+    compensations: _containers.RepeatedCompositeFieldContainer[RetracingProgress.Compensation]
     digests: _containers.ScalarMap[str, bytes]
     changed_by_body: _containers.RepeatedScalarFieldContainer[str]
     changed_from_outside: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., is_rewound: bool = ..., new_seed: _Optional[_Union[Seeds.Range, _Mapping]] = ..., still_failing: _Optional[_Iterable[int]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., is_rewound: bool = ..., new_seed: _Optional[_Union[Seeds.Range, _Mapping]] = ..., still_failing: _Optional[_Iterable[int]] = ..., compensations: _Optional[_Iterable[_Union[RetracingProgress.Compensation, _Mapping]]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Trace(_message.Message):
     __slots__ = ("cursors", "failures", "assigned", "draws")

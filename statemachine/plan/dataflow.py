@@ -19,6 +19,8 @@ from konik.statemachine.values.walk import walk
 
 OUTCOME: Final = ""
 """The name under which a step assigns its output or failure, which `["output"]` and `["caught"]` read."""
+CLOCK: Final = "now()"
+"""The name of the time from which a sleep counts. A rewind changes it, as `set` changes a variable."""
 INPUT: Final = "input"
 """The origin of a value that the run was started with."""
 UNASSIGNED: Final = "unassigned"
@@ -192,14 +194,16 @@ class Dataflow:
 
     def sources(self, step: str) -> set[str]:
         """Returns the names from which the operands of the step's statement are computed."""
-        return self._operands(step).union(*(point.reads for point in self._computation(step)))
+        clock = [CLOCK] if self._thread.nodes[step].HasField("sleep") else []
+        return self._operands(step).union(clock, *(point.reads for point in self._computation(step)))
 
     def recomputation(self, step: str, names: Iterable[str]) -> Preamble | None:
         """Returns the assignments that compute those operands from these names. None if another input is gone."""
         entry, given, found = self._entries[step], frozenset(names), list[_Point]()
         changed = set(given)
+        ends = names_in(programs_of(Node(sleep=self._thread.nodes[step].sleep))) if CLOCK in given else []
         for point in self._computation(step):
-            if not changed.isdisjoint(point.reads):
+            if not changed.isdisjoint(point.reads) or point.writes[-1].name in ends:
                 is_intact = all(self._reaching(point, n) == self._reaching(entry, n) for n in point.reads - given)
                 if not (
                     is_intact and point.statement and self._reaching(entry, point.writes[-1].name) == point.generated
@@ -208,6 +212,15 @@ class Dataflow:
                 changed.add(point.writes[-1].name)
                 found.append(point)
         return Preamble(step, [point.statement for point in found], any(point.is_masked for point in found))
+
+    def is_read_early(self, step: str, name: str) -> bool:
+        """Returns whether the statement reads the name before another of its steps, as in `f(name, g())`."""
+        latest = self._reaching(self._entries[step], OUTCOME)
+        return any(name in each.reads and self._reaching(each, OUTCOME) != latest for each in self._computation(step))
+
+    def is_used_by_handlers(self, name: str) -> bool:
+        handlers = (self._summaries[each.handler_spec_name] for each in self._thread.interrupt_defs)
+        return name in self._handlers_read or any(write.name == name for each in handlers for write in each.writes)
 
     def copies(self, node_name: str, name: str, among: Iterable[str]) -> list[str]:
         """Returns those of the other names whose values on arrival at the node can have been computed from `name`.

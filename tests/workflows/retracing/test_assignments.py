@@ -1,12 +1,14 @@
 """An operator sets variables of a run."""
 
+import random
+from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Annotated
 
 import pytest
 
 from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
-from konik.sdk import KonikError, Var, interrupt, parallel, sleep, wait_until, workflow
+from konik.sdk import KonikError, Var, interrupt, parallel, sleep, task, wait_until, workflow
 from konik.statemachine import version
 from konik.statemachine.entry import Accepted, Command
 from konik.statemachine.security import audit
@@ -320,3 +322,80 @@ def test_a_value_follows_its_renamed_variable_and_no_other():
     assert findings(run.migrate()) == []
     run.rescue()
     assert run.result == 8
+
+
+def drawing(rate: int) -> None:
+    charge(max(rate, -2) * random.randint(1, 10**9))
+
+
+def dating(rate: int) -> None:
+    charge(max(rate, -2) * int(datetime.now(UTC).timestamp()))
+
+
+def handling(rate: int) -> None:
+    seats = 1
+
+    @interrupt(paid)
+    def change(count: int) -> None:
+        nonlocal seats
+        seats = count
+
+    charge(max(rate, -2) * seats)
+
+
+@pytest.mark.parametrize("flow", [drawing, dating, handling])
+@pytest.mark.parametrize(("rates", "calls"), [([-2], 1), ([-3], 1), ([5, -2], 1), ([-1, -1], 2)])
+def test_a_retry_is_a_new_call_only_if_the_value_itself_changes_its_arguments(flow, rates, calls):
+    cluster, run = started(flow, -2, hold_failures=DAY)
+    cluster.skip(HOUR)
+    if flow is handling:
+        cluster.interrupt(run, paid, 3)
+    for rate in rates:
+        run.set(rate=rate)
+    run.rescue()
+    assert (len(keys), len(set(keys)), len(set(made(cluster)))) == (2, calls, calls)
+    deploy(cluster, flow, hold_failures=2 * DAY)
+    assert run.migrate().moved == 1
+
+
+def test_a_retry_gets_a_value_that_a_handler_has_assigned_before_the_operator():
+    cluster, run = started(handling, -2, hold_failures=DAY)
+    cluster.interrupt(run, paid, 3)
+    run.set(seats=3)
+    run.rescue()
+    assert made(cluster) == ["charge -2", "charge -6"]
+
+
+def test_a_retry_gets_a_value_that_came_too_late_when_it_was_first_set():
+    @task
+    def pay(cents: int, tip: int) -> None:
+        assert cents > 0
+
+    def flow(rate: int) -> None:
+        pay(rate * 2, paid.wait("key"))
+
+    cluster, run = started(flow, -1, hold_failures=DAY)
+    run.set(rate=5)
+    cluster.send(paid, "key", 1)
+    run.set(rate=5)
+    run.rescue()
+    assert made(cluster) == ["pay -2 1", "pay 10 1"]
+
+
+def test_a_new_default_does_not_make_a_retry_with_another_option_a_new_call():
+    @task(name="charge", retries=0)
+    def extended(cents: int, currency: str = "EUR") -> int:
+        return charge(cents)
+
+    def calling(step):
+        def flow(hours: int) -> None:
+            step.options(timeout=hours * HOUR)(-1)
+
+        return flow
+
+    cluster, run = started(calling(charge), 1, hold_failures=DAY)
+    deploy(cluster, calling(extended), hold_failures=DAY)
+    assert run.migrate().moved == 1
+    run.set(hours=2)
+    run.rescue()
+    assert (len(keys), len(set(keys))) == (2, 1)

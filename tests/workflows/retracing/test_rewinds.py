@@ -7,6 +7,7 @@ import pytest
 
 from konik.api.pb.runs_pb2 import ListThreadRunsRequest, ThreadRunList
 from konik.sdk import KonikError, ask, first, interrupt, parallel, sleep, spawn, timeout, undo, workflow
+from konik.statemachine import limits
 from tests.workflows.retracing.library import (
     DAY,
     HOUR,
@@ -264,3 +265,78 @@ def test_a_rewind_to_a_retry_keeps_the_value_that_was_set_for_it():
     run.rescue()
     run.rewind(to=charge)
     assert made(cluster) == ["charge -2", "charge 8", "charge 8"]
+
+
+def test_a_sleep_of_a_computed_length_starts_again():
+    def flow(days: int) -> None:
+        sleep(days * DAY)
+        note("due")
+        paid.wait("key")
+
+    cluster, run = started(flow, 1)
+    cluster.skip(DAY)
+    for hours in (1, 2):
+        cluster.calls.clear()
+        run.rewind(to="sleep")
+        deploy(cluster, flow, hold_failures=hours * HOUR)
+        assert findings(run.migrate()) == []
+        cluster.skip(DAY - HOUR)
+        assert made(cluster) == []
+        cluster.skip(HOUR)
+        assert made(cluster) == ["note due"]
+
+
+def test_a_sleep_keeps_its_earlier_end_only_with_a_consent():
+    def flow(days: list[int]) -> list[int]:
+        sleep(days.pop() * DAY)
+        return days
+
+    cluster, run = started(flow, [2, 1])
+    cluster.skip(HOUR)
+    with pytest.raises(KonikError, match="accept timing:sleep"):
+        run.rewind(to="sleep")
+    run.rewind(to="sleep", accept=["timing:sleep"])
+    cluster.skip(DAY - HOUR)
+    assert run.result == [2]
+
+
+@workflow
+def idle() -> None:
+    sleep(DAY)
+
+
+@workflow
+def collect() -> None:
+    @interrupt(moved)
+    def change(to: str) -> None:
+        note(to)
+
+    paid.wait("key")
+    ask(Quote, group="sales")
+    spawn(idle)
+
+
+@workflow
+def delegate() -> None:
+    collect()
+
+
+@pytest.mark.parametrize("child", [collect, delegate])
+def test_a_rewind_names_what_an_abandoned_child_has_received_and_spawned(child, monkeypatch):
+    def flow() -> None:
+        check("a")
+        child()
+        sleep(DAY)
+
+    cluster, run = started(flow)
+    cluster.interrupt(cluster.runs(collect)[0], moved, "office")
+    cluster.send(paid, "key", 1)
+    cluster.answer(Quote(5))
+    consents = ["discard:paid", "discard:moved", "discard:quote", "again:idle"]
+    with pytest.raises(KonikError, match=" and ".join(consents)):
+        run.rewind(to=check)
+    with monkeypatch.context() as patch, pytest.raises(KonikError, match=f"too many steps.*discard:{child.name}"):
+        patch.setattr(limits, "STEPS_SEARCHED_MAX", 4)
+        run.rewind(to=check, accept=consents)
+    run.rewind(to=check, accept=consents)
+    assert len(cluster.runs(collect)) == 2

@@ -49,6 +49,7 @@ def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], faile
     """The arguments are computed again from the variables `names`, which have changed since."""
     call = _call_of(run, failed) if failed is not None and node.kind == "task" else None
     changed = names or (kept.assigned_since(run, call.sequence) if call is not None and call is not failed else [])
+    is_same_call = False
     if not changed or not version.FAITHFUL_REPAIRS.is_active(run.context.txn):
         preamble = kept.preamble(run.plan, thread, node, names)
         note = NodeRun(recomputed_from=() if preamble is None else names)
@@ -56,6 +57,7 @@ def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], faile
         thread.number
     ):
         changed, preamble, note = again.names, again.preamble, NodeRun(changed_variables=again.names)
+        is_same_call = bool(changed) and call is not None and again.keeps_arguments(thread.number, call.sequence)
     else:
         text = f"The step's arguments could not be computed again from {', '.join(again.names)}"
         changed, preamble, note = [], None, NodeRun(logs=[LogLine(level=WARNING, text=text)])
@@ -63,7 +65,10 @@ def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], faile
     if call is not None:
         earlier = task.task_of(At(run, thread, call, node)).task_run
         if node.node.task.task_def_id.name in ("", earlier.task_def_id.name):  # The run may have migrated meanwhile.
-            start = partial(task.repeat_or_replace if changed else task.repeat, earlier=earlier)
+            if changed and not is_same_call:
+                start = partial(task.repeat_or_replace, earlier=earlier)
+            else:
+                start = partial(task.repeat, earlier=earlier, is_recomputed=is_same_call)
     transitions.arrive(run, thread, node, start, preamble)
     run.node_run(thread).MergeFrom(note)
 

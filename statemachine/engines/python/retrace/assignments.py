@@ -4,6 +4,7 @@ from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.retracing_pb2 import KeptRepair
+from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import kept
 from konik.statemachine.engines.python.live.evaluation import evaluator
@@ -51,6 +52,7 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
     is_faithful = version.FAITHFUL_REPAIRS.is_active(run.context.txn)
     during_failure = is_faithful and bool(run.wf_run.threads_held or run.wf_run.status in FAILED)
     repairs.record(run, run.node_run(run.threads[0]), Repair(kind=Repair.ASSIGNMENT, variables=names))
+    previous = {name: _previous(run, name, values[name]) for name in names if is_faithful}
     with evaluator(run, 0) as programs:
         for name in names:
             try:
@@ -58,8 +60,19 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
             except ProgramFailed as error:
                 reason = "" if _is_masked(run, name) else f": {error.failure.text}"
                 raise invalid(f"the value for {name} does not fit its type{reason}") from None
-            kept.keep_repair(run, KeptRepair(name=name, value=values[name], during_failure=during_failure))
+            kept.keep_repair(
+                run,
+                KeptRepair(name=name, value=values[name], previous=previous.get(name), during_failure=during_failure),
+            )
     return _unread(run, names) if is_faithful else []
+
+
+def _previous(run: Run, name: str, new: VariableValue) -> VariableValue | None:
+    """Returns the present value, if it fits into one record with the new one."""
+    reader = ProbingSession(run.plan.programs.module, RunHost(run))
+    value = reader.show(0, name)
+    run.context.fuel += reader.meter.used
+    return value if value is not None and value.ByteSize() + new.ByteSize() <= limits.VALUE_BYTES_MAX else None
 
 
 def _unread(run: Run, names: list[str]) -> list[str]:

@@ -15,7 +15,6 @@ from konik.api.pb.enums_pb2 import COMPLETED, HALTED, TASK_RUNNING
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import Finding, RepairAction, RepairResult
 from konik.api.pb.retracing_pb2 import KeptRepair, TraceCursor
-from konik.api.pb.user_task_pb2 import DONE
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
@@ -37,6 +36,7 @@ from konik.statemachine.engines.python.retrace import (
     alignment,
     findings,
     history,
+    losses,
     matching,
     passes,
     readers,
@@ -47,11 +47,11 @@ from konik.statemachine.engines.python.retrace.history import PastStep, Untracea
 from konik.statemachine.engines.python.retrace.passes import Pass
 from konik.statemachine.engines.python.retrace.tracer import BEFORE_STEP, Tracer
 from konik.statemachine.engines.python.retrace.workspace import Workspace
-from konik.statemachine.plan.dataflow import local_name
+from konik.statemachine.plan.dataflow import CLOCK, local_name
 from konik.statemachine.plan.labels import label
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
-from konik.statemachine.runs import failures, repairs, user_tasks, wf_runs
+from konik.statemachine.runs import failures, repairs, wf_runs
 from konik.statemachine.runs.incidents import membership, steps
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.tasks.task_runs import OPEN
@@ -80,7 +80,7 @@ class _Rewinding(Pass):
         elif self._is_past_step:
             self._changed()
         if self._is_past_step and not record.node_run.HasField("abandoned"):
-            _add(progress.findings, _losses(record))
+            _add(progress.findings, losses.of(record))
 
     def on_repair(self, repair: KeptRepair) -> None:
         with self._outside_change() if self._is_past_step else nullcontext():
@@ -144,6 +144,8 @@ class _Rewinding(Pass):
         )
         if self.own.is_faithful:
             self._find_overwritten(main)
+            if step.kind == "sleep":
+                self._restart_sleep(main)
         self.earlier.finish()
         self.earlier.session.skip_draws()
 
@@ -160,6 +162,15 @@ class _Rewinding(Pass):
             text = f"the repeated code changes `{name}`, which an operator or a handler has set since"
             progress.findings.append(readers.overwritten(name, text))
 
+    def _restart_sleep(self, main: TraceCursor) -> None:
+        """The code before a sleep of a computed length has saved its end."""
+        again = Recomputation(self.run, self.run.plan, main.thread_spec, main.node, [CLOCK])
+        if again.is_possible(0, self.earlier.reader()):
+            _add(main.cut.changed, [CLOCK])
+        else:
+            text = "the length of the sleep cannot be computed again, so it would keep its earlier end"
+            self.progress.findings.append(Finding(text=text, consent="timing:sleep"))
+
 
 def _add(found: MutableSequence[T], items: Iterable[T]) -> None:
     for item in items:
@@ -175,22 +186,6 @@ def _digests(tracer: Tracer, names: Iterable[str]) -> dict[str, bytes]:
         passes.require_fuel(reader)
     tracer.run.context.fuel += reader.meter.used
     return found
-
-
-def _losses(step: PastStep) -> Iterator[Finding]:
-    """Yields what is lost or duplicated if the step is abandoned."""
-    context, node_run, name = step.run.context, step.node_run, label(step.plan.node).name
-    if node_run.external_event.HasField("external_event_id"):
-        yield Finding(text=f"it has received {name}, and would wait for another", consent=f"discard:{name}")
-    elif node_run.user_task.HasField("user_task_run_id"):
-        if user_tasks.require(context, node_run.user_task.user_task_run_id).status == DONE:
-            yield Finding(text=f"it has an answer to {name}, and would ask again", consent=f"discard:{name}")
-    elif step.plan.node.run_child_wf.detached and node_run.run_child_wf.HasField("child_wf_run_id"):
-        child = wf_runs.find(context, node_run.run_child_wf.child_wf_run_id)
-        if child is not None and child.wf_run.status not in TERMINAL:
-            yield Finding(
-                text=f"it has spawned {name}, which keeps running, and would spawn another", consent=f"again:{name}"
-            )
 
 
 def rewind(run: Run, request: RepairAction.Rewind, fuel: int) -> RepairResult:
