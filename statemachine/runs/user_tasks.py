@@ -14,7 +14,7 @@ from konik.statemachine.rejection import Rejection, not_found
 from konik.statemachine.runs import dispatch, wf_runs
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, at_node
-from konik.statemachine.runs.tasks import creation
+from konik.statemachine.runs.tasks import changes, creation, task_runs
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -101,6 +101,20 @@ def move_reminders(at: At, old_ms: Mapping[int, int], new_ms: Mapping[int, int])
     for number, due_ms in new_ms.items():
         if due_ms > at.run.now_ms:
             _start_action(at, task, number, _FIRST_EPOCH, due_ms)
+
+
+def change_reminders(at: At, task: UserTaskRun) -> None:
+    """Gives the unfinished reminders the options of the node's actions. They have started in order of delay."""
+    scope = Scope(at.run, at.thread)
+    started = [each.task_executed.task_run for each in task.events if each.HasField("task_executed")]
+    actions = [each for each in at.plan.node.user_task.actions if started and each.HasField("task")]
+    actions.sort(key=lambda each: evaluate(each.delay_seconds, scope).int)
+    for id, action in zip(started, actions, strict=False):
+        reminder, node = task_runs.find(at.run.context, id), action.task.task
+        if reminder and reminder.task_run.status in task_runs.OPEN and reminder.task_def == node.task_def_id.name:
+            wanted = fresh_task_run(node, at.node_run.wf_spec_id)
+            creation.fill_route(at.run, wanted, node, scope)
+            changes.apply(reminder, wanted)
 
 
 def _start_action(at: At, task: UserTaskRun, number: int, epoch: int, due_ms: int) -> None:

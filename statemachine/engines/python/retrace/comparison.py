@@ -11,6 +11,7 @@ from konik.statemachine.engines.python.live.control import failure_holds
 from konik.statemachine.engines.python.retrace import (
     alignment,
     cleanups,
+    failed_compensations,
     findings,
     held_failures,
     history,
@@ -121,6 +122,8 @@ class VersionComparison(Pass):
                 self.add(finding)
         if before.request is not None and after.request is not None:
             self._compare_shields(record, self.own.node(own), self.new.node(new))
+            for finding in failed_compensations.compare(record, self.own, self.new, self.progress):
+                self.add(finding)
             if open_steps.is_open(record):
                 for finding in open_steps.compare(record, self.own, self.new, self.progress.findings):
                     self.add(finding)

@@ -16,6 +16,7 @@ from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.engines.python.retrace import (
     cleanups,
     comparison,
+    failed_compensations,
     findings,
     given_values,
     history,
@@ -375,6 +376,7 @@ def _move(compared: VersionComparison) -> None:
         for thread in (each for each in present[1:] if each.status in TERMINAL):
             new.forget_temporaries(thread)
     new.finish()
+    failed_compensations.change(run, compared.progress)
     switch.install(new, present)
     if isinstance(compared, IdentityComparison):
         compared.keep_seeds()

@@ -102,7 +102,7 @@ def carry_over(last: PastStep, old: Tracer, new: Tracer) -> None:
     if node_run.status not in TERMINAL and cursor.state == AT_STEP and own.alarms != cursor.alarms:
         _set_alarms(last, own.alarms, cursor.alarms)
     if cursor.HasField("request"):
-        _change(last, requests.as_step(node, cursor.request))
+        change_step(last, requests.as_step(node, cursor.request))
     if version.WHOLE_REQUESTS.is_active(last.run.context.txn):
         if failure_holds.is_held(last):
             _change_hold(current_node(last.run, last.thread), cursor, hold_ms)
@@ -111,7 +111,7 @@ def carry_over(last: PastStep, old: Tracer, new: Tracer) -> None:
     last.run.save_node_run(node_run)
 
 
-def _change(last: PastStep, request: NodePlan) -> None:
+def change_step(last: PastStep, request: NodePlan) -> None:
     change = STEPS[request.kind].change
     assert change is not None, "a request was noted for a step that cannot change"
     try:
