@@ -78,7 +78,9 @@ CALLEES = {
             "deadline": _TIME,
         },
     ),
-    "reminder": Callee(r"\breminder", {"after": ("{duration}",), "task": ("fetch",), "args": _TEXT}),
+    "reminder": Callee(
+        r"\breminder", {"after": ("{duration}",), "task": ("fetch", "note.options(retries=7)"), "args": _TEXT}
+    ),
     "sleep": Callee(r"\bsleep", {"until": ("{duration}", "began + {duration}")}),
     "wait_until": Callee("wait_until", {"condition": ("lambda: signals > 1", "lambda: signals > 0"), "timeout": _TIME}),
     "timeout": Callee("with timeout", {"limit": ("{duration}", "began + {duration}", "None")}),

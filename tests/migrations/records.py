@@ -31,6 +31,7 @@ IGNORED = _listed(
         "a move notes where a failure's classes come from, for the new code": "Failure.origins",
         "it is a hint to look for interrupts": "WfRun.has_stored_interrupts",
         "a move creates the variables that are new": "Variable.created_at",
+        "it is the value that the old code had when an operator replaced it": "KeptRepair.previous",
         "a move neither writes nor deletes past log lines": "NodeRun.logs",
         "it says which version has drawn with which seed; the draws are compared": "PART_SEEDS",
         "it names the parameters with which the run has started; their values are compared": "WfRun.passed_inputs",
@@ -262,6 +263,7 @@ class Records:
             return frozenset()
         if table == "PART_TASK_RUN":
             is_over = before.attempts == now.attempts and (before.cancelled or now.attempts[-1].HasField("end_time"))
+            is_over &= not before.is_failed_compensation  # It can still be retried.
             return PAST | SEEN if is_over else SEEN if is_seen(before) else frozenset()
         if table == "PART_KEPT_REPAIR" and self.abandoned:  # An abandoned step may have failed in only one of the two.
             return frozenset(["KeptRepair.during_failure"])
