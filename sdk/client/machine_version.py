@@ -53,7 +53,10 @@ ZONES: Final = "zones"
 MASKS: Final = "masks"
 """The key of a module that says where its masks originate."""
 
-_SINCE: Final = {EXCEPTIONS: 3, LOCALS: 3, ZONES: 3, MASKS: 4}
+RESTARTS: Final = "restarts"
+"""The key of a module that has digests of the code that computes the arguments of `restart`."""
+
+_SINCE: Final = {EXCEPTIONS: 3, LOCALS: 3, ZONES: 3, MASKS: 4, RESTARTS: 4}
 """The first language version that has each of these keys."""
 
 _ACTIVATION_WAIT_S, _POLL_S = 10.0, 0.05

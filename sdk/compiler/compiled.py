@@ -20,7 +20,7 @@ from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
-from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, LOCALS, MASKS, with_language
+from konik.sdk.client.machine_version import EXCEPTIONS, LANGUAGE, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.compiler import catalog, decimals, graph, ir, zones
 from konik.sdk.compiler.children import Traits, compiling, descendants
 from konik.sdk.compiler.constructs import blocks, calls, compensation, deadlines, members, names, patterns, restarts
@@ -34,6 +34,7 @@ from konik.sdk.compiler.mask_table import mask_table
 from konik.sdk.compiler.masking import holds_mask
 from konik.sdk.compiler.module import Module, content_type, unique
 from konik.sdk.compiler.operands import Known
+from konik.sdk.compiler.restart_digests import restart_digests
 from konik.sdk.compiler.source import Source, body_of, parameter_at, source_of, source_texts
 from konik.sdk.compiler.translator import IMPORT_IT, Activation, Context, Crash, Translator
 from konik.sdk.compiler.types import is_exception_class, unwrapped
@@ -148,6 +149,8 @@ def compile_source(
     module = zones.with_zones(_with_locals(_with_exceptions(request.module, to), to, inputs), assembler.zones)
     if assembler.has_masks or to.masking.declared:
         module = json.dumps(json.loads(module) | {MASKS: mask_table(to, inputs, assembler.programs)})
+    if to.restarts:
+        module = json.dumps(json.loads(module) | {RESTARTS: restart_digests(to, inputs, request)})
     request.module = with_language(module, LANGUAGE)
     return Compiled(
         request,

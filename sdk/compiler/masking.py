@@ -118,9 +118,9 @@ class Masking:
             case ["new" | "model" | "restore" | "validate" | "exception", str(id), _, *_]:
                 return id in self._classes
             case _:
-                return any(self.is_masked(self.result_of(each)) for each in self._called(code))
+                return any(self.is_masked(self.result_of(each)) for each in self.called(code))
 
-    def _called(self, code: Code) -> list[str]:
+    def called(self, code: Code) -> list[str]:
         """The functions of the module that an expression itself may call."""
         match code:
             case ["function", str(id), list(), dict()]:
@@ -129,6 +129,10 @@ class Masking:
                 return self._members.get(name, [])
             case _:
                 return []
+
+    def changed_by(self, receiver: Code) -> Iterable[Variable]:
+        """The variables through which a change of the object of `receiver` may be seen, or their origins."""
+        return self._changed(_Flow(each, None, receiver is not each) for each in _mutable_in(receiver))
 
     def _changed(self, mutations: Iterable[_Flow]) -> dict[Variable, bool]:
         """The variables whose objects these mutations may change, each with whether that reaches inner objects."""
@@ -189,7 +193,7 @@ class Masking:
         """A function that changes the object of a parameter may store any of its arguments there."""
         pending: list[tuple[Variable, Code, list[Code]]] = []
         for call in filter(_arguments, map(_as_call, parts)):
-            for function in (module.functions[id] for id in self._called(call) if id in module.functions):
+            for function in (module.functions[id] for id in self.called(call) if id in module.functions):
                 positional = [call[1], *call[3]] if call[0] == "method" else call[2]
                 given = dict(zip(function["parameters"], positional, strict=False)) | call[-1]
                 for parameter in _named(given, list(_codes(function["body"]))):

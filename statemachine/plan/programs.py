@@ -1,8 +1,9 @@
 """The linked programs of a WfSpec that has a module."""
 
+import json
 import re
 from functools import cached_property
-from typing import Final
+from typing import Any, Final
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import version
@@ -10,6 +11,7 @@ from konik.statemachine.plan.clauses import Clauses
 from konik.statemachine.plan.conditions import Conditions
 from konik.statemachine.plan.dataflow import Dataflow
 from konik.statemachine.plan.labels import Label, label
+from konik.statemachine.plan.restart_arguments import RestartArguments
 from konik.statemachine.plan.usages import Usages
 from konik.statemachine.plan.value_flows import ValueFlows
 from konik.statemachine.programs.class_names import ClassNames
@@ -68,6 +70,15 @@ class Programs:
             except Rejection:
                 self._dataflows[thread] = None
         return self._dataflows[thread]
+
+    @cached_property
+    def document(self) -> Any:
+        """The module's JSON. Only migrations need it."""
+        return json.loads(self._spec.module)
+
+    @cached_property
+    def restart_arguments(self) -> RestartArguments:
+        return RestartArguments(self._spec, self.document)
 
     @cached_property
     def usages(self) -> Usages:

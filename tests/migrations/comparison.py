@@ -364,6 +364,8 @@ class Comparison:
             return False
         if cluster.has_done("upgrade") and "add_task_parameter" in {each.name for each in old.edits ^ new.edits}:
             return False  # The code was registered before version 4, which stores the arguments that are defaults.
+        if cluster.has_done("upgrade") and root.restarts:
+            return False  # Such code has no digests of the arguments of `restart` either.
         stage = inf if cluster.has_done("rewind") else int(cluster.variables().get("stage", 0))
         is_unreached = stage < (changed := _first_changed_stage(old, new)) or changed == inf
         is_unreached |= has_same_past and _edit_name(old, new) in _EDITS_OF_CALLS

@@ -171,7 +171,7 @@ def test_a_restarted_run_is_retraced_from_its_restart():
     cluster.send(paid, "key", 0)
     cluster.send(paid, "key", 0)
     deploy(cluster, rounds(10))
-    assert findings(run.migrate()) == ["the arguments of the last restart are not recomputed", "`value` changes"]
+    assert findings(run.migrate()) == ["`value` changes"]
     with pytest.raises(KonikError, match="restarted since"):
         run.rewind(to=1)
     cluster.send(paid, "key", 0)
@@ -188,7 +188,7 @@ def test_a_run_does_not_count_as_unchanged_if_its_restart_may_carry_a_wrong_valu
     cluster, run = started(meter(100), 0)
     cluster.send(paid, "key", 1)
     deploy(cluster, meter(1))
-    assert str(run.migrate()) == "  1 run moves, and the arguments of the last restart are not recomputed"
+    assert findings(run.migrate(accept=["value:total"])) == ["value:total"]
     assert run.variables()["total"] == 100
 
 

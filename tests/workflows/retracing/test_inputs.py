@@ -83,7 +83,7 @@ def test_a_restart_records_its_own_inputs():
 
     cluster, run = started(restarting(50), 1)
     deploy(cluster, restarting(5))
-    assert run.migrate().moved and finish(cluster) == ["note 5 50"]
+    assert run.migrate(accept=["value:tax"]).moved and finish(cluster) == ["note 5 50"]
 
 
 @pytest.mark.parametrize("given, found", [((), ["value:fee"]), ((9,), [])])

@@ -6,6 +6,7 @@ from functools import partial
 
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
 from konik.statemachine.engines.python.live import inputs, masks
 from konik.statemachine.engines.python.retrace import findings, outcomes
 from konik.statemachine.engines.python.retrace.history import Incomplete
@@ -59,6 +60,16 @@ def _of_inputs(run: Run, plan: Plan) -> Iterator[Finding]:
             yield _finding(name, f"it has a value for the parameter `{name}`, which the new code lacks")
     if reason := masks.lost_declaration(run, plan):
         yield Finding(kind=Verdict.STAYS, text=reason)
+
+
+def of_restart(run: Run, plan: Plan) -> Iterator[Finding]:
+    """The old code has computed the inputs of a restarted run, in steps that can no longer be retraced."""
+    for name in _parameters(plan) if run.wf_run.restarts else ():
+        if not version.VALUE_IDENTITY.is_active(run.context.txn):
+            yield findings.restarted()
+            return
+        if run.plan.programs.restart_arguments.may_differ(plan.programs.restart_arguments, name):
+            yield _finding(name, f"it has restarted with a `{name}` that the new code may have computed differently")
 
 
 def _finding(name: str, text: str) -> Finding:

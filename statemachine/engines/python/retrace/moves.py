@@ -133,8 +133,7 @@ def _judge(
             return compared.unfinished(), compared
         if isinstance(compared, IdentityComparison) and not compared.settle():
             return compared.unfinished(), compared
-        has_restart_arguments = run.wf_run.restarts and plan.programs.module.definitions.inputs
-        found = [*([findings.restarted()] if has_restart_arguments else ()), *space.progress.findings]
+        found = [*given_values.of_restart(run, plan), *space.progress.findings]
         verdict = Verdict(kind=max((each.kind for each in found), default=Verdict.SAME), findings=found)
     except Incomplete as reason:
         verdict, compared = _unchecked(run, plan, reason), None

@@ -1,0 +1,249 @@
+"""Digests the code that can affect each argument of `restart`.
+
+A restart discards the history, so a migration cannot compute those arguments again. It compares the digests instead.
+Each covers a backward slice of the IR, without the names of local variables and the options of calls.
+"""
+
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from hashlib import blake2b
+from typing import Any
+
+from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.sdk.compiler import effects, ir
+from konik.sdk.compiler.constructs.deadlines import DEADLINE_REACHED
+from konik.sdk.compiler.ir import Code, Variable
+from konik.sdk.compiler.translator import Translator
+
+_CLOCK = "the clock"
+"""Waits write it, and handlers and `now()` read it."""
+
+
+@dataclass(eq=False)
+class _Line:
+    """A statement without its blocks."""
+
+    code: Code
+    parents: dict["_Line", int]
+    """The enclosing statements, the outermost first, each with the number of its block."""
+    statement: object = None
+    reads: set[object] = field(default_factory=set)
+    writes: set[object] = field(default_factory=set)
+    """Variables, names of events, and the lines whose course this one decides."""
+
+
+def restart_digests(to: Translator, inputs: Iterable[Variable], request: PutWfSpecRequest) -> dict[str, str]:
+    """By parameter. A digest starts with `=` if every restart passes the input on as it is."""
+    declared = {each.var_def.name: each.var_def for each in request.thread_specs[to.threads[0].name].variable_defs}
+    defaults = {each: declared[each.name].default_value.SerializeToString(deterministic=True) for each in inputs}
+    slicer, context, found = _Slicer(to), json.loads(request.module).get("decimal"), dict[str, str]()
+    for variable, default in defaults.items():
+        given = [each.inputs.get(variable.name, ["default"]) for each in to.restarts]
+        if all(slicer.is_copy(each, variable) for each in given):
+            found[variable.name] = "=" + _digest(default.hex(), {})
+        elif any(variable.name in each.inputs for each in to.restarts):
+            found[variable.name] = _digest([slicer.slice(variable), context], defaults)
+    return found
+
+
+def _digest(code: Code, defaults: Mapping[Variable, bytes]) -> str:
+    names: dict[Variable, object] = {each: [each.name, default.hex()] for each, default in defaults.items()}
+
+    def lowered(part: Any) -> object:
+        if isinstance(part, Variable):
+            return {"variable": names.setdefault(part, len(names) - len(defaults))}
+        return None if isinstance(part, ir.Place) else ir.lowered(part)
+
+    return blake2b(json.dumps(code, default=lowered).encode(), digest_size=16).hexdigest()
+
+
+class _Slicer:
+    def __init__(self, to: Translator) -> None:
+        self._to, self._lines, self._step = to, list[_Line](), _Line(None, {})
+        self._add_block(to.threads[0].body, {})
+        exits = [ir.Return(each.left) for each in to.restarts]
+        self._restarts = [each for each in self._lines if each.statement in exits]
+        # Of the code after the last restart, only an enclosing loop or `finally` can run before it.
+        late = {each for line in self._restarts for each in line.parents if each.code[0] in ("For", "While", "finally")}
+        while self._lines and self._lines[-1] not in self._restarts and late.isdisjoint(self._lines[-1].parents):
+            self._lines.pop()
+        for thread in (each for each in to.threads if each.is_handler):
+            self._lines.append(handler := _Line([thread.name], {}, reads={_CLOCK}))
+            self._step = handler
+            self._add_block(thread.body, {handler: 0})
+
+    def is_copy(self, code: Code, variable: Variable) -> bool:
+        """Whether the expression always gives the unchanged input."""
+        match [each.code for each in self._lines if code in each.writes] if isinstance(code, Variable) else None:
+            case []:
+                return code is variable
+            case [["assign", Variable(), value]] if code.name.startswith("%") and "." not in code.name:
+                return self.is_copy(value, variable)
+            case _:
+                return False
+
+    def slice(self, parameter: Variable) -> Code:
+        """An input that the slice reads has the value of the previous restart, so its arguments count too."""
+        needed: set[object] = {parameter, *self._restarts}
+        needed.update(each for each in self._lines if isinstance(each.statement, ir.Raise))
+        size, given = 0, list[Code]()
+        while size != (size := len(needed)):
+            names = {each.name for each in self._to.threads[0].variables if each in needed}
+            given = [{name: it.inputs[name] for name in sorted(names & it.inputs.keys())} for it in self._to.restarts]
+            needed |= self._reads(given)
+            for line in reversed(self._lines):
+                if line in needed or not needed.isdisjoint(line.writes):
+                    needed.update([line], line.parents, line.reads)
+        kept = [each for each in self._lines if each in needed]
+        code = [given, *([list(each.parents.values()), self._without_defaults(each.code, kept)] for each in kept)]
+        return [code, self._definitions(code)]
+
+    def _without_defaults(self, code: Code, kept: list[_Line]) -> Code:
+        """A new field with a default changes nothing for code that reads other fields, or passes the record on."""
+        match code:
+            case ["assign", Variable() as record, ["new", str(id), fields]]:
+                passed = [each for restart in self._to.restarts for each in restart.inputs.values()]
+                read = {name for line in kept for name in _fields_read(line.code, record, passed)}
+                entries = self._to.module.classes[id]["fields"] if read <= set(fields) else []
+                unread = {it["name"]: it["default"] for it in entries if "default" in it and it["name"] not in read}
+                return [record, id, [item for item in fields.items() if item not in unread.items()]]
+            case _:
+                return code
+
+    def _add_block(self, block: ir.Block, parents: dict[_Line, int]) -> None:
+        for statement in block:
+            match statement:
+                case ir.Place() | ["forget" | "log", *_] if not effects.has_effects(
+                    [statement], self._to.module.functions
+                ):
+                    pass
+                case ir.Try(handlers=[only]) if only.only_if or only.classes == [DEADLINE_REACHED]:
+                    self._add_block(statement.body, parents)  # The compiler's own clause raises again.
+                case _:
+                    self._add(statement, parents)
+
+    def _add(self, statement: Any, parents: dict[_Line, int]) -> None:
+        self._lines.append(line := _Line(code := _head(statement, parents), parents, statement, self._reads(code)))
+        line.writes.update(self._writes(code), (each for each in parents if _decides(line, each)))
+        blocks = ir.blocks_of(statement)
+        if isinstance(statement, ir.Step):
+            node, group = statement.node, statement.node.start_multiple_threads
+            blocks = [it.body for it in self._to.threads if it.name in (group.thread_spec_name, *group.group.branches)]
+            if event := node.external_event.external_event_def_id.name:
+                line.reads.add(event)
+                line.writes.add(event)
+            if event or node.HasField("sleep") or node.HasField("wait_for_condition"):
+                line.writes.add(_CLOCK)
+        if any(_is_output(each) for each in effects.nodes_of([code])) or code[0] == "wait_for_child_wf":
+            line.reads.add(self._step)
+        for number, block in enumerate(blocks):
+            self._add_block(block, parents | {line: number})
+        self._step = line if isinstance(statement, ir.Step) else self._step
+
+    def _reads(self, code: Code) -> set[object]:
+        found = set[object]()
+        for node in effects.nodes_of([code, self._definitions(code)]):
+            match node:
+                case Variable() | ir.Constant(may_change=True):
+                    found.add(ir.root_of(node))
+                case ["call", "datetime.datetime.now" | "time.time", *_]:
+                    found.add(_CLOCK)
+                case _:
+                    pass
+        return found
+
+    def _writes(self, code: Code) -> Iterator[object]:
+        for node in effects.nodes_of([code]):
+            match node:
+                case ["assign" | "let" | "delete" | "For", target, *_] if (
+                    not ir.root_of(target) or type(target) is Variable
+                ):
+                    yield from (each for each in effects.nodes_of([target]) if isinstance(each, Variable))
+                case ["function" | "method" | "attribute", *_] if effects.may_mutate(
+                    self._called(node), self._to.module.functions
+                ):
+                    yield from (ir.MODULE, *self._to.masking.changed_by(node))
+                case _:
+                    pass
+            for mutation in effects.mutations_of(node):
+                yield from self._to.masking.changed_by(mutation.receiver)
+
+    def _called(self, node: Code) -> list[Code]:
+        functions = self._to.module.functions
+        return [functions[id] for id in self._to.masking.called(node) if id in functions]
+
+    def _definitions(self, code: Code) -> list[Code]:
+        """The functions that the code may call, and the classes that supply values of their own."""
+        module = self._to.module
+        found = [code, *(each for id, each in module.functions.items() if id.endswith("__"))]
+        for part in found:
+            for node in effects.nodes_of([part]):
+                match node:
+                    case ["model" | "validate" | "keywords" | "member" | "lookup", str(id), *_]:
+                        used: list[Code] = [module.classes.get(id)]
+                    case {"factory": str(id)}:
+                        used = [module.functions.get(id)]
+                    case _:
+                        used = self._called(node)
+                found.extend(each for each in used if each not in found)
+        return found[1:]
+
+
+def _fields_read(code: Code, record: Variable, passed: list[Code]) -> list[str]:
+    """An empty name stands for any use of the whole record, except passing it to a task or to `restart`."""
+    match code:
+        case ["attribute", owner, str(name)] if owner is record:
+            return [name]
+        case ["assign", Variable() as target, value]:
+            parts = [] if value is record and target in passed else [value]
+        case ["task", _, _, [*arguments]]:
+            parts = [each for each in arguments if each is not record]
+        case _:
+            parts = ir.parts_of(code)
+    return [""] if code is record else [name for each in parts for name in _fields_read(each, record, passed)]
+
+
+def _is_output(code: Code) -> bool:
+    return isinstance(code, list) and code[:1] == ["output"]
+
+
+def _decides(line: _Line, parent: _Line) -> bool:
+    """Whether the line can change which other lines of the enclosing statement run."""
+    match line.statement, parent.statement:
+        case ir.Return(function), ir.Inlined():
+            return function is parent.statement
+        case ir.Break() | ir.Continue(), ir.For() | ir.While():
+            return True
+        case _, ir.Try(handlers=handlers):
+            return bool(handlers) and line.parents[parent] == 0
+        case _, ir.Step(node=node):
+            return node.start_multiple_threads.group.first
+        case _:
+            return False
+
+
+def _head(statement: Any, parents: Mapping[_Line, int]) -> Code:
+    match statement:
+        case ir.Step(node=node):
+            child, kind = node.run_child_wf, node.WhichOneof("node")
+            ignored = [node.deadline, node.start_multiple_threads.group.limit]
+            passed = node.task.variables[: len(node.task.variables) - node.defaults]
+            passed += [each for name, each in child.inputs.items() if name not in child.defaulted]
+            is_call = kind in ("task", "run_child_wf", "acquire")
+            listed = set(map(id, passed if is_call else ignored))
+            arguments = [each.code for each in statement.arguments if (id(each.field) in listed) == is_call]
+            return [kind, statement.name.partition("-")[2], node.sleep.raw_seconds.literal_value.int, arguments]
+        case ir.For():
+            return ["For", statement.target, statement.iterable]
+        case ir.Try():
+            return [
+                "finally" if statement.final else "Try",
+                [["let", it.target, it.classes] for it in statement.handlers],
+            ]
+        case ir.Return():
+            return ["Return", [each.statement is statement.function for each in parents]]
+        case list():
+            return ir.parts_of(statement)
+        case _:
+            return [type(statement).__name__, *ir.expressions_of(statement)]

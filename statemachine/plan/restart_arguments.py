@@ -1,0 +1,32 @@
+"""Decides whether two versions give `restart` the same arguments. See `sdk/compiler/restart_digests.py`."""
+
+from collections.abc import Container
+from typing import Any
+
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.statemachine.plan.dataflow import programs_of
+from konik.statemachine.programs import language
+
+
+class RestartArguments:
+    def __init__(self, spec: WfSpec, module: dict[str, Any]) -> None:
+        threads = sorted(spec.thread_specs.items())
+        nodes = [item for _, thread in threads for item in sorted(thread.nodes.items())]
+        self._passed = {name for _, node in nodes for name in node.exit.restart.inputs}
+        self._inputs: Container[str] = module.get("inputs", ())
+        self._digests = module.get("restarts")
+        self._code = (
+            [(name, list(programs_of(node)), node.failure_edges[:]) for name, node in nodes],
+            [thread.variable_defs[:] for _, thread in threads],
+            module.get("functions", {}) | {language.FUNCTION: None},
+            [module.get("classes"), module.get("decimal")],
+        )
+
+    def may_differ(self, new: "RestartArguments", name: str) -> bool:
+        """A module before language version 4 has no digests, so all its code counts."""
+        if name not in self._passed | new._passed:
+            return False
+        if type(self._digests) is not dict or type(new._digests) is not dict:
+            return self._code != new._code
+        keeps_default = name not in self._inputs and str(new._digests.get(name)).startswith("=")
+        return not keeps_default and self._digests.get(name) != new._digests.get(name)

@@ -1,0 +1,122 @@
+"""A restarted run moves without a consent only if the edit cannot affect what `restart` was given."""
+
+from dataclasses import make_dataclass
+
+import pytest
+
+from konik.sdk import interrupt, restart, task
+from tests.workflows.retracing.library import DAY, check, deploy, findings, moved, note, paid, started
+
+
+@task(name="check")
+def wider_check(text: str, is_strict: bool = False) -> int:
+    return len(text)
+
+
+def meter(factor=1, call=check, text="a", floor=0, item=1, bonus=1, digits="1", first=0, remark="", last=0):
+    def priced(units):
+        return units * factor
+
+    def store(box):
+        box.append(item)
+
+    def flow(key: str, items: list[int], total: int = first) -> int:
+        @interrupt(moved)
+        def on_moved(address: str) -> None:
+            nonlocal total
+            total += bonus
+
+        amount = priced(paid.wait(key)) + call(text)
+        if remark:
+            note(remark)
+        if amount > floor:
+            total += amount
+        alias = items
+        store(alias)
+        try:
+            int(key + digits)
+        except ValueError:
+            total += 1
+        if key:
+            restart(key, items, total)
+        total += last
+        return total
+
+    return flow
+
+
+def restarted(flow, *arguments):
+    cluster, run = started(flow, *arguments)
+    cluster.send(paid, "key", 1)
+    return cluster, run
+
+
+@pytest.mark.parametrize(
+    "edit, found",
+    [
+        *(({name: 7}, ["value:total"]) for name in ("factor", "floor", "bonus", "first")),
+        *(({name: "7"}, ["value:total"]) for name in ("text", "digits")),
+        ({"item": 7}, ["value:items"]),
+        ({"call": check.options(retries=9, timeout=DAY, queue="other")}, []),
+        ({"call": wider_check}, []),
+        ({"remark": "a new step"}, []),
+        ({"last": 7}, []),
+    ],
+)
+def test_an_edit_needs_a_consent_for_each_argument_that_it_can_affect(edit, found):
+    cluster, run = restarted(meter(), "key", [])
+    deploy(cluster, meter(**edit))
+    assert findings(report := run.migrate()) == found and report.moved == (not found)
+    assert report.moved or run.migrate(accept=found).moved
+    assert run.variables["total"] == 3
+
+
+def test_a_renamed_local_a_new_parameter_and_a_deadline_need_no_consent():
+    def old(total: int) -> None:
+        amount = paid.wait("key")
+        restart(total + amount)
+
+    def new(total: int, remark: str = "") -> None:
+        cents = paid.wait("key")
+        restart(total + cents, remark)
+
+    cluster, run = restarted(old, 0)
+    deploy(cluster, new, deadline=DAY)
+    assert run.migrate().moved
+
+
+@pytest.mark.parametrize("prints", [False, True])
+def test_a_new_field_needs_a_consent_only_if_it_reaches_an_argument(prints):
+    def with_fields(*fields):
+        kind = make_dataclass("Line", [("units", int), *fields])
+
+        def flow(total: int) -> None:
+            line = kind(paid.wait("key"))
+            restart(total + (len(str(line)) if prints else line.units))
+
+        return flow
+
+    cluster, run = restarted(with_fields(), 0)
+    deploy(cluster, with_fields(("remark", str, "")))
+    assert findings(run.migrate()) == ["value:total"] * prints
+
+
+def test_an_argument_depends_on_those_of_the_previous_restart():
+    def growing(step):
+        def flow(total: int, rate: int) -> None:
+            restart(total + rate * paid.wait("key"), rate + step)
+
+        return flow
+
+    cluster, run = restarted(growing(1), 0, 1)
+    deploy(cluster, growing(2))
+    assert findings(run.migrate()) == ["value:total", "value:rate"]
+
+
+@pytest.mark.parametrize("edit, moves", [({}, True), ({"factor": 7}, False), ({"first": 7}, False)])
+def test_a_version_of_an_earlier_release_must_have_the_same_programs(monkeypatch, edit, moves):
+    with monkeypatch.context() as patch:
+        patch.setattr("konik.sdk.client.machine_version.LANGUAGE", 3)
+        cluster, run = restarted(meter(), "key", [])
+    deploy(cluster, meter(**edit), retention=DAY)
+    assert run.migrate().moved == moves
