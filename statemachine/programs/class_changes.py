@@ -4,6 +4,8 @@ A record is adapted when it is next loaded: it loses removed fields and gets the
 class was removed or renamed raises Unsupported when it is used.
 """
 
+import json
+import re
 from collections.abc import Iterator
 from datetime import timedelta
 from typing import Any, Final, NamedTuple
@@ -54,31 +56,57 @@ class Doubt(NamedTuple):
     keys: frozenset[str]
     """Those by which a document of the class is recognised."""
     only_if: dict[str, Any]
+    positions: list[str]
+    """The keys of a named tuple, which travels as a list."""
 
-    def concerns(self, document: dict[str, Any]) -> bool:
+    def concerns(self, document: object) -> bool:
+        if type(document) is list and len(document) <= len(self.positions):
+            document = dict(zip(self.positions, document, strict=False))
+        if type(document) is not dict:
+            return False
         return self.keys <= document.keys() and all(document[key] == value for key, value in self.only_if.items())
 
 
-def doubts(old: Classes, new: Classes) -> Iterator[Doubt]:
-    """Finds the fields that may have been renamed, and changed defaults. A new class may be a renamed one."""
+def doubts(old: Any, new: Any) -> Iterator[Doubt]:
+    """Finds renamed fields and changed defaults in the JSON of two modules. A new class may be a renamed one."""
     before, after = (
         {
-            id: {f.entry.get("key", f.name): f.entry for f in cls.fields.values()}
-            for id, cls in each.items()
-            if isinstance(cls, RecordClass)
+            id: {entry.get("key", entry["name"]): entry for entry in cls["fields"]}
+            for id, cls in each.get("classes", {}).items()
+            if cls["kind"] == "record"
         }
         for each in (old, new)
     )
     for id, fields in before.items():
         heirs = [after[id]] if id in after else [each for other, each in after.items() if other not in before]
-        heir = max(heirs, key=lambda each: len(each.keys() & fields.keys()), default=fields)
+        heir, cls = max(heirs, key=lambda each: len(each.keys() & fields.keys()), default={}), old["classes"][id]
         required = frozenset(key for key, entry in fields.items() if not entry.keys() & {"default", "factory"})
+        positions = list(fields) if cls["library"] == "namedtuple" else []
+        successors = dict(zip(positions, heir, strict=False))
         for key, entry in fields.items():
-            name, keys = f"{old[id].name}.{entry['name']}", required | {key}
-            if key not in heir and (added := [each for each in heir if each not in fields]):
-                yield Doubt(name, f"it has received `{name}`, which the new field `{added[0]}` would not get", keys, {})
-            elif "default" in entry and heir.get(key, {}).get("default", entry["default"]) != entry["default"]:
-                yield Doubt(name, f"it has received `{name}` with the old default", keys, {key: entry["default"]})
+            name, only_if = f"{cls['name']}.{entry['name']}", {}
+            if successors.get(key, key) != key:
+                text = f", whose position the new code gives to `{successors[key]}`"
+            elif key not in heir and (added := [each for each in heir if each not in fields]):
+                text = f", which the new field `{added[0]}` would not get"
+            elif key in required or _default(heir.get(key, {}), new) in (None, _default(entry, old)):
+                continue
+            elif "default" in entry:
+                text, only_if = " with the old default", {key: entry["default"]}
+            else:
+                text = ", which the old default factory may have made"
+            yield Doubt(name, f"it has received `{name}`{text}", required | {key}, only_if, positions)
+
+
+def _default(field: dict[str, Any], module: Any) -> object:
+    """Returns the constant, or the code of the factory and of the functions that it calls. None if it has neither."""
+    if "default" in field or "factory" not in field:
+        return [field["default"]] if "default" in field else None
+    ids, texts = [field["factory"]], []
+    for id in ids:
+        texts.append(re.sub(r'\["at", \d+\]', "", json.dumps(module["functions"].get(id), ensure_ascii=False)))
+        ids.extend(each for each in re.findall(r'\["function", "([^"]*)"', texts[-1]) if each not in ids)
+    return tuple(texts)
 
 
 def includes(wider: Any, narrower: Any) -> bool:

@@ -1,6 +1,8 @@
 """A move keeps each value with the parameter or field for which it was given."""
 
-from dataclasses import make_dataclass
+from dataclasses import field, make_dataclass
+from typing import NamedTuple
+from uuid import uuid4
 
 import pytest
 from typer.testing import CliRunner
@@ -189,5 +191,56 @@ def with_order(route, cur, /, name="Order", **defaults):
 def test_a_field_that_is_renamed_or_may_have_had_its_old_default_is_a_finding(route, cur, edit, moves):
     cluster, run = started(*with_order(route, cur, cur="EUR"))
     deploy(cluster, with_order(route, None, **edit)[0])
+    assert run.migrate().moved == moves
+    assert moves or run.migrate(accept=["value:Order.cur"]).moved
+
+
+def receiving(kind):
+    def flow(given: list[kind]) -> None:
+        paid.wait("key")
+        note(str(given))
+
+    return flow
+
+
+def with_factory(digits):
+    def token():
+        return uuid4().hex[:digits]
+
+    def make():
+        return token()
+
+    return make_dataclass("Order", [("id", int), ("cur", str, field(default_factory=make) if digits else "EUR")])
+
+
+def with_tuple(default):
+    class Order(NamedTuple):
+        id: int
+        cur: str = default
+
+    return Order
+
+
+class Renamed(NamedTuple):
+    id: int
+    currency: str = "EUR"
+
+
+@pytest.mark.parametrize(
+    "old, new, cur, moves",
+    [
+        (with_factory(3), with_factory(4), "abc", False),
+        (with_factory(3), with_factory(0), "abc", False),
+        (with_factory(3), with_factory(3), "abc", True),
+        (with_factory(0), with_factory(3), "EUR", False),
+        (with_factory(0), with_factory(3), "USD", True),
+        (with_tuple("EUR"), with_tuple("CHF"), "EUR", False),
+        (with_tuple("EUR"), with_tuple("CHF"), "USD", True),
+        (with_tuple("EUR"), Renamed, "USD", False),
+    ],
+)
+def test_a_changed_factory_or_field_of_a_named_tuple_is_a_finding(old, new, cur, moves):
+    cluster, run = started(receiving(old), [old(1, cur)])
+    deploy(cluster, receiving(new), retention=DAY)
     assert run.migrate().moved == moves
     assert moves or run.migrate(accept=["value:Order.cur"]).moved

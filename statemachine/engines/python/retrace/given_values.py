@@ -110,9 +110,7 @@ class FieldChanges:
     def findings(self, writer: Plan, load: Callable[[], VariableValue]) -> Iterator[Finding]:
         """`writer` is the version that has received the value. The doubts of the run's own version were accepted."""
         if (key := (writer.spec.id.major_version, writer.spec.id.revision)) not in self._doubts:
-            first, own, new = (
-                each.programs.module.definitions.classes for each in (writer, self._run.plan, self._plan)
-            )
+            first, own, new = (each.programs.document for each in (writer, self._run.plan, self._plan))
             accepted = list(class_changes.doubts(first, own))
             self._doubts[key] = [each for each in class_changes.doubts(first, new) if each not in accepted]
         if not self._doubts[key]:
@@ -124,6 +122,6 @@ class FieldChanges:
             return
         self._run.context.fuel += meter.used
         for part in pending:
-            if type(part) is dict:
+            if type(part) in (dict, list):
                 yield from (_finding(each.name, each.text) for each in self._doubts[key] if each.concerns(part))
             pending += part.values() if type(part) is dict else part if type(part) is list else ()
