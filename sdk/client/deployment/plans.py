@@ -19,7 +19,7 @@ from konik.sdk.client.deployment import meanings, schedule_inputs, shared_types
 from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.client.deployment.registration import (
     candidate,
-    fingerprints,
+    fingerprints_in,
     for_cluster,
     register_workflows,
     require_sound_limits,
@@ -100,7 +100,7 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
     language, compiled = await for_cluster(client, [each.compiled for each in every])
     refuse(await shared_types.conflicts(client, compiled), force=False)
     await require_sound_limits(client, compiled)
-    marks, changes = fingerprints(compiled), list[WorkflowChange]()
+    marks, changes = await fingerprints_in(client, compiled), list[WorkflowChange]()
     for each, fitting in zip(every, compiled, strict=True):
         current = await latest_version(client, each.name)
         request = copy.deepcopy(fitting.request)

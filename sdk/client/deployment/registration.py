@@ -76,7 +76,7 @@ async def register_workflows(
     incompatible changes. A deploy has checked the meanings of values in its plan.
     """
     language, workflows = await for_cluster(client, workflows)
-    marks, specs = fingerprints(workflows), dict[str, WfSpec]()
+    marks, specs = await fingerprints_in(client, workflows), dict[str, WfSpec]()
     versions = {} if is_deploy else {name: await _readable_version(client, name, marks[name]) for name in marks}
     if None in versions.values():
         await require_sound_limits(client, workflows)
@@ -240,7 +240,28 @@ def _pinned(
     return request
 
 
-def fingerprints(workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
+async def fingerprints_in(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
+    """Like `fingerprints`, but it also tells `child(x)` from a call that passes the child's default.
+
+    Release 0.3.0 gave both one fingerprint, which unchanged code must keep. The first that is registered has it.
+    """
+    distinct = set[str]()
+    found = fingerprints(workflows)
+    for request in (each.request for each in workflows):
+        if defaults := _child_defaults(request):
+            known = await _readable_version(client, request.name, found[request.name])
+            if known is not None and _child_defaults(known) not in ({}, defaults):
+                distinct.add(request.name)
+                found = fingerprints(workflows, distinct)
+    return found
+
+
+def _child_defaults(spec: WfSpec | PutWfSpecRequest) -> dict[str, list[str]]:
+    starts = ((name, node.run_child_wf) for each in spec.thread_specs.values() for name, node in each.nodes.items())
+    return {name: start.defaulted[:] for name, start in starts if start.passed or start.defaulted}
+
+
+def fingerprints(workflows: Sequence[CompiledWorkflow], distinct: Collection[str] = ()) -> dict[str, str]:
     """Returns each workflow's fingerprint by name. It covers the workflow's children, which must come first."""
     found: dict[str, str] = {}
     for workflow in workflows:
@@ -253,7 +274,7 @@ def fingerprints(workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
             node.ClearField("source")
             node.ClearField("defaults")
             node.ClearField("shielded_if")  # This and the deadline follow from the code, and release 0.2.0 had neither.
-            if node.HasField("run_child_wf"):
+            if node.HasField("run_child_wf") and request.name not in distinct:
                 del node.run_child_wf.passed[:], node.run_child_wf.defaulted[:]  # Release 0.3.0 had neither.
         for thread in request.thread_specs.values():
             thread.ClearField("deadline")

@@ -38,6 +38,15 @@ class Request(NamedTuple):
     """What evaluating the arguments has raised."""
 
 
+class ChildStart(NamedTuple):
+    """The last of the `Request.arguments` of a child workflow. A version before 0.4.0 has two empty sets."""
+
+    inputs: list[str]
+    passed: set[str]
+    defaulted: set[str]
+    is_detached: bool
+
+
 def of(node: NodePlan, programs: Interpreter, ms: int, *, is_refused: bool = False) -> Request:
     """Evaluates what the engine evaluates when a thread arrives. A step that `is_refused` gets only its deadline."""
     request = Request([], [])
@@ -118,7 +127,8 @@ def _add_work(request: Request, plan: NodePlan, programs: Interpreter, ms: int) 
     arguments += [value(each, programs) for each in given(plan)]
     match plan.kind:
         case "run_child_wf":
-            arguments += [sorted(node.run_child_wf.inputs), node.run_child_wf.detached]
+            child = node.run_child_wf
+            arguments.append(ChildStart(sorted(child.inputs), {*child.passed}, {*child.defaulted}, child.detached))
         case "start_multiple_threads":
             group = node.start_multiple_threads.group
             counts = [value(each, programs).int for each in group.counts]

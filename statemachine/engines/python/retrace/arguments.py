@@ -19,9 +19,32 @@ def are_same(tracer: Tracer, step: NodePlan, new: Sequence[object], old: Sequenc
     if step.kind == "start_multiple_threads":
         return new[:2] == old[:2]  # The limit is an option: no result can depend on the order of the branches.
     given = requests.given(step)
+    match old, new:
+        case [*had, requests.ChildStart() as before], [*has, requests.ChildStart() as after]:
+            return _is_same_child(tracer, given, had, before, has, after)
     if not 0 <= len(new) - len(old) <= step.node.defaults or new[len(given) :] != old[len(given) :]:
         return False
     return all(_reads_as(tracer, *each) for each in zip(given, old, new, strict=False))
+
+
+def _is_same_child(
+    tracer: Tracer,
+    given: list[VariableAssignment],
+    old: list[object],
+    before: requests.ChildStart,
+    new: list[object],
+    after: requests.ChildStart,
+) -> bool:
+    """The child takes its new defaults when it moves, but only for the inputs that it was not passed."""
+    if before.defaulted & ({*after.inputs} - after.defaulted) or before.passed & after.defaulted:
+        return False
+    passed = {name: each for name, each in zip(before.inputs, old, strict=False) if name not in before.defaulted}
+    if (before.is_detached, old[len(before.inputs) :]) != (after.is_detached, new[len(after.inputs) :]):
+        return False
+    return passed.keys() <= {*after.inputs} and all(
+        _reads_as(tracer, argument, passed[name], value) if name in passed else name in after.defaulted
+        for name, argument, value in zip(after.inputs, given, new, strict=False)
+    )
 
 
 def _reads_as(tracer: Tracer, argument: VariableAssignment, old: object, new: object) -> bool:
