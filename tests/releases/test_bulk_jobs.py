@@ -46,9 +46,10 @@ def test_before_the_version_rises_each_batch_stores_the_bytes_of_the_release(com
 def test_unfinished_and_queued_jobs_finish_after_the_version_rises(commit, points):
     for state in states_of(commit)[points]:
         engine = (cluster := cluster_at(state)).engine
+        has_stayed = (False, 1) in jobs.report_lines(asyncio.run(jobs.listed(cluster.client())))
         engine.call("konik.RaiseVersion", RaiseVersion(version=KNOWN))
         last = engine.index + ENTRIES_MAX
         while is_running(engine):
             assert engine.index < last, "the jobs do not finish"
             engine.wait_until(engine.next_due_ms())
-        asyncio.run(jobs.finish(cluster.client()))
+        asyncio.run(jobs.finish(cluster.client(), first_moves=not has_stayed))

@@ -19,7 +19,7 @@ def renewing(price):
     @workflow(name="renewing")
     def renewal(number: int) -> int:
         total = sum(price for _ in range(5_000))  # The pause after a batch grows with its fuel.
-        go.wait(run_id() if number else f"{run_id()}-{price}")  # Run 0 differs, and stays.
+        go.wait(run_id() if number else f"{run_id()}-{price}")  # Before version 4, run 0 stays.
         return total
 
     return renewal
@@ -74,16 +74,20 @@ def have_ended(jobs):
     return all(job.status != BULK_JOB_RUNNING for job in jobs)
 
 
-async def finish(client):
+def report_lines(jobs):
+    return sorted((line.verdict.moves, line.wf_runs) for job in jobs for line in job.bulk_migration.report.lines)
+
+
+async def finish(client, *, first_moves=False):
     """Each job has reached each of its runs, and has counted it once."""
     jobs = await until(lambda: listed(client), have_ended)
     assert_equal([job.status for job in jobs], [BULK_JOB_COMPLETED] * 4)
-    lines = [(line.verdict.moves, line.wf_runs) for job in jobs for line in job.bulk_migration.report.lines]
-    assert_equal(sorted(lines), [(False, 1), (True, RUNS - 1)])
+    assert_equal(report_lines(jobs), [(first_moves, 1), (True, RUNS - 1)])
     assert_equal(sorted(job.incident_resolution.succeeded for job in jobs), [0, 0, RUNS, RUNS])
     assert_equal([run async for run in client.runs(scrap)], [])
     for number in range(RUNS):
-        await client.send(go, f"renewing-{number}" if number else "renewing-0-1", "now")
-        assert_equal(await client.run(RENEWING, f"renewing-{number}").result(), 10_000 if number else 5_000)
+        price = 2 if number or first_moves else 1
+        await client.send(go, f"renewing-{number}" if number else f"renewing-0-{price}", "now")
+        assert_equal(await client.run(RENEWING, f"renewing-{number}").result(), 5_000 * price)
         assert_equal((await client.run(dividing, f"dividing-{number}").variables())["divisor"], 2)
         assert_equal(await client.run(abandoned, f"abandoned-{number}").status(), "EXCEPTION")
