@@ -286,7 +286,10 @@ class Cluster:
 
     def _command(self, method, request):
         try:
-            self.engine.call(method, request)
+            if method == "RepairWfRun":
+                self._repair(request)
+            else:
+                self.engine.call(method, request)
             self.answers += ((self._stimulus, "OK"),)
         except Refused as refused:
             self.answers += ((self._stimulus, refused.code.name),)
@@ -383,10 +386,12 @@ class Cluster:
 
     def migrate(self, id, migrate):
         """Returns the verdict. The run continues only in `work`, so that a parent and its children move together."""
-        request = RepairWfRunRequest(wf_run_id=id, action=RepairAction(migrate=migrate))
+        return self._repair(RepairWfRunRequest(wf_run_id=id, action=RepairAction(migrate=migrate))).verdict
+
+    def _repair(self, request):
         while not (result := self.engine.call("RepairWfRun", request, RepairResult)).is_done:
             pass
-        return result.verdict
+        return result
 
     def variables_at(self, step):
         """Returns the values that the variables had when the step began, and those after it, each by name."""
