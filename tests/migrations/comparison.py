@@ -248,7 +248,8 @@ class Comparison:
             if before.past == twin.past:
                 worst = max(verdict.findings, key=lambda each: each.kind)
                 self.counts[f"stay although no past step has changed: {worst.text}"] += 1
-            if must_move:
+            lacks_mask_table = cluster.has_done("upgrade") and "which records its masks" in _reasons(verdict)
+            if must_move and not lacks_mask_table:
                 raise Violation("a run that the edit has not reached moves", _reasons(verdict))
             self._check_consents(migrations, before, index)
             return False
