@@ -105,7 +105,7 @@ class _Slicer:
             case ["assign", Variable() as record, ["new", str(id), fields]]:
                 passed = [each for restart in self._to.restarts for each in restart.inputs.values()]
                 read = {name for line in kept for name in _fields_read(line.code, record, passed)}
-                entries = self._to.module.classes[id]["fields"] if read <= set(fields) else []
+                entries: list[Any] = self._to.module.classes[id]["fields"] if read <= set(fields) else []
                 unread = {it["name"]: it["default"] for it in entries if "default" in it and it["name"] not in read}
                 return [record, id, [item for item in fields.items() if item not in unread.items()]]
             case _:
@@ -145,7 +145,7 @@ class _Slicer:
         found = set[object]()
         for node in effects.nodes_of([code, self._definitions(code)]):
             match node:
-                case Variable() | ir.Constant(may_change=True):
+                case Variable() | ir.Constant() if isinstance(node, Variable) or node.may_change:
                     found.add(ir.root_of(node))
                 case ["call", "datetime.datetime.now" | "time.time", *_]:
                     found.add(_CLOCK)
