@@ -4,6 +4,7 @@ import random
 from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Annotated
+from uuid import uuid4
 
 import pytest
 
@@ -397,5 +398,65 @@ def test_a_new_default_does_not_make_a_retry_with_another_option_a_new_call():
     deploy(cluster, calling(extended), hold_failures=DAY)
     assert run.migrate().moved == 1
     run.set(hours=2)
+    run.rescue()
+    assert (len(keys), len(set(keys))) == (2, 1)
+
+
+@task(retries=0)
+def bill(cents: int, reference: str = "") -> None:
+    charge(cents)
+
+
+def repricing(call):
+    def flow(rate: int) -> None:
+        @interrupt(paid)
+        def change(new: int) -> None:
+            nonlocal rate
+            rate = new
+
+        if call == "apart":
+            bill(rate, str(uuid4()))
+        elif call == "drawn":
+            bill(max(rate, -2) * random.randint(1, 10**9))
+        else:
+            bill(max(rate, -2) * int(datetime.now(UTC).timestamp()))
+
+    return flow
+
+
+@pytest.mark.parametrize(("rate", "calls"), [(-2, 1), (-1, 2)])
+def test_a_draw_in_another_argument_makes_no_new_call_after_a_handler_has_used_the_variable(rate, calls):
+    cluster, run = started(repricing("apart"), -2, hold_failures=DAY)
+    cluster.interrupt(run, paid, -1)
+    run.set(rate=rate)
+    run.rescue()
+    assert (len(keys), len(set(keys)), len(set(made(cluster)))) == (2, calls, calls)
+    deploy(cluster, repricing("apart"), hold_failures=2 * DAY)
+    assert run.migrate().moved == 1
+
+
+@pytest.mark.parametrize("call", ["drawn", "dated"])
+def test_a_value_is_refused_if_a_draw_or_the_clock_hides_whether_it_changes_the_call(call):
+    cluster, run = started(repricing(call), -2, hold_failures=DAY)
+    cluster.skip(HOUR)
+    run.set(rate=-3)
+    run.rescue()
+    cluster.interrupt(run, paid, -1)
+    with pytest.raises(KonikError, match="a random value or the time"):
+        run.set(rate=-2)
+    run.rescue()
+    assert (len(keys), len(set(keys))) == (3, 1)
+
+    cluster.pause(run)
+    run.rewind(to=bill)
+    run.set(rate=1)
+    cluster.resume(run)
+    assert run.status == "COMPLETED"
+
+
+def test_a_retry_stays_the_same_call_if_a_later_handler_hides_the_effect_of_the_value():
+    cluster, run = started(repricing("drawn"), -2, hold_failures=DAY)
+    run.set(rate=-3)
+    cluster.interrupt(run, paid, -2)
     run.rescue()
     assert (len(keys), len(set(keys))) == (2, 1)

@@ -49,7 +49,7 @@ def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], faile
     """The arguments are computed again from the variables `names`, which have changed since."""
     call = _call_of(run, failed) if failed is not None and node.kind == "task" else None
     changed = names or (kept.assigned_since(run, call.sequence) if call is not None and call is not failed else [])
-    is_same_call = False
+    is_same_call: bool | None = False
     if not changed or not version.FAITHFUL_REPAIRS.is_active(run.context.txn):
         preamble = kept.preamble(run.plan, thread, node, names)
         note = NodeRun(recomputed_from=() if preamble is None else names)
@@ -57,7 +57,11 @@ def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], faile
         thread.number
     ):
         changed, preamble, note = again.names, again.preamble, NodeRun(changed_variables=again.names)
-        is_same_call = bool(changed) and call is not None and again.keeps_arguments(thread.number, call.sequence)
+        is_same_call = bool(changed) and call is not None and again.keeps_arguments(thread.number, call)
+        if is_same_call is None:  # `set` refuses this, unless the failure or the handler has come after it.
+            text = f"The call keeps its arguments, because the effect of {', '.join(changed)} on them is unknown"
+            note.logs.add(level=WARNING, text=f"{text}. Rewind to it to make a new call")
+            is_same_call = True
     else:
         text = f"The step's arguments could not be computed again from {', '.join(again.names)}"
         changed, preamble, note = [], None, NodeRun(logs=[LogLine(level=WARNING, text=text)])
@@ -68,7 +72,7 @@ def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], faile
             if changed and not is_same_call:
                 start = partial(task.repeat_or_replace, earlier=earlier)
             else:
-                start = partial(task.repeat, earlier=earlier, is_recomputed=is_same_call)
+                start = partial(task.repeat, earlier=earlier, is_recomputed=bool(is_same_call))
     transitions.arrive(run, thread, node, start, preamble)
     run.node_run(thread).MergeFrom(note)
 

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterable, Mapping
 
+from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.engines.python.kernel import requests
@@ -13,6 +14,20 @@ from konik.statemachine.plan.dataflow import Preamble, lists_in, names_in
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import TASK_RUNS, task_run_part
+
+
+class _WatchedHost(RunHost):
+    is_volatile = False
+    """A program has read the clock or drawn a random value."""
+
+    def now_ms(self) -> int:
+        self.is_volatile = True
+        return super().now_ms()
+
+    def seed(self, draw: int) -> bytes:
+        self.is_volatile = True
+        return super().seed(draw)
 
 
 class Recomputation:
@@ -40,19 +55,19 @@ class Recomputation:
         finally:
             self._run.context.fuel += trial.meter.used
 
-    def keeps_arguments(self, thread: int, since: int) -> bool:
-        """Returns True if the values that were set after that sequence provably do not affect the step's arguments.
+    def keeps_arguments(self, thread: int, call: NodeRun) -> bool | None:
+        """Returns whether the values that were set since the call leave its arguments alone. None if that is unknown.
 
         A comparison with the earlier call cannot show that: the time, random values, other variables and the defaults
         of a new version change them too. So they are computed twice now, with and without those values.
         """
         run, firsts = self._run, dict[str, KeptRepair]()
-        for _, repair in kept.repairs_since(run, since):
+        for _, repair in kept.repairs_since(run, call.sequence):
             firsts.setdefault(kept.name_in(run.plan, run, repair.name), repair)
         previous = {name: each.previous for name, each in firsts.items() if each.HasField("previous")}
-        if not all(name in previous and self._is_undisturbed(name) for name in self.names):
-            return False
         try:
+            if not all(name in previous and self._is_undisturbed(name) for name in self.names):
+                return self._matches(thread, call)
             return self._arguments(thread, {name: previous[name] for name in self.names}) == self._arguments(thread, {})
         except ProgramFailed:
             return False
@@ -62,7 +77,35 @@ class Recomputation:
         body = self._programs.dataflow_of(self._run.plan.entrypoint.name)
         if body is None or self._flow is None:
             return False
-        return not body.is_used_by_handlers(name) and not self._flow.is_read_early(self._step.name, name)
+        is_shared = self._run.wf_run.greatest_threadrun_number > 0 and body.is_used_by_handlers(name)
+        return not is_shared and not self._flow.is_read_early(self._step.name, name)
+
+    def _matches(self, thread: int, call: NodeRun) -> bool | None:
+        """Compares the arguments that depend on the variables with the call's. None if only volatile ones differ."""
+        run, host = self._run, _WatchedHost(self._run)
+        earlier = run.context.load(TASK_RUNS, run.prefix + task_run_part(call.task.task_run_id.task_guid))
+        assert earlier is not None, "a call has no TaskRun"
+        trial, dependent, volatile = ProbingSession(self._module, host), set(self.names), set[str]()
+        is_known = True
+        try:
+            for statement in self.preamble.statements if self.preamble else ():
+                host.is_volatile = not volatile.isdisjoint(names_in([statement]))
+                trial.run(self._module.statements(json.dumps([statement])), thread)
+                dependent.add(statement[1][1])
+                if host.is_volatile:
+                    volatile.add(statement[1][1])
+            passed = (each.value for each in earlier.input_variables)
+            for argument in self._step.node.task.variables:
+                old, read = next(passed, None), names_in([json.loads(argument.program or "null")])
+                if not dependent.isdisjoint(read):
+                    host.is_volatile = not volatile.isdisjoint(read)
+                    if trial.evaluate(self._programs.expression(argument.program), thread) != old:
+                        if not host.is_volatile:
+                            return False
+                        is_known = False
+            return is_known or None
+        finally:
+            run.context.fuel += trial.meter.used
 
     def _arguments(self, thread: int, values: Mapping[str, VariableValue]) -> list[VariableValue]:
         trial = ProbingSession(self._module, RunHost(self._run))

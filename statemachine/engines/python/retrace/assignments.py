@@ -93,6 +93,13 @@ def _unread(run: Run, names: list[str]) -> list[str]:
                 f"the arguments of {label(node.node).name} cannot be computed again from `{again.names[0]}`: "
                 "that would fail, change a value twice, or need an earlier result. Rewind further, or deploy a fix"
             )
+        is_call = is_retried and last.node_run.task.HasField("task_run_id")
+        if is_call and again.names and again.keeps_arguments(last.thread.number, last.node_run) is None:
+            raise failed_precondition(
+                f"an argument of {label(node.node).name} combines `{again.names[0]}` with a random value or the time, "
+                "so a retry could repeat the call under a new idempotency key. "
+                "Pause a held run and rewind it to that step first, or deploy a fix"
+            )
     return sorted(unread | passed_on)
 
 
