@@ -340,3 +340,33 @@ def test_a_rewind_names_what_an_abandoned_child_has_received_and_spawned(child, 
         run.rewind(to=check, accept=consents)
     run.rewind(to=check, accept=consents)
     assert len(cluster.runs(collect)) == 2
+
+
+@pytest.mark.parametrize("way", ["direct", "in a named child", "in an unnamed child"])
+def test_a_rewind_is_refused_while_a_spawned_child_has_the_id_that_it_needs(way):
+    @workflow
+    def idle() -> None:
+        sleep(HOUR)
+
+    @workflow
+    def spawner() -> None:
+        spawn(idle.options(id="one"))
+
+    def flow() -> None:
+        check("a")
+        if way == "direct":
+            spawn(idle.options(id="one"))
+        elif way == "in a named child":
+            spawner.options(id="two")()
+        else:
+            spawner()
+        sleep(DAY)
+
+    cluster, run = started(flow)
+    if way != "in an unnamed child":
+        with pytest.raises(KonikError, match="_one still runs.*abort it"):
+            run.rewind(to=check, accept=["again:idle"])
+        cluster.skip(HOUR)
+    run.rewind(to=check, accept=["again:idle"])
+    cluster.skip(DAY)
+    assert run.status == "COMPLETED"
