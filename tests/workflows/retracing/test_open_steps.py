@@ -452,3 +452,28 @@ def test_a_step_starts_from_its_whole_request_as_it_does_from_the_plan(monkeypat
     usual, enter = Unserved(flow).engine.view.pairs, transitions.enter
     monkeypatch.setattr(transitions, "enter", enter_with_request)
     assert Unserved(flow).engine.view.pairs == usual
+
+
+@pytest.mark.parametrize(("key", "hours", "is_missed"), [("a", 0, True), ("c", 0, False), ("a", 2, False)])
+def test_a_wait_needs_a_consent_for_a_key_whose_event_a_sibling_has_taken_meanwhile(key, hours, is_missed):
+    def waiting(key):
+        def later() -> None:
+            sleep(hours * HOUR)
+            paid.wait(key)
+
+        def flow() -> None:
+            with parallel():
+                paid.wait("a")
+                later()
+
+        return flow
+
+    cluster, run = started(waiting("b"))
+    cluster.skip(HOUR)
+    cluster.send(paid, "a", 1)
+    cluster.skip(DAY)
+    deploy(cluster, waiting(key))
+    assert ("timing:paid" in findings(run.migrate(dry_run=True))) == is_missed
+    assert run.migrate(accept=["timing:paid"]).moved == 1
+    cluster.send(paid, key, 2)
+    assert run.status == "COMPLETED"

@@ -214,6 +214,8 @@ def _conclude(compared: VersionComparison) -> bool:
     if version.WHOLE_REQUESTS.is_active(run.context.txn):
         for finding in open_steps.moved_calls(compared.own, compared.new, compared.progress.findings):
             compared.add(finding)
+        for finding in open_steps.missed_events(compared.new, lasts):
+            compared.add(finding)
     _compare_interrupts(compared)
     _compare_values(compared, present)
     return True

@@ -8,7 +8,7 @@
 | a group or a child workflow, or any finished work | continues               | differs like a past step    |
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -28,7 +28,10 @@ from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.tasks import changes
 from konik.statemachine.runs.tasks.task_runs import OPEN
-from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.tables import EXTERNAL_EVENTS
 
 _COMPARED: Final = (
     "task_def_id variables external_event_def_id correlation_key wf_run_id content event_def_id notes inputs child_id "
@@ -135,6 +138,38 @@ def _require_blocks(old: Node, new: Node, earlier: Sequence[Finding], place: str
         if (each.limit, each.key.literal_value) not in held and each.limit not in named:
             text = f"it has no permit of {each.limit}, under which the new code takes its open step; try again later"
             raise Untraceable(text, place)
+
+
+def missed_events(new: Tracer, lasts: Sequence[PastStep]) -> Iterator[Finding]:
+    """Finds the waits whose new key has had an event since their start, which another thread has received."""
+    waits_by_event = defaultdict[str, list[PastStep]](list)
+    for last in lasts:
+        if (cursor := new.cursors[last.thread.number]).replaces and last.plan.kind == "external_event":
+            waits_by_event[cursor.request.external_event.external_event_def_id.name].append(last)
+    for event, replaced in waits_by_event.items():
+        receipts = _receipts(new.run, event)
+        for wait in replaced:
+            cursor, since = new.cursors[wait.thread.number], milliseconds(wait.node_run.arrival_time)
+            key = cursor.request.external_event.correlation_key.literal_value.str
+            if receipts is None or any(ms >= since and thread != wait.thread.number for ms, thread in receipts[key]):
+                yield findings.timing(new.node(cursor))
+
+
+def _receipts(run: Run, event_def: str) -> defaultdict[str, list[tuple[int, int]]] | None:
+    """Returns the times and the threads of the run's events by their keys, or None if they are too much to read."""
+    found, size = defaultdict[str, list[tuple[int, int]]](list), 0
+    if not run.wf_run.greatest_threadrun_number:
+        return found
+    prefix = run.prefix + keys.PART_EXTERNAL_EVENT + keys.text(event_def)
+    for count, (_, stored) in enumerate(run.context.scan(prefix, keys.after(prefix))):
+        if count == limits.STEPS_SEARCHED_MAX or (size := size + len(stored)) > limits.HEAP_BYTES_RETRACED_MAX:
+            return None
+        run.context.fuel += limits.FUEL_PER_WAKEUP
+        event = EXTERNAL_EVENTS.parse(stored)
+        wait = run.find_node_run(event.thread_run_number, event.node_run_position)
+        if wait is not None and wait.HasField("external_event"):
+            found[wait.external_event.correlation_key].append((milliseconds(event.created_at), event.thread_run_number))
+    return found
 
 
 def moved_calls(own: Tracer, new: Tracer, earlier: Sequence[Finding]) -> Iterator[Finding]:
