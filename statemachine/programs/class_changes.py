@@ -58,6 +58,9 @@ class Doubt(NamedTuple):
     only_if: dict[str, Any]
     positions: list[str]
     """The keys of a named tuple, which travels as a list."""
+    class_id: str
+    is_misread: bool
+    """False if the value arrives intact, and may only be an outdated default."""
 
     def concerns(self, document: object) -> bool:
         if type(document) is list and len(document) <= len(self.positions):
@@ -95,7 +98,24 @@ def doubts(old: Any, new: Any) -> Iterator[Doubt]:
                 text, only_if = " with the old default", {key: entry["default"]}
             else:
                 text = ", which the old default factory may have made"
-            yield Doubt(name, f"it has received `{name}`{text}", required | {key}, only_if, positions)
+            is_misread = key not in heir or successors.get(key, key) != key
+            yield Doubt(name, f"it has received `{name}`{text}", required | {key}, only_if, positions, id, is_misread)
+
+
+def misread_members(writer: Classes, reader: Classes) -> Iterator[EnumMember]:
+    """Yields the members whose values the reader takes for other members, as after an insertion among `auto()`."""
+    for class_id in sorted(writer.keys() & reader.keys()):
+        before, after = writer[class_id], reader[class_id]
+        if isinstance(before, EnumClass) and isinstance(after, EnumClass):
+            for member in before.by_value.values():
+                if (read := after.find(member.value)) is not None and not means_the_same(member, read, reader):
+                    yield member
+
+
+def may_encode(text: str, member: EnumMember) -> bool:
+    """A member travels as its value or as the text of that, and a flag also in a combination."""
+    is_combination = member.cls.flag and re.fullmatch(r"[0-9]{1,100}", text) and int(text) & member.value
+    return text == str(member.value) or bool(is_combination)
 
 
 def _default(field: dict[str, Any], module: Any) -> object:

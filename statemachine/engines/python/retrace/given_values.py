@@ -1,28 +1,33 @@
 """Checks that another version gives each value from outside to the parameter or field for which it was meant."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
+from itertools import chain
 
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.engines.python.live import inputs, masks
-from konik.statemachine.engines.python.retrace import findings, outcomes
+from konik.statemachine.engines.python.live.steps import child_wf
+from konik.statemachine.engines.python.retrace import findings, history, outcomes
 from konik.statemachine.engines.python.retrace.history import Incomplete
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.dataflow import names_in, programs_of
+from konik.statemachine.plan.dataflow import lists_in, names_in, programs_of
 from konik.statemachine.plan.value_flows import Source
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.codec.messages import document_of
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import LimitExceeded, Meter
+from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
 
 
 def judge_inputs(run: Run, plan: Plan, verdict: Verdict) -> None:
     """Adds to the verdict. It needs no history, so it also holds for the unchecked handover."""
-    for finding in _of_inputs(run, plan) if verdict.kind != Verdict.STAYS else ():
+    for finding in (
+        chain(_of_inputs(run, plan), _of_awaited_results(run, plan)) if verdict.kind != Verdict.STAYS else ()
+    ):
         if finding.kind == Verdict.STAYS:
             verdict.CopyFrom(findings.staying(finding.text))
             return
@@ -60,6 +65,45 @@ def _of_inputs(run: Run, plan: Plan) -> Iterator[Finding]:
             yield _finding(name, f"it has a value for the parameter `{name}`, which the new code lacks")
     if reason := masks.lost_declaration(run, plan):
         yield Finding(kind=Verdict.STAYS, text=reason)
+
+
+def _of_awaited_results(run: Run, plan: Plan) -> Iterator[Finding]:
+    """A parent and its child move separately, and either can stay."""
+    if (parent := wf_runs.awaiting_parent(run)) is not None:
+        for name in sorted(_misread(plan, parent.plan) - _misread(run.plan, parent.plan)):
+            yield _finding(name, f"its parent would misread `{name}` in the result; move the parent first")
+    waits = (each for each in history.last_records(run) if each.node_run.wait_for_child_wf.HasField("child_wf_run_id"))
+    children = filter(None, map(child_wf.child_of, waits))
+    for writer in {each.plan.spec.id.SerializeToString(): each.plan for each in children}.values():
+        for name in sorted(_misread(writer, plan) - _misread(writer, run.plan)):
+            yield _finding(name, f"it would misread `{name}` in the result of a child, unless that moves too")
+
+
+def _misread(child: Plan, parent: Plan) -> set[str]:
+    """Returns the fields and enum members of the child's result that would not arrive as themselves."""
+    if not (child.semantics.can_be_retraced and parent.semantics.can_be_retraced):
+        return set()
+    written, read = (each.programs.module.definitions.classes for each in (child, parent))
+    exits = (each.node for each in child.entrypoint.nodes.values() if each.kind == "exit")
+    shared = _classes_in(child, chain.from_iterable(map(programs_of, exits))) & read.keys()
+    fields = class_changes.doubts(child.programs.document, parent.programs.document)
+    members = class_changes.misread_members(written, read)
+    return {
+        *(each.name for each in fields if each.is_misread and each.class_id in shared),
+        *(f"{each.cls.name}.{each.name}" for each in members if each.cls.id in shared),
+    }
+
+
+def _classes_in(plan: Plan, code: Iterable[object]) -> set[str]:
+    """Returns the ids of the classes that the types in the code name, also through fields."""
+    classes, found, pending = plan.programs.document.get("classes", {}), set[str](), list(code)
+    while pending:
+        for part in lists_in(pending.pop()):
+            match part:
+                case ["record" | "enum", str(id), *_] if id in classes and id not in found:
+                    found.add(id)
+                    pending.append(classes[id].get("fields"))
+    return found
 
 
 def of_restart(run: Run, plan: Plan) -> Iterator[Finding]:
@@ -125,3 +169,26 @@ class FieldChanges:
             if type(part) in (dict, list):
                 yield from (_finding(each.name, each.text) for each in self._doubts[key] if each.concerns(part))
             pending += part.values() if type(part) is dict else part if type(part) is list else ()
+
+
+class MemberChanges:
+    """An enum member travels as its value, which the new code may give to another member."""
+
+    def __init__(self, run: Run, plan: Plan) -> None:
+        own, new = (each.programs.module.definitions.classes for each in (run.plan, plan))
+        self._run, self._members = run, list(class_changes.misread_members(own, new))
+
+    def findings(self, types: Iterable[object], load: Callable[[], VariableValue]) -> Iterator[Finding]:
+        """`types` are those as which the run's own version reads the value."""
+        classes = _classes_in(self._run.plan, types) if self._members else set()
+        if not (members := [each for each in self._members if each.cls.id in classes]):
+            return
+        with suppress(Raised, LimitExceeded, Incomplete):  # It may then have any of them.
+            parts = [document_of(load(), meter := Meter())]
+            for part in parts:
+                parts += [*part, *part.values()] if type(part) is dict else part if type(part) is list else ()
+            scalars = {str(each) for each in parts if type(each) not in (dict, list)}
+            self._run.context.fuel += meter.used + len(scalars) * len(members)
+            members = [each for each in members if any(class_changes.may_encode(text, each) for text in scalars)]
+        for name in (f"{each.cls.name}.{each.name}" for each in members):
+            yield _finding(name, f"it has received the value of `{name}`, which the new code gives to another member")

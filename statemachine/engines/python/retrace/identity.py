@@ -6,19 +6,22 @@ first one that the two versions do not make for the same purpose.
 """
 
 from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 
 from konik.api.pb.enums_pb2 import COMPLETED
-from konik.api.pb.retracing_pb2 import KeptRepair, Seeds
+from konik.api.pb.retracing_pb2 import KeptRepair, Seeds, TraceCursor
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import INTERRUPT
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import masks, seeds
+from konik.statemachine.engines.python.live import kept, masks, seeds
 from konik.statemachine.engines.python.retrace import findings, given_values, history, outcomes
 from konik.statemachine.engines.python.retrace.comparison import VersionComparison
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.tracer import Tracer
 from konik.statemachine.engines.python.retrace.workspace import Workspace
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.dataflow import lists_in, programs_of
 from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.value_flows import Source
 from konik.statemachine.rejection import Rejection
@@ -29,6 +32,7 @@ class IdentityComparison(VersionComparison):
     def __init__(self, run: Run, workspace: Workspace, plan: Plan) -> None:
         super().__init__(run, workspace, plan)
         self._fields = given_values.FieldChanges(run, plan)
+        self._members = given_values.MemberChanges(run, plan)
         if self.progress.HasField("new_seed"):
             self.new.host.seeds.append(self.progress.new_seed)
 
@@ -48,6 +52,8 @@ class IdentityComparison(VersionComparison):
     def on_repair(self, repair: KeptRepair) -> None:
         super().on_repair(repair)
         self.progress.is_rewound |= not repair.name
+        if repair.name:
+            self._compare_value(self.run.plan, self._variable_types(repair.name), lambda: repair.value)
 
     def _compare_outcome(self, step: PastStep) -> None:
         cursors = self._standing(step.thread.number)
@@ -60,8 +66,21 @@ class IdentityComparison(VersionComparison):
             if reason := masks.disclosure(self.run, old, self.new.plan, new, is_masked=is_masked):
                 raise Untraceable(reason, findings.place_of(self.new.node(cursors[1])))
         if step.node_run.status == COMPLETED:
-            for finding in self._fields.findings(step.version, lambda: outcomes.output(step)):
-                self.add(finding)
+            self._compare_value(step.version, self._output_types(cursors[0]), lambda: outcomes.output(step))
+
+    def _compare_value(self, writer: Plan, types: Iterable[object], load: Callable[[], VariableValue]) -> None:
+        for finding in (*self._fields.findings(writer, load), *self._members.findings(types, load)):
+            self.add(finding)
+
+    def _output_types(self, own: TraceCursor) -> Iterator[object]:
+        nodes = self.own.plan.threads[own.thread_spec].nodes
+        for edge in nodes[own.node].edges:
+            yield from (each for each in lists_in([*programs_of(nodes[edge.sink].node)]) if each[:1] == ["output"])
+
+    def _variable_types(self, name: str) -> Iterator[object]:
+        name, module = kept.name_in(self.run.plan, self.run, name), self.run.plan.programs.document
+        yield from (module.get(each, {}).get(name) for each in ("variables", "locals"))
+        yield self.own.reader().inferred_type(name)
 
     def settle(self) -> bool:
         """Call it when all findings are known. Returns False if the next slice must start again with a new seed."""
