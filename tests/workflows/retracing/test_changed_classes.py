@@ -5,7 +5,8 @@ from enum import Enum, Flag, IntEnum
 
 import pytest
 
-from konik.sdk import Event, sleep, task, workflow
+from konik.sdk import CompleteLater, Event, Failure, ask, interrupt, parallel, sleep, task, task_context, workflow
+from konik.statemachine import limits
 from tests.workflows.retracing.library import DAY, check, deploy, findings, started
 
 
@@ -78,3 +79,79 @@ def test_a_parent_does_not_misread_the_result_of_a_child_in_another_version(move
         assert (run if mover == "parent" else child).migrate().moved == is_safe
     cluster.skip(DAY)
     assert run.result is True
+
+
+def test_the_children_of_all_branches_are_checked(monkeypatch):
+    def branching(quote):
+        def flow() -> None:
+            with parallel():
+                sleep(DAY)
+                check(quote().tier.name)
+
+        return flow
+
+    monkeypatch.setattr(limits, "THREADS_SHOWN_MAX", 1)
+    cluster, run = started(branching(quoting()[1]))
+    deploy(cluster, branching(quoting("price")[1]))
+    assert findings(run.migrate()) == ["value:Quote.cents"]
+
+
+@pytest.mark.parametrize("source", ["task", "event", "form", "handler"])
+def test_a_value_that_a_paused_run_has_yet_to_read_is_checked(source):
+    def receiving(members):
+        Tier = Enum("Tier", members)
+        Card = make_dataclass("Card", [("tier", Tier)])
+        graded, changed = Event("graded", Card), Event("changed", Card)
+
+        @task
+        def look_up() -> Card:
+            tokens.append(task_context().token)
+            raise CompleteLater(DAY)
+
+        def flow() -> Card:
+            @interrupt(changed)
+            def change(card: Card) -> None:
+                check(card.tier.name)
+
+            if source == "task":
+                return look_up()
+            return ask(Card, group="sales") if source == "form" else graded.wait("key")
+
+        return flow, {
+            "task": lambda: cluster.complete(tokens[0], Card(Tier.GOLD), task=look_up),
+            "event": lambda: cluster.send(graded, "key", Card(Tier.GOLD)),
+            "form": lambda: cluster.answer(Card(Tier.GOLD)),
+            "handler": lambda: cluster.interrupt(run, changed, Card(Tier.GOLD)),
+        }[source]
+
+    tokens, (old, deliver) = [], receiving("FREE GOLD")
+    cluster, run = started(old)
+    cluster.pause(run)
+    deliver()
+    deploy(cluster, receiving("FREE SILVER GOLD")[0])
+    assert findings(run.migrate()) == ["value:Tier.GOLD"]
+
+
+def test_a_caught_business_error_is_renamed_only_with_a_consent():
+    def catching(name):
+        Refusal = type(name, (Failure,), {})
+
+        @task
+        def pay() -> None:
+            raise Refusal
+
+        def flow() -> None:
+            try:
+                pay()
+            except Refusal:
+                pass
+            except Exception:
+                pass
+            sleep(DAY)
+
+        return flow
+
+    cluster, run = started(catching("Declined"))
+    deploy(cluster, catching("CardDeclined"))
+    assert findings(run.migrate()) == ["value:Declined"]
+    assert run.migrate(accept=["value:Declined"]).moved == 1

@@ -1,6 +1,6 @@
 """Checks that another version gives each value from outside to the parameter or field for which it was meant."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
@@ -19,6 +19,7 @@ from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.codec.messages import document_of
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import LimitExceeded, Meter
+from konik.statemachine.programs.values.classes import ExceptionClass
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
 
@@ -72,7 +73,10 @@ def _of_awaited_results(run: Run, plan: Plan) -> Iterator[Finding]:
     if (parent := wf_runs.awaiting_parent(run)) is not None:
         for name in sorted(_misread(plan, parent.plan) - _misread(run.plan, parent.plan)):
             yield _finding(name, f"its parent would misread `{name}` in the result; move the parent first")
-    waits = (each for each in history.last_records(run) if each.node_run.wait_for_child_wf.HasField("child_wf_run_id"))
+    if run.plan.programs.document.get("classes") == plan.programs.document.get("classes"):
+        return
+    lasts = history.last_records(run, is_complete=True)
+    waits = (each for each in lasts if each.node_run.wait_for_child_wf.HasField("child_wf_run_id"))
     children = filter(None, map(child_wf.child_of, waits))
     for writer in {each.plan.spec.id.SerializeToString(): each.plan for each in children}.values():
         for name in sorted(_misread(writer, plan) - _misread(writer, run.plan)):
@@ -114,6 +118,19 @@ def of_restart(run: Run, plan: Plan) -> Iterator[Finding]:
             return
         if run.plan.programs.restart_arguments.may_differ(plan.programs.restart_arguments, name):
             yield _finding(name, f"it has restarted with a `{name}` that the new code may have computed differently")
+
+
+def of_error(run: Run, plan: Plan, classes: Sequence[str]) -> Iterator[Finding]:
+    """A past business error keeps its class names, so the clause for a renamed class would not catch it."""
+    old, new = _business_errors(run.plan), _business_errors(plan)
+    if (added := new - old) and new.isdisjoint(classes):
+        for name in sorted(old.intersection(classes)):
+            yield _finding(name, f"it has received the error {name}, which `except {min(added)}` would not catch")
+
+
+def _business_errors(plan: Plan) -> set[str]:
+    classes = plan.programs.module.definitions.classes.values()
+    return {each.name for each in classes if isinstance(each, ExceptionClass) and each.failure}
 
 
 def _finding(name: str, text: str) -> Finding:

@@ -101,11 +101,11 @@ def last_record(run: Run, thread: ThreadRun) -> PastStep:
     return record(run, thread, thread.current_node_position)
 
 
-def last_records(run: Run) -> Iterator[PastStep]:
-    """Yields those of the present threads. Of many branches, the first ones stand for the others."""
+def last_records(run: Run, *, is_complete: bool = False) -> Iterator[PastStep]:
+    """Yields those of the present threads. Unless `is_complete`, the first of many branches stand for the others."""
     numbers = [0]
     for prefix in (run.prefix + wakeups.LIVE, run.prefix + wakeups.FAILED):
-        found = islice(run.context.scan(prefix, keys.after(prefix)), limits.THREADS_SHOWN_MAX)
+        found = islice(run.context.scan(prefix, keys.after(prefix)), None if is_complete else limits.THREADS_SHOWN_MAX)
         numbers += [keys.last_number(key) for key, _ in found]
     for thread in filter(None, map(run.active_thread, numbers)):
         run.context.fuel += limits.FUEL_PER_WAKEUP

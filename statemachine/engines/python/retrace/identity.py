@@ -8,9 +8,11 @@ first one that the two versions do not make for the same purpose.
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 
 from konik.api.pb.enums_pb2 import COMPLETED
-from konik.api.pb.retracing_pb2 import KeptRepair, Seeds, TraceCursor
+from konik.api.pb.ids_pb2 import ExternalEventId
+from konik.api.pb.retracing_pb2 import KeptRepair, Seeds
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import INTERRUPT
 from konik.statemachine import version
@@ -26,6 +28,7 @@ from konik.statemachine.plan.labels import label
 from konik.statemachine.plan.value_flows import Source
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import EXTERNAL_EVENTS, external_event_key
 
 
 class IdentityComparison(VersionComparison):
@@ -65,16 +68,33 @@ class IdentityComparison(VersionComparison):
         if is_masked or not has_failed:
             if reason := masks.disclosure(self.run, old, self.new.plan, new, is_masked=is_masked):
                 raise Untraceable(reason, findings.place_of(self.new.node(cursors[1])))
+        types = self._output_types(cursors[0].thread_spec, cursors[0].node)
         if step.node_run.status == COMPLETED:
-            self._compare_value(step.version, self._output_types(cursors[0]), lambda: outcomes.output(step))
+            self._compare_value(step.version, types, lambda: outcomes.output(step))
+        elif step.failure is not None and step.plan.kind in ("task", "wait_for_child_wf"):
+            for finding in given_values.of_error(self.run, self.new.plan, step.failure.classes):
+                self.add(finding)
+        elif step.is_last and (unread := outcomes.unread_output(step)) is not None:
+            self._compare_value(step.version, types, lambda: unread)
+
+    def _compare_queued_interrupts(self) -> None:
+        run = self.run
+
+        def content(id: ExternalEventId) -> VariableValue:
+            event = run.context.load(EXTERNAL_EVENTS, external_event_key(run.context.tenant, id))
+            return VariableValue() if event is None else event.content
+
+        for each in run.wf_run.pending_interrupts:
+            types = self._output_types(each.handler_spec_name, run.plan.threads[each.handler_spec_name].entrypoint)
+            self._compare_value(run.plan, types, partial(content, each.external_event_id))
 
     def _compare_value(self, writer: Plan, types: Iterable[object], load: Callable[[], VariableValue]) -> None:
         for finding in (*self._fields.findings(writer, load), *self._members.findings(types, load)):
             self.add(finding)
 
-    def _output_types(self, own: TraceCursor) -> Iterator[object]:
-        nodes = self.own.plan.threads[own.thread_spec].nodes
-        for edge in nodes[own.node].edges:
+    def _output_types(self, thread_spec: str, step: str) -> Iterator[object]:
+        nodes = self.own.plan.threads[thread_spec].nodes
+        for edge in nodes[step].edges:
             yield from (each for each in lists_in([*programs_of(nodes[edge.sink].node)]) if each[:1] == ["output"])
 
     def _variable_types(self, name: str) -> Iterator[object]:
@@ -85,6 +105,7 @@ class IdentityComparison(VersionComparison):
     def settle(self) -> bool:
         """Call it when all findings are known. Returns False if the next slice must start again with a new seed."""
         self._compare_renamed_masks()
+        self._compare_queued_interrupts()
         run, progress, stored = self.run, self.progress, seeds.stored(self.run)
         has_consent, count = any(each.consent for each in progress.findings), self.new.session.draws
         is_recorded = version.VALUE_IDENTITY.is_in(run.wf_run.machine_version)

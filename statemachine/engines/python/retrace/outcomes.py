@@ -1,20 +1,21 @@
 """What the programs of a run have read: its inputs, and how each of its steps has ended."""
 
-from konik.api.pb.enums_pb2 import COMPLETED
+from konik.api.pb.enums_pb2 import COMPLETED, TASK_SUCCESS
 from konik.api.pb.internal_pb2 import KeptValue
 from konik.api.pb.node_run_pb2 import Failure, Repair
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import kept
+from konik.statemachine.engines.python.live import kept, migration
 from konik.statemachine.engines.python.live.steps import STEPS, child_wf, task
 from konik.statemachine.engines.python.retrace import history
 from konik.statemachine.engines.python.retrace.history import Incomplete, PastStep, Untraceable
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.storage.cells import name_key
 from konik.statemachine.runs import failures, user_tasks
+from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
-from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES, VARIABLES, child_result_part, first_input_part, variable_part
 
@@ -92,6 +93,17 @@ def output(step: PastStep) -> VariableValue:
         case "wait_for_child_wf":
             found = _child_result(step)
     return found or VariableValue()
+
+
+def unread_output(step: PastStep) -> VariableValue | None:
+    """Returns what has reached an open step while its thread was paused."""
+    if step.node_run.status in TERMINAL or not has_started(step):
+        return None
+    if step.plan.kind == "external_event":
+        found = external_events.next_for(step.run, step.node_run)
+        return None if found is None else found.load(step.run).content
+    has_succeeded = step.plan.kind == "task" and task.task_of(step).task_run.status == TASK_SUCCESS
+    return output(step) if has_succeeded or migration.is_answered(step) else None
 
 
 def is_masked(step: PastStep) -> bool:
