@@ -284,13 +284,13 @@ class Cluster:
 
     # Stimuli
 
-    def _command(self, method, request):
+    def _command(self, method, request, success="OK"):
         try:
             if method == "RepairWfRun":
                 self._repair(request)
             else:
                 self.engine.call(method, request)
-            self.answers += ((self._stimulus, "OK"),)
+            self.answers += ((self._stimulus, success),)
         except Refused as refused:
             self.answers += ((self._stimulus, refused.code.name),)
         self.work()
@@ -350,13 +350,17 @@ class Cluster:
         self._command("OverrideLimit", OverrideLimitRequest(name=limit, settings={"concurrent": 2}))
 
     def pause(self):
-        self._command("StopWfRun", StopWfRunRequest(wf_run_id=ROOT))
+        self._stop("StopWfRun", StopWfRunRequest(wf_run_id=ROOT))
 
     def resume(self):
         self._command("ResumeWfRun", ResumeWfRunRequest(wf_run_id=ROOT))
 
     def abort(self):
-        self._command("AbortWfRun", AbortWfRunRequest(wf_run_id=ROOT))
+        self._stop("AbortWfRun", AbortWfRunRequest(wf_run_id=ROOT))
+
+    def _stop(self, method, request):
+        """These commands have no effect on a finished run, although they succeed."""
+        self._command(method, request, "OK" if is_live(self.run()) else "TOO_LATE")
 
     def rescue(self, skips=False):
         self._command("RescueThreadRun", RescueThreadRunRequest(wf_run_id=ROOT, skip_current_node=skips))

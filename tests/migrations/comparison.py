@@ -323,15 +323,18 @@ class Comparison:
         """Returns the twin at the time of the move, and whether that is simply the new version's course.
 
         The twin is given what no move can change. It runs the old code up to a restart, and in the child workflows
-        that have finished. It gets no request that the run has refused, and no answer to a field that the run's form
-        has lacked. Its limits and events are declared again when the run's are.
+        that have finished. It gets no request that the run has refused, no pause or abort that came after the run's
+        end, and no answer to a field that the run's form has lacked. Its limits and events are declared again when the
+        run's are.
         """
         cluster, (index, new) = self.cluster, moves[-1]
         code, plain = self._codes[new], self._course(new).moments[index]
         finished = [each.wf_spec_id for each in list(run.records["PART_WF_RUN"])[1:] if not is_live(each)]
         children = [(code.specs[each.name], each) for each in finished if code.specs.get(each.name, each) != each]
         refused = [
-            it for it, status in run.answers if it[1] == "request" and status != "OK" and (it, "OK") in plain.answers
+            it
+            for it, status in run.answers
+            if (status == "TOO_LATE" or (it[1] == "request" and status != "OK")) and (it, "OK") in plain.answers
         ]
         fields = {
             each.results["text"].str: each.results

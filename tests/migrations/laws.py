@@ -3,6 +3,7 @@
 from konik.api.pb.enums_pb2 import COMPLETED, TASK_PENDING, TASK_SCHEDULED
 from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from tests.migrations.cluster import ROOT
 from tests.migrations.records import is_seen, place
 
 
@@ -75,10 +76,11 @@ def _lost_events(cluster, records):
     if any(each.restarts for each in records["PART_WF_RUN"]) or cluster.has_expiring_events:
         return  # Both delete events.
     kept = {each.content.str for each in records["CORRELATED_EVENT"]}
+    abandoned = records.abandoned - _rewound_before_upgrade(cluster, records)
     taken = {
         each.external_event.external_event_id.guid
         for each in records["PART_NODE_RUN"]
-        if records.abandoned and place(each.id) in records.abandoned and each.status == COMPLETED
+        if abandoned and place(each.id) in abandoned and each.status == COMPLETED
     }
     taken -= {each.external_event.external_event_id.guid for each in records.steps.values()} if taken else set()
     for each in records["PART_EXTERNAL_EVENT"]:
@@ -88,3 +90,11 @@ def _lost_events(cluster, records):
         if name in ("send", "interrupt") and status == "OK" and isinstance(content := arguments[1], str):
             if content not in kept and not any(content.encode() in raw for _, raw in records["EVENT_QUEUE"]):
                 yield "law 1: no event is lost", content
+
+
+def _rewound_before_upgrade(cluster, records):
+    """Returns the places that version 3 has abandoned. Its rewinds discard events without asking for a consent."""
+    done = [stimulus[1] for stimulus, status in cluster.answers if status == "OK"]
+    count = done[: done.index("upgrade")].count("rewind") if "upgrade" in done else 0
+    rewinds = [each for each in records["PART_KEPT_REPAIR"] if not each.name][:count]
+    return {(ROOT.id, 0, it) for each in rewinds for it in range(each.abandoned_from, each.abandoned_through + 1)}

@@ -129,6 +129,8 @@ def _row(key, raw):
     if table == "PART_USER_TASK_RUN":  # A move adds an assignment to the form's history. The assignee is compared.
         for event in [each for each in record.events if each.HasField("assigned")]:
             record.events.remove(event)
+    if table == "PART_KEPT_REPAIR":  # It keeps the name that was set, and `kept.name_in` translates that.
+        record.name = record.name.removesuffix("_renamed")
     return table, record
 
 

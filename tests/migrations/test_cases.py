@@ -1,4 +1,4 @@
-"""Cases in which a run has once moved wrongly or stayed for no reason, reduced to a source, an edit and a script."""
+"""Cases in which a run has once moved wrongly or stayed for no reason, or that the oracle has misjudged."""
 
 from textwrap import indent
 
@@ -55,6 +55,24 @@ CASES = {
         f"{FAILING_HANDLER}\nnote(key)",
         [(60, "interrupt", "nudged", "wrong"), (60, "report"), (120, MOVE)],
     ),
+    "an event that a rewind of version 3 has discarded": (
+        "note(key)\npaid.wait(key)\nown.wait(key)",
+        "note(key)\npaid.wait(key)\nown.wait(key)\nnote(key)",
+        [(60, "send", "paid", "first"), (120, "rewind", "note"), (180, "upgrade", 3), (240, MOVE)],
+    ),
+    "a variable that is set and then renamed": (
+        "total = 1\npaid.wait(key)\nnote(str(total))",
+        "total_renamed = 1\npaid.wait(key)\nnote(str(total_renamed))",
+        [(60, "assign", "total", 6), (120, MOVE)],
+    ),
+    **{
+        f"{command} just after a failure that the new code catches": (
+            "flaky(2)",
+            "try:\n    flaky(2)\nexcept Exception:\n    paid.wait(key)",
+            [(120, command), (120, MOVE)],
+        )
+        for command in ("abort", "pause")
+    },
 }
 STAYING = [name for name in CASES if name.startswith("a failed")]
 
