@@ -73,6 +73,18 @@ CASES = {
         )
         for command in ("abort", "pause")
     },
+    **{
+        f"a longer backoff for {attempt}": (
+            "flaky.options(queue='gpu')(2)",
+            "flaky.options(queue='gpu', backoff=timedelta(minutes=20))(2)",
+            [(0, "serve"), *script, (300, MOVE)],
+        )
+        for attempt, script in {
+            "a queued retry": [],
+            "a retry that became due during a pause": [(60, "pause")],
+            "a retry that a pause has taken out of its queue": [(180, "pause")],
+        }.items()
+    },
 }
 STAYING = [name for name in CASES if name.startswith("a failed")]
 

@@ -2,11 +2,11 @@
 
 from typing import Final
 
-from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED, TASK_TIMEOUT
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits
 from konik.statemachine.runs.permits import claims
-from konik.statemachine.runs.tasks import attempts, queue
+from konik.statemachine.runs.tasks import attempts, holds, queue
 from konik.statemachine.runs.tasks.task_runs import ROUTE, Task, copy_fields
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TASK_RUNS
@@ -42,15 +42,39 @@ def _differ(one: TaskRun, other: TaskRun, names: tuple[str, ...]) -> bool:
 
 def _set_policy(task: Task, wanted: TaskRun) -> None:
     """A retry that has been decided on is still made, after the new backoff."""
-    task_run, attempt = task.task_run, task.attempt
-    is_waiting = attempt.HasField("due_time") and not attempt.HasField("delay_ms")
-    old_ms = attempts.backoff_ms(task, task.number - 1) if is_waiting else 0
+    task_run, start_ms = task.task_run, _start_of_backoff(task)
+    old_ms = 0 if start_ms is None else attempts.backoff_ms(task, task.number - 1)
     copy_fields(wanted, task_run, _POLICY)
     task_run.total_attempts = min(task_run.uncounted_attempts + wanted.total_attempts, limits.TASK_ATTEMPTS_MAX)
-    if is_waiting and (new_ms := attempts.backoff_ms(task, task.number - 1)) != old_ms:
-        due_ms = milliseconds(attempt.due_time) - old_ms + new_ms
-        attempts.stop_backoff(task)
-        attempts.start_backoff(task, max(due_ms - task.context.now_ms, 0))
+    if start_ms is not None and (new_ms := attempts.backoff_ms(task, task.number - 1)) != old_ms:
+        left_ms = max(start_ms + new_ms - task.context.now_ms, 0)
+        if left_ms or task.attempt.HasField("due_time"):
+            _withdraw(task)
+            attempts.start_backoff(task, left_ms)
+
+
+def _start_of_backoff(task: Task) -> int | None:
+    """Returns None unless the latest attempt is a retry that has not started, and whose time the policy has decided."""
+    task_run, attempt = task.task_run, task.attempt
+    if task.number <= task_run.uncounted_attempts or attempt.HasField("delay_ms"):
+        return None
+    backoff_ms = attempts.backoff_ms(task, task.number - 1)
+    if attempt.HasField("due_time"):
+        return milliseconds(attempt.due_time) - backoff_ms
+    previous = task_run.attempts[-2]
+    is_due = attempt.status == TASK_SCHEDULED or attempt.paused or attempt.awaits_permit
+    was_lost = previous.status == TASK_TIMEOUT and previous.HasField("error")
+    was_skipped = milliseconds(previous.end_time) + backoff_ms > task.context.now_ms
+    return milliseconds(previous.end_time) if is_due and not was_lost and not was_skipped else None
+
+
+def _withdraw(task: Task) -> None:
+    """Ends the latest attempt's wait for its timer, a worker, its permits or the end of a pause."""
+    attempts.stop_backoff(task)
+    queue.remove(task)
+    task.release_permits()
+    holds.forget(task)
+    task.attempt.ClearField("schedule_time")
 
 
 def _reroute(task: Task, wanted: TaskRun, *, has_other_call: bool) -> None:

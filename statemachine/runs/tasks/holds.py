@@ -27,9 +27,7 @@ def hold(task: Task) -> bool:
         return False
     if (run := wf_runs.find(context, task.task_run.id.wf_run_id)) is None:
         return False
-    # A task can outlast its thread, which `steps_kept` may then have dropped.
-    thread = run.active_thread(task.node_run_id.thread_run_number) or run.threads[0]
-    holder = engine_of(run.plan).holder_of_attempts(run, thread)
+    holder = _holder(run, task)
     if (run.plan.semantics.ends_reminders or is_terminated(run)) and is_obsolete(run, task):
         task.task_run.cancelled = True
         task.drop()
@@ -43,6 +41,21 @@ def hold(task: Task) -> bool:
     task.attempt.paused = True
     task.save()
     return True
+
+
+def forget(task: Task) -> None:
+    """Stops holding an attempt that is no longer due."""
+    if task.attempt.paused:
+        task.attempt.paused = False
+        run = wf_runs.require(task.context, task.task_run.id.wf_run_id)
+        if (holder := _holder(run, task)) is not None:
+            task.context.txn.delete(held_by(run, holder) + keys.rare_text(task.task_run.id.task_guid))
+
+
+def _holder(run: Run, task: Task) -> ThreadRun | None:
+    # A task can outlast its thread, which `steps_kept` may then have dropped.
+    thread = run.active_thread(task.node_run_id.thread_run_number) or run.threads[0]
+    return engine_of(run.plan).holder_of_attempts(run, thread)
 
 
 def held_by(run: Run, thread: ThreadRun) -> bytes:

@@ -131,6 +131,17 @@ def test_a_pending_retry_is_made_although_the_new_code_has_none():
     assert shop.engine.poll("charge").attempt_number == 1
 
 
+@pytest.mark.parametrize(("waited_s", "left_s"), [(5_000, 2_200), (8_000, 0)])
+def test_a_queued_retry_waits_for_the_rest_of_a_longer_backoff(waited_s, left_s):
+    shop = Unserved(charging(1, retries=1, backoff=HOUR, jitter=0))
+    shop.engine.fail(shop.engine.poll("charge"))
+    shop.engine.wait(waited_s)
+    shop.move(charging(1, retries=1, backoff=2 * HOUR, jitter=0))
+    assert shop.call().attempts[-1].due_time.ToMilliseconds() == (left_s and shop.engine.now_ms + left_s * 1000)
+    shop.engine.wait(left_s)
+    assert shop.engine.poll("charge").attempt_number == 1
+
+
 def test_a_body_that_waits_for_a_handler_shows_the_new_result():
     def returning(result):
         def flow() -> int:
