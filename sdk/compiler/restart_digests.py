@@ -34,7 +34,10 @@ class _Line:
 
 
 def restart_digests(to: Translator, inputs: Iterable[Variable], request: PutWfSpecRequest) -> dict[str, str]:
-    """By parameter. A digest starts with `=` if every restart passes the input on as it is."""
+    """By parameter. A digest starts with `=` if every restart passes the input on as it is.
+
+    The defaults of the tasks in a slice are under "PARAMETER TASK INDEX", so that a new one changes no digest.
+    """
     declared = {each.var_def.name: each.var_def for each in request.thread_specs[to.threads[0].name].variable_defs}
     defaults = {each: declared[each.name].default_value.SerializeToString(deterministic=True) for each in inputs}
     slicer, context, found = _Slicer(to), json.loads(request.module).get("decimal"), dict[str, str]()
@@ -42,8 +45,11 @@ def restart_digests(to: Translator, inputs: Iterable[Variable], request: PutWfSp
         given = [each.inputs.get(variable.name, ["default"]) for each in to.restarts]
         if all(slicer.is_copy(each, variable) for each in given):
             found[variable.name] = "=" + _digest(default.hex(), {})
-        elif any(variable.name in each.inputs for each in to.restarts):
-            found[variable.name] = _digest([slicer.slice(variable), context], defaults)
+        else:
+            code, lines = slicer.slice(variable)
+            is_passed = any(variable.name in each.inputs for each in to.restarts)
+            found[variable.name] = _digest([code, context], defaults if is_passed else dict.fromkeys(defaults, b""))
+            found |= {f"{variable.name} {key}": _digest(each, {}) for key, each in _task_defaults(lines)}
     return found
 
 
@@ -58,6 +64,14 @@ def _digest(code: Code, defaults: Mapping[Variable, bytes]) -> str:
     return blake2b(json.dumps(code, default=lowered).encode(), digest_size=16).hexdigest()
 
 
+def _task_defaults(lines: list[_Line]) -> Iterator[tuple[str, Code]]:
+    for step in (each.statement for each in lines if isinstance(each.statement, ir.Step)):
+        task = step.node.task
+        for index in range(len(task.variables) - step.node.defaults, len(task.variables)):
+            default = [each.code for each in step.arguments if each.field is task.variables[index]]
+            yield f"{task.task_def_id.name} {index}", default
+
+
 class _Slicer:
     def __init__(self, to: Translator) -> None:
         self._to, self._lines, self._step = to, list[_Line](), _Line(None, {})
@@ -69,7 +83,9 @@ class _Slicer:
         while self._lines and self._lines[-1] not in self._restarts and late.isdisjoint(self._lines[-1].parents):
             self._lines.pop()
         for thread in (each for each in to.threads if each.is_handler):
-            self._lines.append(handler := _Line([thread.name], {}, reads={_CLOCK}))
+            triggers = [each for each in to.interrupts if each.handler_spec_name == thread.name]
+            head = [[each.external_event_def_id.name, each.concurrent, each.replies] for each in triggers]
+            self._lines.append(handler := _Line(["handler", head], {}, reads={_CLOCK}))
             self._step = handler
             self._add_block(thread.body, {handler: 0})
 
@@ -83,7 +99,7 @@ class _Slicer:
             case _:
                 return False
 
-    def slice(self, parameter: Variable) -> Code:
+    def slice(self, parameter: Variable) -> tuple[Code, list[_Line]]:
         """An input that the slice reads has the value of the previous restart, so its arguments count too."""
         needed: set[object] = {parameter, *self._restarts}
         needed.update(each for each in self._lines if isinstance(each.statement, ir.Raise))
@@ -97,7 +113,7 @@ class _Slicer:
                     needed.update([line], line.parents, line.reads)
         kept = [each for each in self._lines if each in needed]
         code = [given, *([list(each.parents.values()), self._without_defaults(each.code, kept)] for each in kept)]
-        return [code, self._definitions(code)]
+        return [code, self._definitions(code)], kept
 
     def _without_defaults(self, code: Code, kept: list[_Line]) -> Code:
         """A new field with a default changes nothing for code that reads other fields, or passes the record on."""
@@ -135,6 +151,8 @@ class _Slicer:
                 line.writes.add(event)
             if event or node.HasField("sleep") or node.HasField("wait_for_condition"):
                 line.writes.add(_CLOCK)
+                # A wait decides the order in which branches update their shared variables.
+                line.writes.update(each for each in parents if isinstance(each.statement, ir.Step))
         if any(_is_output(each) for each in effects.nodes_of([code])) or code[0] == "wait_for_child_wf":
             line.reads.add(self._step)
         for number, block in enumerate(blocks):
@@ -174,14 +192,16 @@ class _Slicer:
         return [functions[id] for id in self._to.masking.called(node) if id in functions]
 
     def _definitions(self, code: Code) -> list[Code]:
-        """The functions that the code may call, and the classes that supply values of their own."""
+        """The functions that the code may call, the classes that supply values, and the options of records."""
         module = self._to.module
         found = [code, *(each for id, each in module.functions.items() if id.endswith("__"))]
         for part in found:
             for node in effects.nodes_of([part]):
                 match node:
-                    case ["model" | "validate" | "keywords" | "member" | "lookup", str(id), *_]:
+                    case ["model" | "validate" | "keywords" | "member" | "lookup" | "exception", str(id), *_]:
                         used: list[Code] = [module.classes.get(id)]
+                    case ["new" | "record", str(id), *_] if id in module.classes:
+                        used = [[id, {key: it for key, it in module.classes[id].items() if isinstance(it, bool)}]]
                     case {"factory": str(id)}:
                         used = [module.functions.get(id)]
                     case _:

@@ -24,9 +24,9 @@ class RestartArguments:
 
     def may_differ(self, new: "RestartArguments", name: str) -> bool:
         """A module before language version 4 has no digests, so all its code counts."""
-        if name not in self._passed | new._passed:
-            return False
         if type(self._digests) is not dict or type(new._digests) is not dict:
-            return self._code != new._code
-        keeps_default = name not in self._inputs and str(new._digests.get(name)).startswith("=")
-        return not keeps_default and self._digests.get(name) != new._digests.get(name)
+            return name in self._passed | new._passed and self._code != new._code
+        if name not in self._inputs:
+            return name in new._passed and not str(new._digests.get(name)).startswith("=")
+        keys = [name, *(key for key in self._digests if key.startswith(f"{name} "))]
+        return any(self._digests.get(key) != new._digests.get(key) for key in keys)

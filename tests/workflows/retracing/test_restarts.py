@@ -4,7 +4,7 @@ from dataclasses import make_dataclass
 
 import pytest
 
-from konik.sdk import interrupt, restart, task
+from konik.sdk import interrupt, parallel, restart, sleep, task
 from tests.workflows.retracing.library import DAY, check, deploy, findings, moved, note, paid, started
 
 
@@ -120,3 +120,64 @@ def test_a_version_of_an_earlier_release_must_have_the_same_programs(monkeypatch
         cluster, run = restarted(meter(), "key", [])
     deploy(cluster, meter(**edit), retention=DAY)
     assert run.migrate().moved == moves
+
+
+@pytest.mark.parametrize("edit", [{"rate": 2}, {"base": KeyError}, {"eq": False}, {"pauses": False}])
+def test_an_argument_depends_on_the_declarations_that_its_code_uses(edit):
+    def declaring(rate=1, base=Exception, eq=True, pauses=True):
+        error, kind = type("Missing", (base,), {}), make_dataclass("Line", [("units", int)], eq=eq)
+
+        @task
+        def price(units: int, rate: int = rate) -> int:
+            return units * rate
+
+        def flow(total: int) -> None:
+            @interrupt(moved, pauses=pauses)
+            def on_moved(address: str) -> None:
+                nonlocal total
+                total *= check(address)
+
+            try:
+                raise error
+            except KeyError:
+                total += 1
+            except Exception:
+                total += kind(total) == kind(total)
+            restart(total + price(paid.wait("key")))
+
+        return flow
+
+    cluster, run = restarted(declaring(), 0)
+    deploy(cluster, declaring(**edit))
+    assert findings(report := run.migrate())[0] == "value:total" and not report.moved
+
+
+def test_an_argument_depends_on_the_waits_that_order_its_branches():
+    def ordered(peak):
+        def flow(days: list[int]) -> None:
+            paid.wait("key")
+            for day in parallel([1, 2]):
+                sleep(abs(peak - day) * DAY)
+                days.append(day)
+            restart(days)
+
+        return flow
+
+    cluster, run = restarted(ordered(0), [])
+    cluster.skip(2 * DAY)
+    deploy(cluster, ordered(3))
+    assert findings(run.migrate()) == ["value:days"]
+
+
+def test_an_omitted_argument_depends_on_whether_the_code_restarts():
+    def resetting(floor):
+        def flow(credit: int = 0) -> None:
+            if paid.wait("key") >= floor:
+                restart()
+            note(str(credit))
+
+        return flow
+
+    cluster, run = restarted(resetting(1), 50)
+    deploy(cluster, resetting(2))
+    assert findings(run.migrate()) == ["value:credit"]
