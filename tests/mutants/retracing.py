@@ -16,7 +16,7 @@ MUTANTS = (
     Mutant(
         "a past timer that would have ended at another time is a difference",
         PACKAGE + "comparison",
-        "        if own != new:",
+        "        if _effects(own) != _effects(new) if is_whole else own != new:",
         "        if False:",
         TESTS + "test_consents.py::test_a_different_past_needs_its_own_consent_once",
     ),

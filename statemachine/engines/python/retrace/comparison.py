@@ -157,8 +157,12 @@ class VersionComparison(Pass):
         step, node = history.record(self.run, thread, cursors[0].position).node_run, self.new.node(cursors[1])
         end_ms = milliseconds(step.end_time) if step.status in TERMINAL else self.run.now_ms
         own, new = ([each for each in cursor.alarms if each.due_ms <= end_ms] for cursor in cursors)
-        if own != new:
+        is_whole = version.WHOLE_REQUESTS.is_active(self.run.context.txn)
+        if _effects(own) != _effects(new) if is_whole else own != new:
             self.add(findings.timing(node))
+            if is_whole and step.status not in TERMINAL:
+                for finding in open_steps.repeated_reminders(self.own, self.new, thread.number):
+                    self.add(finding)
         elif step.status not in TERMINAL:
             self.add(findings.change("a timer changes", findings.place_of(node)))
 
@@ -190,6 +194,11 @@ class VersionComparison(Pass):
     @staticmethod
     def _is_shielded(tracer: Tracer, record: PastStep, step: NodePlan) -> bool:
         return step.node.shielded or tracer.holds(record.thread.number, step.node.shielded_if) is True
+
+
+def _effects(alarms: list[TraceCursor.Alarm]) -> list[tuple[int, int, bytes]]:
+    """The place of a reminder in its list matters only among those that are due together."""
+    return [(each.due_ms, each.kind, each.call) for each in sorted(alarms, key=lambda each: each.due_ms)]
 
 
 def kind_of_handler(plan: Plan, event: str) -> tuple[bool, bool] | None:

@@ -63,6 +63,12 @@ def again(node: NodePlan) -> Finding:
     return _difference("again", node, f"it has {done(node)}, and the new code would do so again as a new step")
 
 
+def reminded(form: NodePlan, task: str) -> Finding:
+    found = _difference("again", form, f"it has sent the reminder {task}, and the new code would send it again")
+    found.consent = f"again:{task}"
+    return found
+
+
 def unstarted(node: NodePlan) -> Finding:
     return _difference("extra", node, f"it has queued {label(node.node).name}, which the new code would not call")
 

@@ -175,15 +175,19 @@ def _receipts(run: Run, event_def: str) -> defaultdict[str, list[tuple[int, int]
 def moved_calls(own: Tracer, new: Tracer, earlier: Sequence[Finding]) -> Iterator[Finding]:
     """Finds the ignored steps that the new code has only moved, and has yet to take."""
     if consents := {each.consent for each in earlier if each.consent.startswith("extra:")}:
-        expected = Counter(label(each.node) for each in _steps_ahead(own))
-        for step in _steps_ahead(new):
-            expected[name := label(step.node)] -= 1
-            if expected[name] < 0 and f"extra:{name.name}" in consents and not name.compensates:
+        expected = Counter((label(each.node), is_below) for each, is_below in _steps_ahead(own))
+        for step, is_below in _steps_ahead(new):
+            name = label(step.node)
+            expected[name, is_below] -= 1
+            if expected[name, is_below] < 0 and f"extra:{name.name}" in consents and not name.compensates:
                 yield findings.again(step)
 
 
-def _steps_ahead(tracer: Tracer) -> list[NodePlan]:
-    """Returns the steps with an effect that the threads can still reach. An open one counts only in a loop."""
+def _steps_ahead(tracer: Tracer) -> list[tuple[NodePlan, bool]]:
+    """Returns the steps with an effect that the threads can still reach. An open one counts only in a loop.
+
+    A loop reaches all its steps, so those below a thread's place in the code are listed once more, with True.
+    """
     threads, reached, pending = tracer.plan.threads, set[tuple[str, str]](), []
 
     def following(spec: str, step: NodePlan) -> list[tuple[str, str]]:
@@ -200,4 +204,27 @@ def _steps_ahead(tracer: Tracer) -> list[NodePlan]:
             reached.add(found)
             pending += following(found[0], threads[found[0]].nodes[found[1]])
     tracer.run.context.fuel += limits.FUEL_PER_PROGRAM * len(reached)
-    return [step for spec, name in sorted(reached) if (step := threads[spec].nodes[name]).kind in _EFFECTS]
+    steps = [(spec, step) for spec, name in sorted(reached) if (step := threads[spec].nodes[name]).kind in _EFFECTS]
+    places = sorted({(each.thread_spec, _rank(each.node)) for each in tracer.cursors.values()})
+    tracer.run.context.fuel += len(steps) * len(places)
+    below = [step for spec, step in steps for own, rank in places if own == spec and rank < _rank(step.name)]
+    return [(step, False) for _, step in steps] + [(step, True) for step in below]
+
+
+def _rank(node: str) -> tuple[int, str]:
+    """The name of a step starts with its number in the order of the code."""
+    number = node.partition("-")[0]
+    return len(number), number
+
+
+def repeated_reminders(own: Tracer, new: Tracer, thread: int) -> Iterator[Finding]:
+    """Finds the reminders of an open form that were sent, and that the new code has yet to send."""
+
+    def tasks(tracer: Tracer, *, is_sent: bool) -> Counter[str]:
+        actions = tracer.node(cursor := tracer.cursors[thread]).node.user_task.actions
+        alarms = (each for each in cursor.alarms if (each.due_ms <= tracer.run.now_ms) == is_sent)
+        return Counter(actions[each.action].task.task.task_def_id.name for each in alarms if each.kind == each.REMINDER)
+
+    early = tasks(own, is_sent=True) - tasks(new, is_sent=True)
+    for name in early & (tasks(new, is_sent=False) - tasks(own, is_sent=False)):
+        yield findings.reminded(new.node(new.cursors[thread]), name)

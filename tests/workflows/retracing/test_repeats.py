@@ -1,0 +1,61 @@
+"""No consent but `again:` lets a move repeat a call that the edit has put later."""
+
+from dataclasses import dataclass
+
+import pytest
+
+from konik.sdk import ask, reminder, sleep
+from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, findings, made, note, started
+
+
+@dataclass
+class Approval:
+    is_given: bool
+
+
+def in_advance() -> None:
+    for day in range(9):
+        charge(day)
+        sleep(DAY)
+
+
+def in_arrears() -> None:
+    for day in range(9):
+        sleep(DAY)
+        charge(day)
+
+
+def with_free_day() -> None:
+    for day in range(9):
+        if day:
+            charge(day)
+        sleep(DAY)
+
+
+@pytest.mark.parametrize("new, repeats", [(in_arrears, True), (with_free_day, False)])
+@pytest.mark.parametrize("days", [0, 2])
+def test_a_call_that_has_moved_within_a_loop_is_not_repeated_unasked(new, repeats, days):
+    cluster, run = started(in_advance)
+    cluster.skip(days * DAY)
+    deploy(cluster, new)
+    assert ("again:charge" in findings(run.migrate())) == repeats
+
+
+@pytest.mark.parametrize(
+    "hours, consents, sent",
+    [((3, 5), ["timing:approval", "again:note"], 2), ((2, 5), ["timing:approval"], 1), ((5, 1), [], 1)],
+)
+def test_a_sent_reminder_is_not_repeated_unasked(hours, consents, sent):
+    def asking(one, other):
+        def flow() -> None:
+            ask(Approval, group="sales", reminders=[reminder(one * HOUR, note, "a"), reminder(other * HOUR, note, "a")])
+
+        return flow
+
+    cluster, run = started(asking(1, 5))
+    cluster.skip(2.5 * HOUR)
+    deploy(cluster, asking(*hours))
+    assert [each for each in findings(run.migrate(dry_run=True)) if ":" in each] == consents
+    assert run.migrate(accept=consents).moved
+    cluster.skip(DAY)
+    assert made(cluster) == ["note a"] * (1 + sent)
