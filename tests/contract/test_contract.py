@@ -165,8 +165,10 @@ def message_declarations(message: DescriptorProto, outer: str, syntax: str) -> I
                 field.options.SerializeToString(),
             ),
         )
+    of_extensions = {own_name(field.type_name) for field in message.field if field.number >= FIRST_EXTENSION_NUMBER}
     for nested in message.nested_type:
-        yield from message_declarations(nested, f"{name}.", syntax)
+        if not (nested.options.map_entry and f"{name}.{nested.name}" in of_extensions):
+            yield from message_declarations(nested, f"{name}.", syntax)
     for enum in message.enum_type:
         yield from enum_declarations(enum, f"{name}.")
 
