@@ -245,7 +245,12 @@ def wf_run_text(wf_run_id: WfRunId) -> str:
 
 def wf_run(tenant: str, wf_run_id: WfRunId) -> bytes:
     """Returns the prefix of all keys that belong to one WfRun."""
-    return WF_RUN + text(tenant) + text(wf_run_text(wf_run_id))
+    return _wf_run(tenant, wf_run_text(wf_run_id))
+
+
+@cached(maxsize=1024)
+def _wf_run(tenant: str, id: str) -> bytes:
+    return WF_RUN + text(tenant) + text(id)
 
 
 def end_of_wf_run(key: bytes, start: int = 0) -> int:

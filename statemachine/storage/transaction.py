@@ -105,6 +105,8 @@ class Transaction:
         return self._view.scan_back(start, stop)
 
     def _own(self, start: bytes, stop: bytes) -> list[tuple[bytes, bytes | None]]:
+        if not self._touches(start, stop):  # Sorting would slow down all later writes.
+            return []
         own = self._sorted_writes()
         return [(key, self._writes[key]) for key in own[bisect_left(own, start) : bisect_left(own, stop)]]
 

@@ -26,6 +26,8 @@ among its WfRun's keys, so that it leaves the queue when the WfRun is deleted.
 """
 
 from collections.abc import Collection, Iterable
+from itertools import groupby, zip_longest
+from operator import attrgetter
 from struct import Struct
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
@@ -41,6 +43,7 @@ from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import ASSIGNED, TASK_QUEUE, TICKETS
 from konik.statemachine.topology import routing, slots
 
+_WANTED = attrgetter("tenant", "task_def", "queue", "task_def_revision")
 _TICKET_ID = Struct(">QQ")
 """Encodes a ticket's stream and request number in a key."""
 
@@ -70,27 +73,23 @@ def poll(context: Context, process: Process, tickets: Iterable[Ticket]) -> None:
     """
     txn, waiting = context.txn, WaitingTicket(node=process.node, nonce=process.nonce)
     places = keys.of_process(keys.TICKET_PLACE, *process)
-    unserved = None
-    for ticket in tickets:
-        task_def = queue_name(ticket.task_def, ticket.queue)
-        wanted = tenant, _, revision = ticket.tenant, task_def, ticket.task_def_revision
-        found = None
-        if wanted != unserved:  # Nothing here adds an attempt, so looking again would find none.
-            context.enter(tenant)
-            found = revisions.oldest_attempt(txn, _queue(keys.TASK_QUEUE, tenant, task_def), revision)
-        if found is None:
-            unserved = wanted
-            waiting.ticket.CopyFrom(ticket)
-            key = _queue(keys.TICKET, tenant, task_def) + revisions.key_part(revision) + _next_position(context)
-            txn.put(key, waiting.SerializeToString(deterministic=True))
-            txn.put(places + _TICKET_ID.pack(ticket.stream, ticket.number), key)
-            continue
-        attempt = TASK_QUEUE.parse(found[1])
-        task = _scheduled(context, attempt)
-        txn.delete(found[0])
-        txn.delete(_pointer_key(task))
-        _signal_change(task)
-        _assign(task, attempt, process, ticket)
+    for (tenant, name, queue, revision), group in groupby(tickets, _WANTED):
+        context.enter(tenant)
+        task_def, alike = queue_name(name, queue), list(group)
+        attempts = revisions.oldest_attempts(txn, _queue(keys.TASK_QUEUE, tenant, task_def), revision, len(alike))
+        for ticket, found in zip_longest(alike, attempts):
+            if found is None:
+                waiting.ticket.CopyFrom(ticket)
+                key = _queue(keys.TICKET, tenant, task_def) + revisions.key_part(revision) + _next_position(context)
+                txn.put(key, waiting.SerializeToString(deterministic=True))
+                txn.put(places + _TICKET_ID.pack(ticket.stream, ticket.number), key)
+                continue
+            attempt = TASK_QUEUE.parse(found[1])
+            task = _scheduled(context, attempt)
+            txn.delete(found[0])
+            txn.delete(_pointer_key(task))
+            _signal_change(task)
+            _assign(task, attempt, process, ticket)
 
 
 def remove(task: Task) -> None:

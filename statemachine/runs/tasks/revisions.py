@@ -7,7 +7,8 @@ first revision, and their keys end in their position. Those of a later revision 
     queue + LATER + revision + position
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import Final
 
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
@@ -59,11 +60,19 @@ def end_of_servable(queue: bytes, revision: int) -> bytes:
     return queue + (_LATER if revision <= FIRST else key_part(revision + 1))
 
 
-def oldest_attempt(txn: Transaction, queue: bytes, revision: int) -> tuple[bytes, bytes] | None:
-    """Returns the longest-waiting attempt among those that a worker with this revision can serve."""
+def oldest_attempts(txn: Transaction, queue: bytes, revision: int, count: int) -> Iterator[tuple[bytes, bytes]]:
+    """Yields up to `count` attempts that a worker with this revision can serve, the longest-waiting one first.
+
+    The caller must delete each from the queue before it asks for the next.
+    """
     stop = end_of_servable(queue, revision)
-    if revision <= FIRST:
-        return txn.first(queue, stop)
+    if revision > FIRST:
+        yield from islice(iter(lambda: _oldest_attempt(txn, queue, stop), None), count)
+    elif (first := txn.first(queue, stop)) is not None:
+        yield from [first] if count == 1 else list(islice(txn.scan(first[0], stop), count))
+
+
+def _oldest_attempt(txn: Transaction, queue: bytes, stop: bytes) -> tuple[bytes, bytes] | None:
     oldest = found = txn.first(queue, stop)
     while found is not None:
         assert oldest is not None
