@@ -157,8 +157,8 @@ MUTANTS = (
     Mutant(
         "a rewind names the events of a grandchild",
         ENGINE + "retrace.losses",
-        "pending.append(each)",
-        "pass",
+        "in _steps_of_child(start):",
+        "in _steps_of_child(start) if start is step else ():",
         TESTS + "test_rewinds.py::test_a_rewind_names_what_an_abandoned_child_has_received_and_spawned",
     ),
 )
