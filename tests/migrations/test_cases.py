@@ -22,6 +22,14 @@ try:
 except ValueError as error:
     paid.wait(key)
     note(str(error))"""
+LIMITED_BRANCHES = """\
+@interrupt(poked)
+def on_poked(content: str) -> None:
+    paid.wait(key)
+with timeout(timedelta(minutes=20)):
+    with parallel():
+        flaky(2)
+        note(key)"""
 
 CASES = {
     "a failed run that the new code would have compensated": (
@@ -85,6 +93,16 @@ CASES = {
             "a retry that a pause has taken out of its queue": [(180, "pause")],
         }.items()
     },
+    "a failed branch that the new code gets past, after the time limit around its group": (
+        LIMITED_BRANCHES,
+        LIMITED_BRANCHES.replace("flaky(2)", "note('instead')"),
+        [(1_260, MOVE)],
+    ),
+    "a step that has ended under version 2, during a handler that outlasts a time limit": (
+        LIMITED_BRANCHES,
+        f"{LIMITED_BRANCHES}\nnote(key)",
+        [(60, "interrupt", "poked", "wait"), (120, "upgrade", 2), (1_230, MOVE)],
+    ),
 }
 STAYING = [name for name in CASES if name.startswith("a failed")]
 

@@ -4,7 +4,7 @@ Every arrival still wakes a held thread. The thread only records when its step w
 """
 
 from konik.statemachine import version
-from konik.statemachine.engines.python.live import external_events, node_runs, races, turns
+from konik.statemachine.engines.python.live import external_events, node_runs, races, turns, wakeups
 from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.steps import STEPS, waits
 from konik.statemachine.runs import failures
@@ -20,6 +20,16 @@ def on_held(at: At) -> None:
             turns.record(at, turn)
         offers.hold(at.run, at.node_run)
     external_events.pass_on(at)
+
+
+def precedes_turns(at: At) -> bool:
+    """Returns whether the step has ended during a handler under version 2, which records no turns.
+
+    The thread goes first when the handler ends. Waking it earlier would put it at the end of the line.
+    """
+    if version.ORDERED_TURNS.is_in(at.run.wf_run.machine_version) or at.node_run.turn or at.plan.kind == "nop":
+        return False
+    return wakeups.contains(at.run, wakeups.INTERRUPTED, at.thread.number) and bool(_turn_if_over(at))
 
 
 def pass_abort_on(at: At) -> None:

@@ -10,7 +10,7 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
-from konik.statemachine.engines.python.live import handover, inputs, masks, migration, rescue, wakeups
+from konik.statemachine.engines.python.live import handover, holds, inputs, masks, migration, rescue, wakeups
 from konik.statemachine.engines.python.live.control import deadline
 from konik.statemachine.engines.python.live.host import RunHost
 from konik.statemachine.engines.python.retrace import (
@@ -306,10 +306,18 @@ def _check_revival(compared: VersionComparison, lasts: list[PastStep]) -> None:
         thread = last.thread
         if cursors[thread.number].HasField("cut") or (thread.number in waiting and last.plan.kind != "nop"):
             waiting.add(thread.parent_thread_id)
+            _require_time_left(last, cursors[thread.number])
         elif thread.status in HAS_FAILED and not thread.rescuable and not _is_inside_caught(compared, thread):
             raise Untraceable("it has already cleaned up after its failure", last.thread.failure.place)
     if (obstacle := rescue.obstacle_in_parents(run)) is not None:
         raise Untraceable(obstacle)
+
+
+def _require_time_left(last: PastStep, cursor: TraceCursor) -> None:
+    """A group that waits for its members again keeps its deadline."""
+    is_late = any(each.kind == each.DEADLINE and each.due_ms <= last.run.now_ms for each in cursor.alarms)
+    if is_late and not cursor.HasField("cut") and version.WHOLE_REQUESTS.is_active(last.run.context.txn):
+        raise Untraceable("it has failed in a branch whose time limit has passed", findings.place_of(last.plan))
 
 
 def _check_ending(compared: VersionComparison, lasts: list[PastStep]) -> None:
@@ -362,6 +370,11 @@ def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> No
 # The switch
 
 
+def _keeps_precedence(last: PastStep, cursor: TraceCursor) -> bool:
+    is_kept = not cursor.HasField("cut") and not cursor.replaces
+    return is_kept and version.WHOLE_REQUESTS.is_active(last.run.context.txn) and holds.precedes_turns(last)
+
+
 def _move(compared: VersionComparison) -> None:
     run, new, present = compared.run, compared.new, compared.present()
     cursors: dict[int, TraceCursor] = {each.number: new.cursors[each.number] for each in present}
@@ -369,6 +382,7 @@ def _move(compared: VersionComparison) -> None:
     is_retry = new.plan.spec.id == run.wf_run.wf_spec_id
     repair = Repair(kind=Repair.RESCUE) if is_retry else Repair(kind=Repair.MIGRATION, wf_spec_id=new.plan.spec.id)
     repairs.record(run, lasts[0].node_run, repair)
+    undisturbed = {last.thread.number for last in lasts if _keeps_precedence(last, cursors[last.thread.number])}
     for last in lasts:
         if cursors[last.thread.number].HasField("cut"):
             switch.abandon(last, cursors[last.thread.number].cut)
@@ -392,7 +406,8 @@ def _move(compared: VersionComparison) -> None:
     elif run.wf_run.status == ERROR:
         switch.change_retention(run, compared.own.plan)
     for thread in present:
-        if thread.status == RUNNING:  # A paused thread is woken when it resumes, in the order that it has had so far.
+        # A paused thread is woken when it resumes, in the order that it has had so far.
+        if thread.status == RUNNING and thread.number not in undisturbed:
             wakeups.wake(run, thread.number)
     if run.wf_run.status not in TERMINAL and (len(present) > 1 or run.threads[0].halt_reasons):
         deadline.watch(run)
