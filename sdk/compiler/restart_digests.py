@@ -37,6 +37,7 @@ def restart_digests(to: Translator, inputs: Iterable[Variable], request: PutWfSp
     """By parameter. A digest starts with `=` if every restart passes the input on as it is.
 
     The defaults of the tasks in a slice are under "PARAMETER TASK INDEX", so that a new one changes no digest.
+    The empty key has the waits and loops that decide when the run restarts.
     """
     declared = {each.var_def.name: each.var_def for each in request.thread_specs[to.threads[0].name].variable_defs}
     defaults = {each: declared[each.name].default_value.SerializeToString(deterministic=True) for each in inputs}
@@ -50,7 +51,7 @@ def restart_digests(to: Translator, inputs: Iterable[Variable], request: PutWfSp
             is_passed = any(variable.name in each.inputs for each in to.restarts)
             found[variable.name] = _digest([code, context], defaults if is_passed else dict.fromkeys(defaults, b""))
             found |= {f"{variable.name} {key}": _digest(each, {}) for key, each in _task_defaults(lines)}
-    return found
+    return found | {"": _digest(slicer.slice(_CLOCK)[0], dict.fromkeys(defaults, b""))}
 
 
 def _digest(code: Code, defaults: Mapping[Variable, bytes]) -> str:
@@ -99,9 +100,12 @@ class _Slicer:
             case _:
                 return False
 
-    def slice(self, parameter: Variable) -> tuple[Code, list[_Line]]:
+    def slice(self, subject: Variable | str) -> tuple[Code, list[_Line]]:
         """An input that the slice reads has the value of the previous restart, so its arguments count too."""
-        needed: set[object] = {parameter, *self._restarts}
+        needed: set[object] = {subject, *self._restarts}
+        if subject is _CLOCK:
+            steps = (each for each in self._lines if isinstance(each.statement, ir.Step))
+            needed.update(it for each in steps for it in each.parents if isinstance(it.statement, ir.For | ir.While))
         needed.update(each for each in self._lines if isinstance(each.statement, ir.Raise))
         size, given = 0, list[Code]()
         while size != (size := len(needed)):

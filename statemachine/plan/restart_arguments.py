@@ -1,4 +1,4 @@
-"""Decides whether two versions give `restart` the same arguments. See `sdk/compiler/restart_digests.py`."""
+"""Decides whether two versions restart alike, in arguments and time. See `sdk/compiler/restart_digests.py`."""
 
 from collections.abc import Container
 from typing import Any
@@ -15,12 +15,18 @@ class RestartArguments:
         self._passed = {name for _, node in nodes for name in node.exit.restart.inputs}
         self._inputs: Container[str] = module.get("inputs", ())
         self._digests = module.get("restarts")
+        self._sleeps = [node.sleep for _, node in nodes]
         self._code = (
             [(name, list(programs_of(node)), node.failure_edges[:]) for name, node in nodes],
             [thread.variable_defs[:] for _, thread in threads],
             module.get("functions", {}) | {language.FUNCTION: None},
             [module.get("classes"), module.get("decimal")],
         )
+
+    def may_differ_in_time(self, new: "RestartArguments") -> bool:
+        if type(self._digests) is not dict or type(new._digests) is not dict:
+            return self._code != new._code or self._sleeps != new._sleeps
+        return self._digests.get("") != new._digests.get("")
 
     def may_differ(self, new: "RestartArguments", name: str) -> bool:
         """A module before language version 4 has no digests, so all its code counts."""

@@ -181,3 +181,25 @@ def test_an_omitted_argument_depends_on_whether_the_code_restarts():
     cluster, run = restarted(resetting(1), 50)
     deploy(cluster, resetting(2))
     assert findings(run.migrate()) == ["value:credit"]
+
+
+@pytest.mark.parametrize("language", [3, 4])
+@pytest.mark.parametrize("edit", [{}, {"pause": 2 * DAY}, {"rounds": 3}])
+def test_other_waits_or_loops_before_a_past_restart_need_a_consent(monkeypatch, edit, language):
+    def polling(pause=DAY, rounds=2):
+        def flow() -> None:
+            paid.wait("key")
+            for _ in range(rounds):
+                note("poll")
+            sleep(pause)
+            restart()
+
+        return flow
+
+    with monkeypatch.context() as patch:
+        patch.setattr("konik.sdk.client.machine_version.LANGUAGE", language)
+        cluster, run = restarted(polling())
+    cluster.skip(DAY)
+    deploy(cluster, polling(**edit), retention=DAY)
+    assert findings(run.migrate(dry_run=True)) == ["timing:restart"] * len(edit)
+    assert run.migrate(accept=["timing:restart"] * len(edit)).moved

@@ -112,12 +112,17 @@ def _classes_in(plan: Plan, code: Iterable[object]) -> set[str]:
 
 def of_restart(run: Run, plan: Plan) -> Iterator[Finding]:
     """The old code has computed the inputs of a restarted run, in steps that can no longer be retraced."""
-    for name in _parameters(plan) if run.wf_run.restarts else ():
-        if not version.VALUE_IDENTITY.is_active(run.context.txn):
-            yield findings.restarted()
-            return
-        if run.plan.programs.restart_arguments.may_differ(plan.programs.restart_arguments, name):
-            yield _finding(name, f"it has restarted with a `{name}` that the new code may have computed differently")
+    if not run.wf_run.restarts:
+        return
+    if not version.VALUE_IDENTITY.is_active(run.context.txn):
+        yield from [findings.restarted()] if _parameters(plan) else ()
+        return
+    old, new = run.plan.programs.restart_arguments, plan.programs.restart_arguments
+    for name in (doubtful := [name for name in _parameters(plan) if old.may_differ(new, name)]):
+        yield _finding(name, f"it has restarted with a `{name}` that the new code may have computed differently")
+    if not doubtful and old.may_differ_in_time(new):
+        text = "it has restarted, and the new code may have waited or looped differently before that"
+        yield Finding(kind=Verdict.DIFFERS, text=text, consent="timing:restart")
 
 
 def of_error(run: Run, plan: Plan, classes: Sequence[str]) -> Iterator[Finding]:
