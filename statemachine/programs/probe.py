@@ -162,7 +162,7 @@ class ProbingSession(Session):
                 self._watcher.on_statement()
 
     def on_crash(self) -> None:
-        """Ends what `watch_content` has begun. A change that was too costly to locate gets an unreachable count."""
+        """Ends what `watch_content` started. A change that was too costly to locate gets an unreachable count."""
         watcher = self._watcher
         if watcher.contents:
             if watcher.fuel <= 0 and not self.deferred:

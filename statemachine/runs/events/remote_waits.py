@@ -46,7 +46,7 @@ def is_open(context: Context, node_run: NodeRun) -> bool:
 
 
 def _is_withheld(context: Context, node_run: NodeRun) -> bool:
-    """A closing that has begun during a review can outlast it."""
+    """A closing that starts during a review can outlast it."""
     signs = deliveries.SUSPENDED_KEY, deliveries.RESUMING_KEY, record_key(context, deliveries.CLOSING, node_run.id)
     return deliveries.are_recorded(context) and any(context.txn.get(key) is not None for key in signs)
 

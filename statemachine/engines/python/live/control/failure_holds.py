@@ -170,7 +170,7 @@ def _until_ms(at: At, since_ms: int) -> int:
 
 
 def start_of(at: At, hold_ms: int) -> int:
-    """Returns when a hold with that period has begun. A pause can have delayed it, and a deadline shortened it."""
+    """Returns when a hold with that period started. A pause can have delayed it, and a deadline shortened it."""
     return max(milliseconds(at.node_run.end_time), milliseconds(at.node_run.hold.until) - hold_ms)
 
 
