@@ -82,7 +82,8 @@ class Moment:
             if each.HasField("end_time") and (kind := each.WhichOneof("node_type")) not in (None, "exit")
         ]
         repairs = [each for each, status in self.answers if each[1] in ("rescue", "rewind") and status == "OK"]
-        return [each[:-1] for each in self.calls], forms, events, steps, self.records.event_contents, repairs
+        sends = [each.send_event for each in self.records["PART_NODE_RUN"] if each.send_event.is_stored]
+        return [each[:-1] for each in self.calls], forms, events, sends, steps, self.records.event_contents, repairs
 
     @property
     def holds(self):

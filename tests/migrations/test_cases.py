@@ -103,6 +103,14 @@ CASES = {
         f"{LIMITED_BRANCHES}\nnote(key)",
         [(60, "interrupt", "poked", "wait"), (120, "upgrade", 2), (1_230, MOVE)],
     ),
+    **{
+        f"another recipient for an abandoned {send}": (
+            f"slow(1)\n{send}({recipient}, 'text')\nsleep(timedelta(hours=1))",
+            f"slow(1)\n{send}('other', 'text')\nsleep(timedelta(hours=1))",
+            [(60, "report"), (120, "rewind", "slow"), (180, MOVE)],
+        )
+        for send, recipient in (("own.interrupt", "run_id()"), ("paid.send", "key"))
+    },
 }
 STAYING = [name for name in CASES if name.startswith("a failed")]
 
