@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from konik.sdk import ask, reminder, sleep
+from konik.sdk import ask, reminder, sleep, workflow
 from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, findings, made, note, started
 
 
@@ -59,3 +59,40 @@ def test_a_sent_reminder_is_not_repeated_unasked(hours, consents, sent):
     assert run.migrate(accept=consents).moved
     cluster.skip(DAY)
     assert made(cluster) == ["note a"] * (1 + sent)
+
+
+def charging_in(place):
+    @workflow
+    def early() -> None:
+        note("early")
+
+    @workflow(name=place)
+    def charging() -> None:
+        charge(1)
+
+    def at_start() -> None:
+        charge(1)
+        sleep(DAY)
+
+    def in_late_child() -> None:
+        sleep(DAY)
+        charging()
+
+    def in_early_child() -> None:
+        charging()
+        sleep(DAY)
+
+    def at_end() -> None:
+        early()
+        sleep(DAY)
+        charge(1)
+
+    return {"start": at_start, "late": in_late_child, "early": in_early_child, "end": at_end}[place]
+
+
+@pytest.mark.parametrize("old, new", [("start", "late"), ("early", "end")])
+def test_a_call_that_has_moved_into_or_out_of_a_child_is_not_repeated_unasked(old, new):
+    cluster, run = started(charging_in(old))
+    deploy(cluster, charging_in(new))
+    assert "again:charge" in findings(run.migrate(accept=["extra:charge"]))
+    assert run.migrate(accept=["extra:charge", "again:charge"]).moved

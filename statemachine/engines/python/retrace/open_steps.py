@@ -16,6 +16,7 @@ from konik.api.pb.enums_pb2 import TASK_PENDING, TASK_SCHEDULED
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits, version
+from konik.statemachine.definitions import child_key
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live import migration
 from konik.statemachine.engines.python.live.steps import STEPS, task, waits
@@ -173,14 +174,40 @@ def _receipts(run: Run, event_def: str) -> defaultdict[str, list[tuple[int, int]
 
 
 def moved_calls(own: Tracer, new: Tracer, earlier: Sequence[Finding]) -> Iterator[Finding]:
-    """Finds the ignored steps that the new code has only moved, and has yet to take."""
-    if consents := {each.consent for each in earlier if each.consent.startswith("extra:")}:
+    """Finds the steps that are ignored or gone from a child, but that the new code has only moved to the future."""
+    consents = {each.consent for each in earlier if each.consent.startswith("extra:")}
+    consents |= {f"extra:{name}" for _, name in _calls_of_children(own) - _calls_of_children(new)}
+    if consents:
         expected = Counter((label(each.node), is_below) for each, is_below in _steps_ahead(own))
         for step, is_below in _steps_ahead(new):
             name = label(step.node)
             expected[name, is_below] -= 1
             if expected[name, is_below] < 0 and f"extra:{name.name}" in consents and not name.compensates:
                 yield findings.again(step)
+
+
+def _calls_of_children(tracer: Tracer) -> Counter[tuple[str, str]]:
+    """Counts the steps with an effect, by the child's name and their own."""
+    starts = {label(each.node).name: each for each in _nodes(tracer.plan) if each.kind == "run_child_wf"}
+    return Counter((name, label(each.node).name) for name in starts for each in _effects(tracer.run, starts[name]))
+
+
+def _nodes(plan: Plan) -> Iterator[NodePlan]:
+    return (node for _, thread in sorted(plan.threads.items()) for _, node in sorted(thread.nodes.items()))
+
+
+def _effects(run: Run, step: NodePlan) -> Iterator[NodePlan]:
+    """Yields the step if it has an effect, or such steps of the child that it starts and of its descendants."""
+    pending, seen = [step], set[bytes]()
+    while pending:
+        if (found := pending.pop()).kind in _EFFECTS:
+            yield found
+        elif name := found.node.run_child_wf.wf_spec_name:
+            key = child_key(run.context, found.node.run_child_wf, name)
+            if key is not None and key not in seen and (child := run.context.plan(key)) is not None:
+                seen.add(key)
+                pending += _nodes(child)
+                run.context.fuel += limits.FUEL_PER_PROGRAM * len(pending)
 
 
 def _steps_ahead(tracer: Tracer) -> list[tuple[NodePlan, bool]]:
@@ -204,11 +231,11 @@ def _steps_ahead(tracer: Tracer) -> list[tuple[NodePlan, bool]]:
             reached.add(found)
             pending += following(found[0], threads[found[0]].nodes[found[1]])
     tracer.run.context.fuel += limits.FUEL_PER_PROGRAM * len(reached)
-    steps = [(spec, step) for spec, name in sorted(reached) if (step := threads[spec].nodes[name]).kind in _EFFECTS]
+    steps = [(spec, at, step) for spec, at in sorted(reached) for step in _effects(tracer.run, threads[spec].nodes[at])]
     places = sorted({(each.thread_spec, _rank(each.node)) for each in tracer.cursors.values()})
     tracer.run.context.fuel += len(steps) * len(places)
-    below = [step for spec, step in steps for own, rank in places if own == spec and rank < _rank(step.name)]
-    return [(step, False) for _, step in steps] + [(step, True) for step in below]
+    below = [step for spec, at, step in steps for own, rank in places if own == spec and rank < _rank(at)]
+    return [(step, False) for _, _, step in steps] + [(step, True) for step in below]
 
 
 def _rank(node: str) -> tuple[int, str]:
