@@ -4,8 +4,8 @@ from dataclasses import dataclass
 
 import pytest
 
-from konik.sdk import ask, reminder, sleep, workflow
-from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, findings, made, note, started
+from konik.sdk import ask, reminder, sleep, undo, workflow
+from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, findings, made, note, release, started
 
 
 @dataclass
@@ -96,3 +96,29 @@ def test_a_call_that_has_moved_into_or_out_of_a_child_is_not_repeated_unasked(ol
     deploy(cluster, charging_in(new))
     assert "again:charge" in findings(run.migrate(accept=["extra:charge"]))
     assert run.migrate(accept=["extra:charge", "again:charge"]).moved
+
+
+@pytest.mark.parametrize("has_skipped_before", [False, True])
+def test_a_skipped_call_is_not_compensated(has_skipped_before):
+    def free() -> None:
+        undo(note, "a")
+        sleep(DAY)
+
+    def charged() -> None:
+        charge(1)
+        undo(note, "a")
+        sleep(DAY)
+
+    def refunded() -> None:
+        charge(1)
+        undo(release, "a")
+        undo(note, "a")
+        sleep(DAY)
+
+    cluster, run = started(free)
+    if has_skipped_before:
+        deploy(cluster, charged)
+        assert run.migrate(accept=["skip:charge"]).moved
+    deploy(cluster, refunded)
+    report = run.migrate(accept=["skip:charge"])
+    assert not report.moved and "could compensate" in findings(report)[0]

@@ -118,6 +118,8 @@ class VersionComparison(Pass):
             raise Untraceable("the new code would have caught the failure of a handler elsewhere")
         accepted = {each.consent for each in before.findings}
         for finding in after.findings:
+            if finding.consent.startswith("skip:") and version.WHOLE_REQUESTS.is_active(self.run.context.txn):
+                self.progress.has_skipped = True
             if finding.consent not in accepted:
                 self.add(finding)
         if before.request is not None and after.request is not None:

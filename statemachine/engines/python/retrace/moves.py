@@ -3,6 +3,8 @@
 A move to the run's own version runs its failed code again.
 """
 
+from collections import Counter
+
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Failure, Repair
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, Verdict
@@ -362,7 +364,11 @@ def _compare_values(compared: VersionComparison, present: list[ThreadRun]) -> No
             if old != new.show(number, name) and not (old is None and continues):
                 compared.add(findings.change(f"`{name}` changes", compared.new.trace.assigned.get(name, "")))
             passes.require_fuel(new)
-        if compared.own.compensations(own, number) != compared.new.compensations(new, number):
+        stacks = compared.own.compensations(own, number), compared.new.compensations(new, number)
+        if stacks[0] != stacks[1]:
+            had, has = (Counter(str(entry[0]) for entry in each) for each in stacks)
+            if compared.progress.has_skipped and has - had:
+                raise Untraceable("a new `undo` could compensate a step that it has not taken")
             compared.add(findings.change("the pending compensations change"))
     compared.run.context.fuel += own.meter.used + new.meter.used
 
