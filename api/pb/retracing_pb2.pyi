@@ -45,7 +45,7 @@ class Seeds(_message.Message):
     def __init__(self, ranges: _Optional[_Iterable[_Union[Seeds.Range, _Mapping]]] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class RetracingProgress(_message.Message):
-    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables", "is_rewound", "new_seed", "still_failing", "has_skipped", "compensations", "digests", "changed_by_body", "changed_from_outside")
+    __slots__ = ("purpose", "steps", "threads", "last_thread", "last_repair", "unraised", "traces", "findings", "target", "variables", "is_rewound", "new_seed", "still_failing", "has_skipped", "mismatches", "compensations", "digests", "changed_by_body", "changed_from_outside")
     class Place(_message.Message):
         __slots__ = ("next", "standing")
         NEXT_FIELD_NUMBER: _ClassVar[int]
@@ -62,6 +62,17 @@ class RetracingProgress(_message.Message):
         position: int
         request: _wf_spec_pb2.Node
         def __init__(self, thread: _Optional[int] = ..., position: _Optional[int] = ..., request: _Optional[_Union[_wf_spec_pb2.Node, _Mapping]] = ...) -> None: ...
+    class Mismatch(_message.Message):
+        __slots__ = ("name", "made", "asked", "is_read")
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        MADE_FIELD_NUMBER: _ClassVar[int]
+        ASKED_FIELD_NUMBER: _ClassVar[int]
+        IS_READ_FIELD_NUMBER: _ClassVar[int]
+        name: str
+        made: bytes
+        asked: bytes
+        is_read: bool
+        def __init__(self, name: _Optional[str] = ..., made: _Optional[bytes] = ..., asked: _Optional[bytes] = ..., is_read: bool = ...) -> None: ...
     class ThreadsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -90,6 +101,7 @@ class RetracingProgress(_message.Message):
     NEW_SEED_FIELD_NUMBER: _ClassVar[int]
     STILL_FAILING_FIELD_NUMBER: _ClassVar[int]
     HAS_SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    MISMATCHES_FIELD_NUMBER: _ClassVar[int]
     COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     DIGESTS_FIELD_NUMBER: _ClassVar[int]
     CHANGED_BY_BODY_FIELD_NUMBER: _ClassVar[int]
@@ -108,11 +120,12 @@ class RetracingProgress(_message.Message):
     new_seed: Seeds.Range
     still_failing: _containers.RepeatedScalarFieldContainer[int]
     has_skipped: bool
+    mismatches: _containers.RepeatedCompositeFieldContainer[RetracingProgress.Mismatch]
     compensations: _containers.RepeatedCompositeFieldContainer[RetracingProgress.Compensation]
     digests: _containers.ScalarMap[str, bytes]
     changed_by_body: _containers.RepeatedScalarFieldContainer[str]
     changed_from_outside: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., is_rewound: bool = ..., new_seed: _Optional[_Union[Seeds.Range, _Mapping]] = ..., still_failing: _Optional[_Iterable[int]] = ..., has_skipped: bool = ..., compensations: _Optional[_Iterable[_Union[RetracingProgress.Compensation, _Mapping]]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., is_rewound: bool = ..., new_seed: _Optional[_Union[Seeds.Range, _Mapping]] = ..., still_failing: _Optional[_Iterable[int]] = ..., has_skipped: bool = ..., mismatches: _Optional[_Iterable[_Union[RetracingProgress.Mismatch, _Mapping]]] = ..., compensations: _Optional[_Iterable[_Union[RetracingProgress.Compensation, _Mapping]]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Trace(_message.Message):
     __slots__ = ("cursors", "failures", "assigned", "draws")

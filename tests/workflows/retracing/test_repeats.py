@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from konik.sdk import ask, reminder, sleep, undo, workflow
+from konik.sdk import ask, parallel, reminder, sleep, undo, workflow
 from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, findings, made, note, release, started
 
 
@@ -122,3 +122,37 @@ def test_a_skipped_call_is_not_compensated(has_skipped_before):
     deploy(cluster, refunded)
     report = run.migrate(accept=["skip:charge"])
     assert not report.moved and "could compensate" in findings(report)[0]
+
+
+@pytest.mark.parametrize("items, consents", [("cba", ["again:note"]), ("xyz", [])])
+def test_a_reordered_loop_does_not_repeat_a_call_unasked(items, consents):
+    def looping(texts):
+        def flow() -> None:
+            for text in texts:
+                note(text)
+                sleep(DAY)
+
+        return flow
+
+    cluster, run = started(looping("abc"))
+    deploy(cluster, looping(items))
+    assert [each for each in findings(run.migrate()) if ":" in each] == ["arguments:note", *consents]
+    assert run.migrate(accept=["arguments:note", *consents]).moved
+    cluster.skip(3 * DAY)
+    assert made(cluster) == [f"note {each}" for each in "a" + items[1:]]
+
+
+def test_swapped_branches_do_not_get_the_results_of_each_other():
+    def branching(*texts):
+        def flow() -> None:
+            for text in parallel(texts):
+                noted = note(text)
+                sleep(DAY)
+                release(text + noted)
+
+        return flow
+
+    cluster, run = started(branching("a", "b"))
+    deploy(cluster, branching("b", "a"))
+    report = run.migrate(accept=["arguments:note"])
+    assert not report.moved and "in another order" in findings(report)[0]

@@ -20,6 +20,7 @@ from konik.statemachine.engines.python.retrace import (
     outcomes,
     passes,
     readers,
+    reordering,
 )
 from konik.statemachine.engines.python.retrace.history import PastStep, Untraceable
 from konik.statemachine.engines.python.retrace.passes import Pass
@@ -123,6 +124,8 @@ class VersionComparison(Pass):
             if finding.consent not in accepted:
                 self.add(finding)
         if before.request is not None and after.request is not None:
+            if after.findings and findings.arguments(self.new.node(new)) in after.findings:
+                reordering.note(self.progress, self.new, new, before.request, after.request)
             self._compare_shields(record, self.own.node(own), self.new.node(new))
             for finding in failed_compensations.compare(record, self.own, self.new, self.progress):
                 self.add(finding)

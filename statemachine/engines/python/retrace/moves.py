@@ -26,6 +26,7 @@ from konik.statemachine.engines.python.retrace import (
     outcomes,
     passes,
     readers,
+    reordering,
     switch,
     workspace,
 )
@@ -215,6 +216,8 @@ def _conclude(compared: VersionComparison) -> bool:
         raise Untraceable("it has this version already")
     if version.WHOLE_REQUESTS.is_active(run.context.txn):
         for finding in open_steps.moved_calls(compared.own, compared.new, compared.progress.findings):
+            compared.add(finding)
+        for finding in reordering.compare(compared.progress, compared.own, compared.new):
             compared.add(finding)
         for finding in open_steps.missed_events(compared.new, lasts):
             compared.add(finding)
