@@ -130,7 +130,7 @@ _ADDED_IN_3: Final = {
 
 _ADDED_IN_4: Final = {
     "RunChildWfNode": "passed defaulted",
-    "Node": "defaults",
+    "Node": "defaults action_defaults",
     "IncidentTotals": "last_joined_ms",
     "RepairAction.Migrate": "if_current",
     "RepairAction.Rewind": "accept",

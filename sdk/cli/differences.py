@@ -64,7 +64,7 @@ def _classes(module: str) -> Iterator[tuple[str, list[str]]]:
 def _behaviour(node: Node) -> bytes:
     """The node without its source, and without what is filled in at registration."""
     bare = copy.deepcopy(node)
-    for field in ("places", "source", "defaults"):
+    for field in ("places", "source", "defaults", "action_defaults"):
         bare.ClearField(field)
     for call in task_calls(bare):
         call.task_def_revision = call.timeout_seconds = 0

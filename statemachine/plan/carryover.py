@@ -235,6 +235,7 @@ def _definition(node: Node, flow: Dataflow) -> Any:
         "places",
         "source",
         "defaults",
+        "action_defaults",
         "shielded_if",
         "wait_for_child_wf",
     ):

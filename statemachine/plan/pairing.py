@@ -113,6 +113,7 @@ class _Structure:
         node.ClearField("places")
         node.ClearField("source")
         node.ClearField("defaults")
+        node.ClearField("action_defaults")
         for _, part in list(walk(node, "")):
             for field in ("task_def_revision", "user_task_def_version", "major_version", "revision"):
                 if field in part.DESCRIPTOR.fields_by_name:

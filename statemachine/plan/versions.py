@@ -63,6 +63,7 @@ def _without_sources(spec: WfSpec) -> WfSpec:
         node.ClearField("places")
         node.ClearField("source")
         node.ClearField("defaults")
+        node.ClearField("action_defaults")
     return bare
 
 
@@ -76,6 +77,8 @@ def copy_sources(spec: WfSpec, stored: WfSpec) -> bool:
     for name, node in kept.items():
         node.places[:], node.source = given[name].places, given[name].source
         node.defaults = given[name].defaults
+        node.action_defaults.clear()
+        node.action_defaults.update(given[name].action_defaults)
     return True
 
 

@@ -273,6 +273,7 @@ def fingerprints(workflows: Sequence[CompiledWorkflow], distinct: Collection[str
             node.ClearField("places")
             node.ClearField("source")
             node.ClearField("defaults")
+            node.ClearField("action_defaults")
             node.ClearField("shielded_if")  # This and the deadline follow from the code, and release 0.2.0 had neither.
             if node.HasField("run_child_wf") and request.name not in distinct:
                 del node.run_child_wf.passed[:], node.run_child_wf.defaulted[:]  # Release 0.3.0 had neither.

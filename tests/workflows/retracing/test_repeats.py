@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from konik.sdk import ask, parallel, reminder, sleep, undo, workflow
+from konik.sdk import ask, parallel, reminder, sleep, task, undo, workflow
 from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, findings, made, note, release, started
 
 
@@ -156,3 +156,34 @@ def test_swapped_branches_do_not_get_the_results_of_each_other():
     deploy(cluster, branching("b", "a"))
     report = run.migrate(accept=["arguments:note"])
     assert not report.moved and "in another order" in findings(report)[0]
+
+
+@pytest.mark.parametrize("is_passed, consents", [(False, []), (True, ["timing:approval"])])
+def test_new_defaults_are_no_difference_in_a_sent_reminder(is_passed, consents):
+    @dataclass
+    class Wider:
+        is_given: bool
+        reason: str = ""
+
+    @task(name="nudge")
+    def narrow(about: Approval) -> None: ...
+
+    @task(name="nudge")
+    def wide(about: Wider, times: int = 1) -> None: ...
+
+    def old() -> None:
+        ask(Approval, group="sales", reminders=[reminder(HOUR, note, "a"), reminder(HOUR, narrow, Approval(True))])
+
+    def new() -> None:
+        ask(Approval, group="sales", reminders=[reminder(HOUR, note, "a"), reminder(HOUR, wide, Wider(True))])
+
+    def passing() -> None:
+        ask(Approval, group="sales", reminders=[reminder(HOUR, note, "a"), reminder(HOUR, wide, Wider(True), 2)])
+
+    cluster, run = started(old)
+    cluster.skip(2 * HOUR)
+    deploy(cluster, passing if is_passed else new)
+    report = run.migrate(accept=consents)
+    assert report.moved and [each for each in findings(report) if ":" in each] == consents
+    cluster.skip(DAY)
+    assert len(cluster.calls) == 2

@@ -25,7 +25,7 @@ from konik.statemachine.values.walk import walk
 
 Alarm: Final = TraceCursor.Alarm
 
-_PLACE_IN_CODE: Final = ("outgoing_edges", "failure_edges", "places", "source", "defaults")
+_PLACE_IN_CODE: Final = ("outgoing_edges", "failure_edges", "places", "source", "defaults", "action_defaults")
 _EVALUATED_LATER: Final = ("shielded_if", "wait_for_condition.", "user_task.actions", "exit.")
 
 

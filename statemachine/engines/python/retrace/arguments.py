@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
+from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import requests
@@ -25,6 +26,27 @@ def are_same(tracer: Tracer, step: NodePlan, new: Sequence[object], old: Sequenc
     if not 0 <= len(new) - len(old) <= step.node.defaults or new[len(given) :] != old[len(given) :]:
         return False
     return all(_reads_as(tracer, *each) for each in zip(given, old, new, strict=False))
+
+
+def equate_reminders(own: Tracer, new: Tracer, thread: int) -> None:
+    """Gives each due reminder that has only gained defaults its old digest. Both tracers have just reached the form."""
+    if not version.WHOLE_REQUESTS.is_active(new.run.context.txn):
+        return
+    old_form, form = (each.node(each.cursors[thread]).node for each in (own, new))
+    for before, after in zip(_due_reminders(own, thread), _due_reminders(new, thread), strict=False):
+        had, has = old_form.user_task.actions[before.action].task.task, form.user_task.actions[after.action].task.task
+        if before.call == after.call or had.task_def_id != has.task_def_id:
+            continue
+        if 0 <= len(has.variables) - len(had.variables) <= form.action_defaults.get(after.action, 0):
+            old = [requests.value(each, own.evaluator(thread)) for each in had.variables]
+            values = [requests.value(each, new.evaluator(thread)) for each in has.variables]
+            if all(_reads_as(new, *each) for each in zip(has.variables, old, values, strict=False)):
+                after.call = before.call
+
+
+def _due_reminders(tracer: Tracer, thread: int) -> list[TraceCursor.Alarm]:
+    due = (each for each in tracer.cursors[thread].alarms if each.call and each.due_ms <= tracer.run.now_ms)
+    return sorted(due, key=lambda each: each.due_ms)
 
 
 def _is_same_child(

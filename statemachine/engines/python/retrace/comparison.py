@@ -10,6 +10,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import failure_holds
 from konik.statemachine.engines.python.retrace import (
     alignment,
+    arguments,
     cleanups,
     failed_compensations,
     findings,
@@ -126,6 +127,8 @@ class VersionComparison(Pass):
         if before.request is not None and after.request is not None:
             if after.findings and findings.arguments(self.new.node(new)) in after.findings:
                 reordering.note(self.progress, self.new, new, before.request, after.request)
+            if record.plan.kind == "user_task":
+                arguments.equate_reminders(self.own, self.new, record.thread.number)
             self._compare_shields(record, self.own.node(own), self.new.node(new))
             for finding in failed_compensations.compare(record, self.own, self.new, self.progress):
                 self.add(finding)
