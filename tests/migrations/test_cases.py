@@ -127,3 +127,14 @@ def test_a_run_moves_rightly_or_stays(name):
     comparison = replayed(Case(tuple(version(each, options) for each in bodies), tuple(script)), [KEY], scripts.close)
     assert [violation for _, violation in comparison.failures] == []
     assert (comparison.counts["cases"], comparison.counts["moved"]) == (1, name not in STAYING)
+
+
+def test_an_exit_at_which_a_handler_has_failed_has_the_result_of_the_new_code():
+    handler = "@interrupt(nudged, pauses=False)\ndef on_nudged(content: str) -> None:\n"
+    body = f"{handler}    slow.options(retries=0, timeout=timedelta(minutes=10))(1)\nsleep(timedelta(minutes=5))\n"
+    sources = (version(f"{body}return key + '{suffix}'", "").source for suffix in "ab")
+    versions = tuple(Version(each.replace("flow(key: str) -> None", "flow(key: str) -> str")) for each in sources)
+    script = (0, "interrupt", "nudged", "first"), (120, "interrupt", "nudged", "second"), (660, MOVE)
+    comparison = replayed(Case(versions, script), [KEY], scripts.close)
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts["moved"] == 1

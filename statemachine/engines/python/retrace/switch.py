@@ -104,6 +104,8 @@ def carry_over(last: PastStep, old: Tracer, new: Tracer) -> None:
     if cursor.HasField("request"):
         change_step(last, requests.as_step(node, cursor.request))
     if version.WHOLE_REQUESTS.is_active(last.run.context.txn):
+        if node_run.failures and last.plan.kind == node.kind == "exit" and last.thread.HasField("output"):
+            change_step(last, node)  # A handler has failed after the result was stored.
         if failure_holds.is_held(last):
             _change_hold(current_node(last.run, last.thread), cursor, hold_ms)
         if bool(hold_ms) != bool(new.plan.hold_ms):
