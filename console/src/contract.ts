@@ -1192,6 +1192,7 @@ export interface Node {
   source?: string;
   blocks?: AcquireNode[];
   defaults?: number;
+  actionDefaults?: number[];
 }
 
 export interface NodeLoad {

@@ -77,8 +77,7 @@ def copy_sources(spec: WfSpec, stored: WfSpec) -> bool:
     for name, node in kept.items():
         node.places[:], node.source = given[name].places, given[name].source
         node.defaults = given[name].defaults
-        node.action_defaults.clear()
-        node.action_defaults.update(given[name].action_defaults)
+        node.action_defaults[:] = given[name].action_defaults
     return True
 
 

@@ -202,8 +202,7 @@ def ask(node: ast.Call, to: Translator) -> Operand:
         action = task.actions.add(hook=UTActionTrigger.ON_ARRIVAL)
         to.argument(step, action.delay_seconds, each.delay_seconds, "int")
         tasks.fill(step, action.task.task, each.call, node, to)
-        if each.call.defaults:
-            step.node.action_defaults[len(task.actions) - 1] = each.call.defaults
+        step.node.action_defaults.append(each.call.defaults)
     _limit(step, given["deadline"], node, to)
     return tasks.output(form, node, to)
 

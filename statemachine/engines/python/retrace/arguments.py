@@ -37,7 +37,8 @@ def equate_reminders(own: Tracer, new: Tracer, thread: int) -> None:
         had, has = old_form.user_task.actions[before.action].task.task, form.user_task.actions[after.action].task.task
         if before.call == after.call or had.task_def_id != has.task_def_id:
             continue
-        if 0 <= len(has.variables) - len(had.variables) <= form.action_defaults.get(after.action, 0):
+        defaults = form.action_defaults[after.action] if after.action < len(form.action_defaults) else 0
+        if 0 <= len(has.variables) - len(had.variables) <= defaults:
             old = [requests.value(each, own.evaluator(thread)) for each in had.variables]
             values = [requests.value(each, new.evaluator(thread)) for each in has.variables]
             if all(_reads_as(new, *each) for each in zip(has.variables, old, values, strict=False)):
