@@ -5,6 +5,11 @@ import pytest
 from tests.explorer import scripts
 
 SCRIPTS = {
+    "rewind-after-an-abort-that-a-timeout-has-overtaken": (
+        "[Repairable(), Wait('queued', has_timeout=True)], "
+        "[Start(), Pause(), Send('queued'), Time(), Abort(), Rewind(0, False)]"
+    ),
+    "timeout-after-a-swallowed-abort": "[Swallow([Wait('b')]), Wait(has_timeout=True)], [Start(), Abort(), Time()]",
     "rewound-child": (
         "[Repairable(), NamedChild([Task()]), Wait()], [Start(), Succeed(0), Rewind(0, False), Succeed(0), Send('a')]"
     ),

@@ -130,7 +130,7 @@ def first_drops_no_event(t):
 def aborted_wait_takes_no_event(t):
     """No step could act on the event any more, so it must stay for the next waiter."""
     aborted = {each.thread for each in t.before.open_steps} if t.after.aborts > t.before.aborts else t.before.aborted
-    for step in t.ended_steps if t.is_same_run else ():
+    for step in t.ended_steps if t.is_same_run and t.before.is_live else ():  # An abort ends with its run.
         if step.kind == "external_event" and step.outcome == OK and not step.is_cleanup and step.thread in aborted:
             earlier = [each for each in t.ended_steps if each.thread == step.thread and each.position < step.position]
             if all(each.outcome.exception != "Aborted" for each in earlier):
