@@ -58,7 +58,7 @@ async def test_a_node_that_serves_says_so_for_itself_and_for_the_service(free_po
 
 async def test_a_node_that_stops_says_so_to_who_watches(free_port: int) -> None:
     async with serving(free_port) as server, grpc.aio.insecure_channel(f"localhost:{free_port}") as channel:
-        watch = health_pb2_grpc.HealthStub(channel).Watch(health_pb2.HealthCheckRequest())
+        watch = health_pb2_grpc.HealthStub(channel).Watch(health_pb2.HealthCheckRequest(), timeout=CALL_SECONDS_MAX)
         assert (await watch.read()).status == SERVING
         stopping = asyncio.create_task(server.stop(CALL_SECONDS_MAX))
         assert (await watch.read()).status == health_pb2.HealthCheckResponse.NOT_SERVING
