@@ -9,7 +9,7 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.sdk.cli.outline import policy_text
 from konik.sdk.client.deployment.descriptions import type_text
-from konik.sdk.client.deployment.specs import nodes_of, task_calls
+from konik.sdk.client.deployment.specs import ANNOTATIONS, nodes_of, task_calls
 
 Version = PutWfSpecRequest | WfSpec
 
@@ -64,7 +64,7 @@ def _classes(module: str) -> Iterator[tuple[str, list[str]]]:
 def _behaviour(node: Node) -> bytes:
     """The node without its source, and without what is filled in at registration."""
     bare = copy.deepcopy(node)
-    for field in ("places", "source", "defaults", "action_defaults"):
+    for field in ANNOTATIONS:
         bare.ClearField(field)
     for call in task_calls(bare):
         call.task_def_revision = call.timeout_seconds = 0

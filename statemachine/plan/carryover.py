@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.statemachine.plan.annotations import clear_annotations
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import (
     INPUT,
@@ -229,16 +230,8 @@ def _definition(node: Node, flow: Dataflow) -> Any:
     """Returns what a step does, apart from its position in the graph."""
     step = Node()
     step.CopyFrom(node)
-    for field in (
-        "outgoing_edges",
-        "failure_edges",
-        "places",
-        "source",
-        "defaults",
-        "action_defaults",
-        "shielded_if",
-        "wait_for_child_wf",
-    ):
+    clear_annotations(step)
+    for field in ("outgoing_edges", "failure_edges", "shielded_if", "wait_for_child_wf"):
         step.ClearField(field)
     for _, part in walk(step, ""):
         if isinstance(part, VariableAssignment) and part.program:

@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec
+from konik.statemachine.plan.annotations import clear_annotations
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.dataflow import branches_of, step_label
 from konik.statemachine.plan.labels import label
@@ -110,10 +111,7 @@ class _Structure:
         """Returns a copy without its source, and without the revisions that registration has filled in."""
         node = Node()
         node.CopyFrom(original)
-        node.ClearField("places")
-        node.ClearField("source")
-        node.ClearField("defaults")
-        node.ClearField("action_defaults")
+        clear_annotations(node)
         for _, part in list(walk(node, "")):
             for field in ("task_def_revision", "user_task_def_version", "major_version", "revision"):
                 if field in part.DESCRIPTOR.fields_by_name:

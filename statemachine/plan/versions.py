@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 from konik.api.pb.metadata_requests_pb2 import MINOR_REVISION_UPDATES, NO_UPDATES, AllowedUpdateType
 from konik.api.pb.wf_spec_pb2 import PUBLIC_VAR, Node, ThreadVarDef, WfSpec
 from konik.statemachine.names import INPUT
+from konik.statemachine.plan.annotations import clear_annotations, copy_annotations
 from konik.statemachine.plan.checks.threads import thread_output
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.nodes import RULES
@@ -60,10 +61,7 @@ def _without_sources(spec: WfSpec) -> WfSpec:
     bare.CopyFrom(spec)
     bare.ClearField("sources")
     for node in _nodes(bare).values():
-        node.ClearField("places")
-        node.ClearField("source")
-        node.ClearField("defaults")
-        node.ClearField("action_defaults")
+        clear_annotations(node)
     return bare
 
 
@@ -75,9 +73,7 @@ def copy_sources(spec: WfSpec, stored: WfSpec) -> bool:
     del stored.sources[:]
     stored.sources.extend(spec.sources)
     for name, node in kept.items():
-        node.places[:], node.source = given[name].places, given[name].source
-        node.defaults = given[name].defaults
-        node.action_defaults[:] = given[name].action_defaults
+        copy_annotations(given[name], node)
     return True
 
 

@@ -22,7 +22,14 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.deployment import event_retention, limit_order, meanings
 from konik.sdk.client.deployment.contracts import Contract, retention_of
 from konik.sdk.client.deployment.signatures import Signature, digest
-from konik.sdk.client.deployment.specs import latest_version, nodes_of, required_inputs, task_calls, version_text
+from konik.sdk.client.deployment.specs import (
+    ANNOTATIONS,
+    latest_version,
+    nodes_of,
+    required_inputs,
+    task_calls,
+    version_text,
+)
 from konik.sdk.client.deployment.tasks import is_stub, register_call, register_task
 from konik.sdk.client.deployment.zone_rules import Zones, changed_zones, with_latest
 from konik.sdk.client.machine_version import (
@@ -270,10 +277,8 @@ def fingerprints(workflows: Sequence[CompiledWorkflow], distinct: Collection[str
         request.module = with_language(request.module, PROGRAMS)
         request.ClearField("sources")
         for node in nodes_of(request):
-            node.ClearField("places")
-            node.ClearField("source")
-            node.ClearField("defaults")
-            node.ClearField("action_defaults")
+            for annotation in ANNOTATIONS:
+                node.ClearField(annotation)
             node.ClearField("shielded_if")  # This and the deadline follow from the code, and release 0.2.0 had neither.
             if node.HasField("run_child_wf") and request.name not in distinct:
                 del node.run_child_wf.passed[:], node.run_child_wf.defaulted[:]  # Release 0.3.0 had neither.

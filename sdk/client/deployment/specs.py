@@ -21,6 +21,9 @@ COUNTED_RUNS_MAX: Final = 1_000
 
 Spec = PutWfSpecRequest | WfSpec
 
+ANNOTATIONS: Final = ("places", "source", "defaults", "action_defaults")
+"""The fields of a Node that only describe its source code. The SDK cannot import the state machine's list."""
+
 
 async def versions(client: ApiClient, name: str) -> list[WfSpecId]:
     """Returns a workflow's versions, oldest first."""

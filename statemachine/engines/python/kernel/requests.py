@@ -18,6 +18,7 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine.engines.python.kernel.flow import Interpreter
+from konik.statemachine.plan.annotations import ANNOTATIONS
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.storage.encoding import milliseconds
@@ -25,7 +26,7 @@ from konik.statemachine.values.walk import walk
 
 Alarm: Final = TraceCursor.Alarm
 
-_PLACE_IN_CODE: Final = ("outgoing_edges", "failure_edges", "places", "source", "defaults", "action_defaults")
+_PLACE_IN_CODE: Final = ("outgoing_edges", "failure_edges", *ANNOTATIONS)
 _EVALUATED_LATER: Final = ("shielded_if", "wait_for_condition.", "user_task.actions", "exit.")
 
 
