@@ -1,0 +1,89 @@
+"""The result of comparing the loops of two versions. It depends on no run."""
+
+from dataclasses import dataclass
+from typing import Literal, NamedTuple
+
+
+class Remark(NamedTuple):
+    """An obstacle, a note, or a difference that needs a consent. It quotes source code, and never a run's values."""
+
+    text: str
+    place: str = ""
+    consent: str = ""
+
+
+class Carried(NamedTuple):
+    """What a switch does with one variable of the workflow, or of a helper function that contains the loop."""
+
+    kind: Literal["kept", "recomputed", "new", "dropped"]
+    name: str
+    """As the source has it."""
+    slot: str
+    """Its name in the heap: in the old version if it is dropped, and otherwise in the new one."""
+    place: str = ""
+    source: str = ""
+    """The statement that gives it its first value, such as `reminders = 0`, if that is known."""
+    is_masked: bool = False
+
+
+class Setup(NamedTuple):
+    """A program for the new version's module. It computes first values, and adapts the owed compensations."""
+
+    program: str
+    places: tuple[str, ...]
+    is_masked: bool
+    originals: dict[str, str]
+    """Temporaries that it reads and then unbinds. Each must hold the value with which the run got the named input.
+
+    They are listed only for inputs that the code assigns or mutates. The program reads the others by their names.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class Carry:
+    """Takes thread 0 from its arrival at the head of a loop to its arrival at `target`.
+
+    The engine unbinds `unbound` and applies `renamed`, as `Session.rename` does, changes the version, and runs `setup`.
+    All other names keep their cells, and a new input reads its default.
+    """
+
+    target: str
+    place: str
+    source: str
+    """The new loop's first line, such as `while True`."""
+    variables: tuple[Carried, ...]
+    unbound: tuple[str, ...]
+    renamed: dict[str, str]
+    """The old name for each new one. All old names are in `unbound`."""
+    inputs: tuple[str, ...]
+    """The inputs of both versions whose types differ, so that each run's values must be checked."""
+    setup: Setup
+    notes: tuple[Remark, ...]
+    consents: tuple[Remark, ...]
+    waits: dict[str, str]
+    """If both rounds begin with a wait, and change nothing before it: the new step for the old one. Otherwise empty.
+
+    A run that stands at the old step can switch as if it were at the head. Either step may be a `first`.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class LoopVerdict:
+    """One loop of the old version. It has either a carry or obstacles."""
+
+    place: str
+    source: str
+    carry: Carry | None
+    obstacles: tuple[Remark, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Comparison:
+    loops: dict[str, LoopVerdict]
+    """By the head, a program node of the old version's entrypoint thread, in the order of the source."""
+    obstacles: tuple[Remark, ...]
+    """Why no run can switch at all. Empty if any loop has a carry."""
+    notes: tuple[Remark, ...]
+    """The loops at which no run switches, although runs switch at others, each with the reason."""
+    cost: int
+    """The work of the analysis in visits of about a microsecond. It is the same with and without a cache."""
