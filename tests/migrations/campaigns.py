@@ -4,6 +4,7 @@ import gc
 import re
 import sys
 import time
+import traceback
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack, suppress
@@ -144,7 +145,7 @@ class Findings:
 
 
 def run(seeds, processes=1, cases=None, edit=None):
-    """Checks the seeds in order, until there are at least `cases` cases. Prints its progress."""
+    """Checks the seeds in order, until there are at least `cases` cases. Prints its progress and each failure."""
     total, reported = Findings(), time.monotonic()
     with ExitStack() as stack:
         mapped = map
@@ -152,16 +153,27 @@ def run(seeds, processes=1, cases=None, edit=None):
             pool = ProcessPoolExecutor(processes, get_context("spawn"), spare_the_collector)
             stack.callback(pool.shutdown, cancel_futures=True)
             mapped = pool.map
-        for found in mapped(partial(check_seed, edit=edit), seeds):
+        for found in mapped(partial(_findings_of, edit=edit), seeds):
             total.counts += found.counts
             total.failures += found.failures
             total.shares += found.shares
+            for rule, failures in found.causes().items():
+                _say(f"seed {failures[0].seed}: {len(failures)} fail {rule!r}: {failures[0].edits}")
             if cases is not None and total.counts["cases"] >= cases:
                 break
             if time.monotonic() - reported > PROGRESS_S:
                 reported = time.monotonic()
                 _say(f"{total.counts['cases']:,} cases, {len(total.failures):,} failed")
     return total
+
+
+def _findings_of(seed, edit):
+    """An exception outside a case is a failure of its seed, with an empty case, and the campaign continues."""
+    try:
+        return check_seed(seed, edit=edit)
+    except Exception as error:
+        violation = Violation(f"{type(error).__name__} outside a case", traceback.format_exc())
+        return Findings(failures=[Failure(seed, Case((Version(""),), ()), (), violation)])
 
 
 def _say(line):
