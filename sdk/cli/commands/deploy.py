@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 from google.protobuf.empty_pb2 import Empty
 
-from konik.api.pb.ids_pb2 import TaskDefId
+from konik.api.pb.ids_pb2 import TaskDefId, WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
@@ -41,6 +41,8 @@ Name = Annotated[str, typer.Argument(help="The workflow's name.")]
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Show the change and check it, but do not make it.")]
 
 _COLOURS = {"+": typer.colors.GREEN, "-": typer.colors.RED}
+_COMPARED_VERSIONS_MAX = 3
+_SAME_SOURCE = "Its source is the same. A task's signature, a child workflow, a form or the version of Konik differs."
 
 
 def graph(
@@ -212,9 +214,48 @@ def _show_task(task: TaskChange) -> None:
 async def _show_workflow(
     client: Client, change: WorkflowChange, plan: DeployPlan | None, *, migrates: bool = False
 ) -> None:
-    if change.current is None or not change.is_changed:
-        typer.echo(f"{change.name} is {'unchanged' if change.current else 'new'}")
+    if change.current is None:
+        typer.echo(f"{change.name} is new")
         return
+    live = list[tuple[WfSpecId, int]]()
+    with suppress(PermissionDenied):
+        live = await specs.live_versions(client, change.name)
+    # A worker may have made this code current already, and earlier deploys may have left runs behind.
+    behind = [(id, count) for id, count in live if id != change.current.id]
+    if change.is_changed:
+        _show_change(change, plan)
+    elif behind:
+        typer.echo(f"{change.name} is unchanged for new runs: {version_text(change.current.id)} is already current")
+    else:
+        typer.echo(f"{change.name} is unchanged")
+    await _show_earlier_versions(client, change, behind)
+    if not migrates and (staying := live if change.is_changed else behind):
+        _show_notes(
+            [
+                f"{_runs(sum(count for _, count in staying))} will continue unchanged, with the same child workflows.",
+                "To give live runs this code from the next round of their loop, add --from-now-on.",
+                f"If their code was wrong, {'add --migrate' if plan else f'run `konik migrate {change.name}` next'}.",
+            ]
+        )
+
+
+async def _show_earlier_versions(
+    client: Client, change: WorkflowChange, behind: Sequence[tuple[WfSpecId, int]]
+) -> None:
+    for id, count in behind[:_COMPARED_VERSIONS_MAX]:
+        spec = await specs.readable(client, id)
+        heading = f"{change.name} {version_text(id)} still has {_runs(count)}"
+        if spec is None or plans.has_same_code(spec, change.request):
+            typer.echo(heading if spec is None else f"{heading}, with the same code")
+        else:
+            typer.secho(f"{heading}, and this code differs from it", bold=True)
+            _show_lines(workflow_difference(spec, change.request) or [f"# {_SAME_SOURCE}"])
+    if rest := [version_text(id) for id, _ in behind[_COMPARED_VERSIONS_MAX:]]:
+        typer.echo(f"{change.name} also has live runs in {abridged(', '.join(rest))}; the console compares any version")
+
+
+def _show_change(change: WorkflowChange, plan: DeployPlan | None) -> None:
+    assert change.current is not None
     typer.secho(f"{change.name} changes from {version_text(change.current.id)}", bold=True)
     _show_lines(lines := workflow_difference(change.current, change.request))
     notes = _restored_children(change) if plan is None else _changed_callees(change, plan)
@@ -224,10 +265,7 @@ async def _show_workflow(
     if zones := changed_zones(change.current.module, change.request.module):
         notes.append(f"It gets new rules for time zones: {abridged(', '.join(zones))}.")
     if not lines and not notes:
-        notes.append("Its source is the same. A form, a helper's value or the version of Konik differs.")
-    with suppress(PermissionDenied):
-        if not migrates and (count := len(await specs.live_runs(client, change.name))):
-            notes.append(f"{_runs(count)} will continue unchanged, with the same child workflows.")
+        notes.append(_SAME_SOURCE)
     notes += [f"The schedule {id} will start the new version." for id in change.following]
     notes += [f"The schedule {id} keeps the version that it asked for." for id in change.pinned]
     notes += [f"The schedule {id} would fail to start its runs: {why}." for id, why in change.stranded.items()]
@@ -282,7 +320,7 @@ async def _show_callers(client: Client, changes: Sequence[WorkflowChange], verb:
 
 
 def _runs(count: int) -> str:
-    more = " or more" if count == specs.COUNTED_RUNS_MAX else ""
+    more = " or more" if count >= specs.COUNTED_RUNS_MAX else ""
     return "1 live run" if count == 1 else f"{count:,}{more} live runs"
 
 

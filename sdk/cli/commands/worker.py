@@ -77,7 +77,10 @@ def worker(
         list[str] | None,
         typer.Option(metavar="MODULE:NAME", help="An Interceptor, or its class, to surround each attempt. Repeatable."),
     ] = None,
-    register: Annotated[bool, typer.Option(help="Register the modules' workflows at the start.")] = True,
+    register: Annotated[
+        bool,
+        typer.Option(help="Make new workflow code current at the start. In production, leave that to `konik deploy`."),
+    ] = True,
     outbox: Annotated[bool, typer.Option(help="Relay the modules' outboxes, or else the Django project's.")] = True,
     reload: Annotated[
         bool, typer.Option("--reload", help="For development: restart and deploy whenever a Python file changes.")

@@ -82,7 +82,7 @@ class DeployPlan:
 
     @property
     def refusals(self) -> list[str]:
-        incompatible = [each.refusal for each in self.tasks if each.problems]
+        incompatible = [each.refusal for each in self.tasks if each.is_refused]
         return [*incompatible, *self.changed_values, *(refusal for each in self.changes for refusal in each.refusals)]
 
 
@@ -106,11 +106,12 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         request = copy.deepcopy(fitting.request)
         request.module, request.fingerprint = stored_module(fitting, language), marks[each.name]
         request.module = with_latest(request.module, current)
-        is_changed = current is None or not _has_same_code(current, request)
+        is_changed = current is None or not has_same_code(current, request)
         changes.append(await _change(client, request, current, is_changed, each.function))
     tasks = {task.function: task for each in every for task in each.compiled.tasks}.values()
-    changed_tasks = [change for task in tasks if (change := await task_change(client, task))]
-    refused = {each.name for each in changed_tasks if each.problems}
+    replaced = [each.current for each in changes if each.current is not None]
+    changed_tasks = [change for task in tasks if (change := await task_change(client, task, replaced))]
+    refused = {each.name for each in changed_tasks if each.is_refused}
     candidates = [
         candidate(each, change.current, compiled, refused)
         for each, change in zip(compiled, changes, strict=True)
@@ -196,7 +197,7 @@ async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> 
     if current.fingerprint and not restored.fingerprint and await _protects_deploys(client):
         # Without one, the cluster would take the copy for the restart of an old process, and ignore it.
         restored.fingerprint = f"copy-of-{version_text(target)}"
-    is_changed = target != latest and not _has_same_code(current, restored)
+    is_changed = target != latest and not has_same_code(current, restored)
     change = await _change(client, _request_of(restored), current, is_changed, None)
     candidates = (
         [meanings.Candidate(name, Contract.of(restored), current, required_inputs(restored))] if is_changed else []
@@ -253,7 +254,7 @@ def refuse(refusals: Sequence[str], force: bool) -> None:
         raise DeployError("\n".join(refusals))
 
 
-def _has_same_code(one: WfSpec, other: WfSpec | PutWfSpecRequest) -> bool:
+def has_same_code(one: WfSpec, other: WfSpec | PutWfSpecRequest) -> bool:
     is_same_source = bool(one.fingerprint) and one.fingerprint == other.fingerprint
     is_same_source &= json.loads(one.module or "{}").get(MASKS) == json.loads(other.module or "{}").get(MASKS)
     is_same_language = language_of(one.module) == language_of(other.module)

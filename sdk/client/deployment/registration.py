@@ -92,7 +92,7 @@ async def register_workflows(
     for workflow in workflows:
         name = workflow.request.name
         known = versions.get(name)
-        current = None if known is None else await _readable_version(client, name)
+        current = await _readable_version(client, name)
         if known is not None and current is not None and known.id != current.id:
             log.warning(
                 "this process has the code of %s %s, and the current version stays %s. `konik deploy` changes it",
@@ -111,8 +111,23 @@ async def register_workflows(
         request.module = await _with_zones(client, name, stored_module(workflow, language), known)
         request.fingerprint, request.unless_known = marks[name], not is_deploy
         specs[name] = await client.put_wf_spec(request)
+        if current is not None and current.id != specs[name].id:
+            _log_replacement(current, specs[name], is_deploy=is_deploy)
         client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
     return list(specs.values())
+
+
+def _log_replacement(old: WfSpec, new: WfSpec, *, is_deploy: bool) -> None:
+    versions = (new.id.name, version_text(new.id), version_text(old.id))
+    if is_deploy:
+        log.info("deployed %s %s, which replaces %s for new runs", *versions)
+    else:
+        log.warning(
+            "this process has made %s %s the current version instead of %s. Live runs keep their code: `konik deploy` "
+            "shows the difference, and how to reach them. To review a change first, start workers with "
+            "`konik worker --no-register`, or without register()",
+            *versions,
+        )
 
 
 async def _with_zones(client: ApiClient, name: str, module: str, known: WfSpec | None) -> str:

@@ -60,6 +60,12 @@ async def live_runs(client: ApiClient, name: str, version: WfSpecId | None = Non
     return found[:COUNTED_RUNS_MAX]
 
 
+async def live_versions(client: ApiClient, name: str) -> list[tuple[WfSpecId, int]]:
+    """Returns the versions of a workflow that have live runs, newest first, each with the number of `live_runs`."""
+    ids = await versions(client, name) if await live_runs(client, name) else []
+    return [(id, count) for id in reversed(ids) if (count := len(await live_runs(client, name, id)))]
+
+
 @dataclass(frozen=True)
 class InUse:
     """A version that has live runs, or can get new ones."""

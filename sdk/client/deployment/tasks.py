@@ -3,7 +3,7 @@
 import ast
 import copy
 import inspect
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
@@ -14,6 +14,7 @@ from konik.api.pb.enums_pb2 import DOUBLE, INT
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.definitions import task_def_differences
 from konik.sdk.client.deployment import compatibility
 from konik.sdk.client.deployment.compatibility import Problem
@@ -37,7 +38,7 @@ WAY_OUT = (
 
 @dataclass(frozen=True)
 class TaskChange:
-    """A task whose signature the cluster does not have yet."""
+    """A task whose signature the cluster does not have yet, or its workflows do not call yet."""
 
     name: str
     old: list[str]
@@ -49,6 +50,12 @@ class TaskChange:
     """Whether old and new code accept each other's documents, whatever they mean."""
     is_silent: bool
     """Whether a value would arrive as another one without an error."""
+    is_registered: bool = False
+    """Whether the cluster has the signature already, as after the start of a new worker."""
+
+    @property
+    def is_refused(self) -> bool:
+        return bool(self.problems) and not self.is_registered
 
     @property
     def refusal(self) -> str:
@@ -108,9 +115,14 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool,
     return await register_task(client, task, force=force, replaced=replaced)
 
 
-async def task_change(client: ApiClient, task: Task[Any]) -> TaskChange | None:
-    """Returns how `register_call` would change an existing TaskDef, or None if it would not."""
+async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfSpec] = ()) -> TaskChange | None:
+    """Returns how `register_call` would change an existing TaskDef, or the calls of the `replaced` versions."""
     stored, signature = await _stored(client, task), Signature.of(task)
+    calls = (call for spec in replaced for node in nodes_of(spec) for call in task_calls(node))
+    called = min((call.task_def_revision for call in calls if call.task_def_id.name == task.name), default=0)
+    if stored is not None and 0 < called < _revision_of(stored, signature):
+        earlier = TaskDef(revisions=stored.revisions[:called])
+        return replace(await _change(client, task, signature, earlier), is_registered=True)
     if stored is None or _revision_of(stored, signature) or (is_stub(task) and _fits(task, stored)):
         return None
     first = _revisions(stored)[0]
