@@ -92,7 +92,7 @@ _FIELDS_BY_LIMIT: Final = {
         VariableAssignment.json_path VariableMutation.lhs_json_path VariableMutation.NodeOutputSource.jsonpath
         JsonIndex.field_path LHPath.Selector.key SourceText.file InputMatch.path
         LHTaskError.classes[] LHTaskException.classes[] ServerACL.name ServerACL.prefix
-        RepairAction.Migrate.accept[] RepairAction.Rewind.accept[] RepairAction.Rewind.step
+        RepairAction.Migrate.accept[] RepairAction.Rewind.accept[] RepairAction.Rewind.step SwitchRule.accept[]
         ClassOrigins.paths[] ClassOrigins.namesakes[]
     """,
     TEXT_BYTES_MAX: """
@@ -160,7 +160,7 @@ _FIELDS_BY_LIMIT: Final = {
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
-        RepairAction.Rewind.accept
+        RepairAction.Rewind.accept SwitchRule.accept
         RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks
         PutSubscriptionRequest.kinds
     """,

@@ -132,7 +132,7 @@ _ADDED_IN_4: Final = {
     "RunChildWfNode": "passed defaulted",
     "Node": "defaults action_defaults",
     "IncidentTotals": "last_joined_ms",
-    "RepairAction.Migrate": "if_current",
+    "RepairAction.Migrate": "if_current from_now_on",
     "RepairAction.Rewind": "accept",
 }
 

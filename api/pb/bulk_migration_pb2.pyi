@@ -2,6 +2,7 @@ from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import metadata_requests_pb2 as _metadata_requests_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from collections.abc import Iterable as _Iterable, Mapping as _Mapping
@@ -55,9 +56,69 @@ class PreviewMigrationRequest(_message.Message):
     def __init__(self, bookmark: _Optional[bytes] = ..., migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., candidate: _Optional[_Union[_metadata_requests_pb2.PutWfSpecRequest, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
 
 class MigrationPreview(_message.Message):
-    __slots__ = ("report", "bookmark")
+    __slots__ = ("report", "bookmark", "switches", "rule")
     REPORT_FIELD_NUMBER: _ClassVar[int]
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    SWITCHES_FIELD_NUMBER: _ClassVar[int]
+    RULE_FIELD_NUMBER: _ClassVar[int]
     report: MigrationReport
     bookmark: bytes
-    def __init__(self, report: _Optional[_Union[MigrationReport, _Mapping]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+    switches: _containers.RepeatedCompositeFieldContainer[VersionSwitch]
+    rule: SwitchRule
+    def __init__(self, report: _Optional[_Union[MigrationReport, _Mapping]] = ..., bookmark: _Optional[bytes] = ..., switches: _Optional[_Iterable[_Union[VersionSwitch, _Mapping]]] = ..., rule: _Optional[_Union[SwitchRule, _Mapping]] = ...) -> None: ...
+
+class SwitchRule(_message.Message):
+    __slots__ = ("wf_spec_id", "accept")
+    WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
+    ACCEPT_FIELD_NUMBER: _ClassVar[int]
+    wf_spec_id: _ids_pb2.WfSpecId
+    accept: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class VersionSwitch(_message.Message):
+    __slots__ = ("wf_spec_id", "wf_runs", "has_more", "loops", "verdict")
+    class Variable(_message.Message):
+        __slots__ = ("kind", "name", "place", "source")
+        class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+            __slots__ = ()
+            KEPT: _ClassVar[VersionSwitch.Variable.Kind]
+            RECOMPUTED: _ClassVar[VersionSwitch.Variable.Kind]
+            NEW: _ClassVar[VersionSwitch.Variable.Kind]
+            DROPPED: _ClassVar[VersionSwitch.Variable.Kind]
+        KEPT: VersionSwitch.Variable.Kind
+        RECOMPUTED: VersionSwitch.Variable.Kind
+        NEW: VersionSwitch.Variable.Kind
+        DROPPED: VersionSwitch.Variable.Kind
+        KIND_FIELD_NUMBER: _ClassVar[int]
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        PLACE_FIELD_NUMBER: _ClassVar[int]
+        SOURCE_FIELD_NUMBER: _ClassVar[int]
+        kind: VersionSwitch.Variable.Kind
+        name: str
+        place: str
+        source: str
+        def __init__(self, kind: _Optional[_Union[VersionSwitch.Variable.Kind, str]] = ..., name: _Optional[str] = ..., place: _Optional[str] = ..., source: _Optional[str] = ...) -> None: ...
+    class Loop(_message.Message):
+        __slots__ = ("source", "place", "variables", "verdict", "switches_at_wait")
+        SOURCE_FIELD_NUMBER: _ClassVar[int]
+        PLACE_FIELD_NUMBER: _ClassVar[int]
+        VARIABLES_FIELD_NUMBER: _ClassVar[int]
+        VERDICT_FIELD_NUMBER: _ClassVar[int]
+        SWITCHES_AT_WAIT_FIELD_NUMBER: _ClassVar[int]
+        source: str
+        place: str
+        variables: _containers.RepeatedCompositeFieldContainer[VersionSwitch.Variable]
+        verdict: _repairs_pb2.Verdict
+        switches_at_wait: bool
+        def __init__(self, source: _Optional[str] = ..., place: _Optional[str] = ..., variables: _Optional[_Iterable[_Union[VersionSwitch.Variable, _Mapping]]] = ..., verdict: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., switches_at_wait: bool = ...) -> None: ...
+    WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
+    WF_RUNS_FIELD_NUMBER: _ClassVar[int]
+    HAS_MORE_FIELD_NUMBER: _ClassVar[int]
+    LOOPS_FIELD_NUMBER: _ClassVar[int]
+    VERDICT_FIELD_NUMBER: _ClassVar[int]
+    wf_spec_id: _ids_pb2.WfSpecId
+    wf_runs: int
+    has_more: bool
+    loops: _containers.RepeatedCompositeFieldContainer[VersionSwitch.Loop]
+    verdict: _repairs_pb2.Verdict
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., wf_runs: _Optional[int] = ..., has_more: bool = ..., loops: _Optional[_Iterable[_Union[VersionSwitch.Loop, _Mapping]]] = ..., verdict: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ...) -> None: ...

@@ -12,16 +12,18 @@ DESCRIPTOR: _descriptor.FileDescriptor
 class RepairAction(_message.Message):
     __slots__ = ("migrate", "assign", "rewind")
     class Migrate(_message.Message):
-        __slots__ = ("wf_spec_id", "accept", "failed", "if_current")
+        __slots__ = ("wf_spec_id", "accept", "failed", "if_current", "from_now_on")
         WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
         ACCEPT_FIELD_NUMBER: _ClassVar[int]
         FAILED_FIELD_NUMBER: _ClassVar[int]
         IF_CURRENT_FIELD_NUMBER: _ClassVar[int]
+        FROM_NOW_ON_FIELD_NUMBER: _ClassVar[int]
         wf_spec_id: _ids_pb2.WfSpecId
         accept: _containers.RepeatedScalarFieldContainer[str]
         failed: bool
         if_current: bool
-        def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ..., failed: bool = ..., if_current: bool = ...) -> None: ...
+        from_now_on: bool
+        def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ..., failed: bool = ..., if_current: bool = ..., from_now_on: bool = ...) -> None: ...
     class Assign(_message.Message):
         __slots__ = ("variables", "typed")
         class VariablesEntry(_message.Message):

@@ -4,6 +4,7 @@ from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import node_run_pb2 as _node_run_pb2
+from konik.api.pb import repairs_pb2 as _repairs_pb2
 from konik.api.pb import schedules_pb2 as _schedules_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from konik.api.pb import workflow_migration_pb2 as _workflow_migration_pb2
@@ -28,7 +29,7 @@ INTERRUPT: ThreadType
 FAILURE_HANDLER: ThreadType
 
 class WfRun(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "old_wf_spec_versions", "status", "greatest_threadrun_number", "start_time", "end_time", "thread_runs", "pending_interrupts", "pending_failures", "parent_trigger", "workflow_migration_plan_id", "migration_variables", "thread_run_queue", "failure", "compensations", "compensations_succeeded", "compensations_failed", "rescuable", "masked", "handlers_kept", "handlers_dropped", "trace_parent", "headers", "generation", "incarnation", "machine_version", "threads_kept", "published_bytes_kept", "handlers_failed", "scheduled_by", "concurrent_handlers", "has_stored_interrupts", "may_have_successor", "aborted_handlers", "compensations_unresolved", "is_overdue_for_deletion", "repairs_made", "rewind", "threads_held", "restarts", "first_position", "earlier_threads", "has_earlier_heap", "passed_inputs")
+    __slots__ = ("id", "wf_spec_id", "old_wf_spec_versions", "status", "greatest_threadrun_number", "start_time", "end_time", "thread_runs", "pending_interrupts", "pending_failures", "parent_trigger", "workflow_migration_plan_id", "migration_variables", "thread_run_queue", "failure", "compensations", "compensations_succeeded", "compensations_failed", "rescuable", "masked", "handlers_kept", "handlers_dropped", "trace_parent", "headers", "generation", "incarnation", "machine_version", "threads_kept", "published_bytes_kept", "handlers_failed", "scheduled_by", "concurrent_handlers", "has_stored_interrupts", "may_have_successor", "aborted_handlers", "compensations_unresolved", "is_overdue_for_deletion", "repairs_made", "rewind", "threads_held", "restarts", "first_position", "earlier_threads", "has_earlier_heap", "passed_inputs", "switch_position", "pending_switch")
     class ParentTriggerReference(_message.Message):
         __slots__ = ("triggering_node_run", "waiting_node_run")
         TRIGGERING_NODE_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -95,6 +96,8 @@ class WfRun(_message.Message):
     EARLIER_THREADS_FIELD_NUMBER: _ClassVar[int]
     HAS_EARLIER_HEAP_FIELD_NUMBER: _ClassVar[int]
     PASSED_INPUTS_FIELD_NUMBER: _ClassVar[int]
+    SWITCH_POSITION_FIELD_NUMBER: _ClassVar[int]
+    PENDING_SWITCH_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     wf_spec_id: _ids_pb2.WfSpecId
     old_wf_spec_versions: _containers.RepeatedCompositeFieldContainer[_ids_pb2.WfSpecId]
@@ -140,7 +143,17 @@ class WfRun(_message.Message):
     earlier_threads: int
     has_earlier_heap: bool
     passed_inputs: _containers.ScalarMap[str, bool]
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., generation: _Optional[int] = ..., incarnation: _Optional[str] = ..., machine_version: _Optional[int] = ..., threads_kept: _Optional[int] = ..., published_bytes_kept: _Optional[int] = ..., handlers_failed: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., concurrent_handlers: _Optional[_Iterable[int]] = ..., has_stored_interrupts: bool = ..., may_have_successor: bool = ..., aborted_handlers: _Optional[_Iterable[int]] = ..., compensations_unresolved: _Optional[int] = ..., is_overdue_for_deletion: bool = ..., repairs_made: _Optional[int] = ..., rewind: _Optional[_Union[PendingRewind, _Mapping]] = ..., threads_held: _Optional[int] = ..., restarts: _Optional[int] = ..., first_position: _Optional[int] = ..., earlier_threads: _Optional[int] = ..., has_earlier_heap: bool = ..., passed_inputs: _Optional[_Mapping[str, bool]] = ...) -> None: ...
+    switch_position: int
+    pending_switch: PendingSwitch
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., old_wf_spec_versions: _Optional[_Iterable[_Union[_ids_pb2.WfSpecId, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., greatest_threadrun_number: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_runs: _Optional[_Iterable[_Union[ThreadRun, _Mapping]]] = ..., pending_interrupts: _Optional[_Iterable[_Union[PendingInterrupt, _Mapping]]] = ..., pending_failures: _Optional[_Iterable[_Union[PendingFailureHandler, _Mapping]]] = ..., parent_trigger: _Optional[_Union[WfRun.ParentTriggerReference, _Mapping]] = ..., workflow_migration_plan_id: _Optional[_Union[_ids_pb2.WorkflowMigrationPlanId, _Mapping]] = ..., migration_variables: _Optional[_Mapping[str, _workflow_migration_pb2.MigrationVars]] = ..., thread_run_queue: _Optional[_Iterable[int]] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., compensations: _Optional[_Iterable[_Union[Compensation, _Mapping]]] = ..., compensations_succeeded: _Optional[int] = ..., compensations_failed: _Optional[int] = ..., rescuable: bool = ..., masked: bool = ..., handlers_kept: _Optional[int] = ..., handlers_dropped: _Optional[int] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., generation: _Optional[int] = ..., incarnation: _Optional[str] = ..., machine_version: _Optional[int] = ..., threads_kept: _Optional[int] = ..., published_bytes_kept: _Optional[int] = ..., handlers_failed: _Optional[int] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., concurrent_handlers: _Optional[_Iterable[int]] = ..., has_stored_interrupts: bool = ..., may_have_successor: bool = ..., aborted_handlers: _Optional[_Iterable[int]] = ..., compensations_unresolved: _Optional[int] = ..., is_overdue_for_deletion: bool = ..., repairs_made: _Optional[int] = ..., rewind: _Optional[_Union[PendingRewind, _Mapping]] = ..., threads_held: _Optional[int] = ..., restarts: _Optional[int] = ..., first_position: _Optional[int] = ..., earlier_threads: _Optional[int] = ..., has_earlier_heap: bool = ..., passed_inputs: _Optional[_Mapping[str, bool]] = ..., switch_position: _Optional[int] = ..., pending_switch: _Optional[_Union[PendingSwitch, _Mapping]] = ...) -> None: ...
+
+class PendingSwitch(_message.Message):
+    __slots__ = ("wf_spec_id", "obstacles")
+    WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
+    OBSTACLES_FIELD_NUMBER: _ClassVar[int]
+    wf_spec_id: _ids_pb2.WfSpecId
+    obstacles: _containers.RepeatedCompositeFieldContainer[_repairs_pb2.Finding]
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., obstacles: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ...) -> None: ...
 
 class PendingRewind(_message.Message):
     __slots__ = ("abort_reason", "is_abort_by_parent", "has_failed_compensation")

@@ -39,6 +39,7 @@ export type UserTaskRunStatus = "UNASSIGNED" | "ASSIGNED" | "DONE" | "CANCELLED"
 export type VariableMutationType = "ASSIGN" | "ADD" | "EXTEND" | "SUBTRACT" | "MULTIPLY" | "DIVIDE" | "REMOVE_IF_PRESENT" | "REMOVE_INDEX" | "REMOVE_KEY" | "AND" | "OR" | "POW";
 export type VariableType = "JSON_OBJ" | "JSON_ARR" | "DOUBLE" | "BOOL" | "STR" | "INT" | "BYTES" | "WF_RUN_ID" | "TIMESTAMP";
 export type Verdict_Kind = "SAME" | "RECOMPUTED" | "DIFFERS" | "STAYS";
+export type VersionSwitch_Variable_Kind = "KEPT" | "RECOMPUTED" | "NEW" | "DROPPED";
 export type WaitForThreadsRun_WaitingThreadStatus = "THREAD_IN_PROGRESS" | "THREAD_HANDLING_FAILURE" | "THREAD_COMPLETED_OR_FAILURE_HANDLED" | "THREAD_UNSUCCESSFUL" | "THREAD_STOPPED";
 export type WaitForThreadsStrategy = "WAIT_FOR_ALL" | "WAIT_FOR_FIRST" | "WAIT_FOR_ANY";
 export type WfRunVariableAccessLevel = "PUBLIC_VAR" | "PRIVATE_VAR" | "INHERITED_VAR";
@@ -1147,6 +1148,8 @@ export interface MigrateWfSpecRequest {
 export interface MigrationPreview {
   report?: MigrationReport;
   bookmark?: string;
+  switches?: VersionSwitch[];
+  rule?: SwitchRule;
 }
 
 export interface MigrationReport {
@@ -1252,6 +1255,7 @@ export interface NodeRun {
   changedVariables?: string[];
   recomputedFrom?: string[];
   hold?: FailureHold;
+  switch?: Switch;
 }
 
 export interface NodeRunId {
@@ -1370,6 +1374,11 @@ export interface PendingRewind {
   abortReason?: string;
   isAbortByParent?: boolean;
   hasFailedCompensation?: boolean;
+}
+
+export interface PendingSwitch {
+  wfSpecId?: WfSpecId;
+  obstacles?: Finding[];
 }
 
 export interface Percentiles {
@@ -1682,6 +1691,7 @@ export interface RepairAction_Migrate {
   accept?: string[];
   failed?: boolean;
   ifCurrent?: boolean;
+  fromNowOn?: boolean;
 }
 
 export interface RepairAction_Rewind {
@@ -2279,6 +2289,22 @@ export interface SurvivingReplica {
   slots?: number;
   isSplitting?: boolean;
   sharesProcess?: boolean;
+}
+
+export interface Switch {
+  oldWfSpecId?: WfSpecId;
+  nodeName?: string;
+  source?: string;
+  place?: string;
+  kept?: string[];
+  recomputed?: string[];
+  added?: string[];
+  dropped?: string[];
+}
+
+export interface SwitchRule {
+  wfSpecId?: WfSpecId;
+  accept?: string[];
 }
 
 export interface TaskAttempt {
@@ -2883,6 +2909,29 @@ export interface Verdict {
   moves?: boolean;
 }
 
+export interface VersionSwitch {
+  wfSpecId?: WfSpecId;
+  wfRuns?: string;
+  hasMore?: boolean;
+  loops?: VersionSwitch_Loop[];
+  verdict?: Verdict;
+}
+
+export interface VersionSwitch_Loop {
+  source?: string;
+  place?: string;
+  variables?: VersionSwitch_Variable[];
+  verdict?: Verdict;
+  switchesAtWait?: boolean;
+}
+
+export interface VersionSwitch_Variable {
+  kind?: VersionSwitch_Variable_Kind;
+  name?: string;
+  place?: string;
+  source?: string;
+}
+
 export interface WaitForChildWfNode {
   childWfRunId?: VariableAssignment;
   childWfRunSourceNode?: string;
@@ -2984,6 +3033,8 @@ export interface WfRun {
   earlierThreads?: number;
   hasEarlierHeap?: boolean;
   passedInputs?: Record<string, boolean>;
+  switchPosition?: number;
+  pendingSwitch?: PendingSwitch;
 }
 
 export interface WfRunId {
@@ -3269,6 +3320,7 @@ export interface Methods {
   "konik.v1.Runs/RepairWfRun": [RepairWfRunRequest, RepairResult];
   "konik.v1.Runs/GetVariablesAtStep": [NodeRunId, StepVariables];
   "konik.v1.Runs/MigrateWfRuns": [MigrateWfRunsRequest, BulkJob];
+  "konik.v1.Runs/PutSwitchRule": [SwitchRule, SwitchRule];
   "konik.v1.Runs/CancelBulkJob": [BulkJobId, BulkJob];
   "konik.v1.Runs/PreviewMigration": [PreviewMigrationRequest, MigrationPreview];
   "konik.v1.Runs/ListThreadRuns": [ListThreadRunsRequest, ThreadRunList];

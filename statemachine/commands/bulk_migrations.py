@@ -1,14 +1,16 @@
-"""MigrateWfRuns: a bulk job that moves the WfRuns of a WfSpec to one of its versions, by retracing."""
+"""MigrateWfRuns and PutSwitchRule, which take all WfRuns of a WfSpec to one of its versions."""
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
-from konik.api.pb.bulk_migration_pb2 import BulkMigration, MigrateWfRunsRequest
+from konik.api.pb.bulk_migration_pb2 import BulkMigration, MigrateWfRunsRequest, SwitchRule
 from konik.api.pb.ids_pb2 import BulkJobId
+from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR
 from konik.statemachine import version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context
 from konik.statemachine.registry import command
-from konik.statemachine.runs import bulk_migration
+from konik.statemachine.runs import bulk_migration, migration_reports
+from konik.statemachine.storage.tables import SWITCH_RULES, switch_rule_key
 
 
 @command(
@@ -18,3 +20,13 @@ def migrate_wf_runs(context: Context, request: MigrateWfRunsRequest) -> BulkJob:
     """Starts the job. Raises NOT_FOUND, or FAILED_PRECONDITION for a version without a module."""
     migration = bulk_migration.with_latest(context, BulkMigration(migrate=request.migrate), request.migrate)
     return bulk_jobs.start(context, BulkJob(id=BulkJobId(id=context.new_id()), bulk_migration=migration))
+
+
+@command("PutSwitchRule", SwitchRule, (ACL_WORKFLOW, REPAIR), "wf_spec_id", since=version.SWITCHES)
+def put_switch_rule(context: Context, request: SwitchRule) -> SwitchRule:
+    """Raises NOT_FOUND, or FAILED_PRECONDITION for a version that has no module or is not the latest."""
+    id = migration_reports.target(context, request.wf_spec_id).spec.id
+    bulk_migration.require_current(context, RepairAction.Migrate(wf_spec_id=id, if_current=True))
+    rule = SwitchRule(wf_spec_id=id, accept=request.accept)
+    context.save(SWITCH_RULES, switch_rule_key(context.tenant, id.name), rule)
+    return rule

@@ -9,6 +9,7 @@ from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
+from konik.api.pb.bulk_migration_pb2 import SwitchRule
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent, ExternalEventDef
 from konik.api.pb.feed_pb2 import Subscriptions
 from konik.api.pb.ids_pb2 import (
@@ -95,6 +96,7 @@ TASK_WORKER_GROUPS = Table(TaskWorkerGroup)
 """Stored without their workers. Each worker is a separate object, so a heartbeat has a constant cost."""
 TASK_WORKERS = Table(TaskWorkerMetadata)
 MIGRATION_PLANS = Table(WorkflowMigrationPlan)
+SWITCH_RULES = Table(SwitchRule)
 SCHEDULED_WF_RUNS = Table(ScheduledWfRun)
 SCHEDULE_STATES = Table(ScheduleState)
 BULK_JOBS = Table(BulkJob)
@@ -144,6 +146,7 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
     keys.LIMIT_DEF: LIMIT_DEFS,
     keys.WF_SPEC: WF_SPECS,
     keys.MIGRATION_PLAN: MIGRATION_PLANS,
+    keys.SWITCH_RULE: SWITCH_RULES,
     keys.SUBSCRIPTIONS: SUBSCRIPTIONS,
 }
 """The tables that are the same in every partition, by their key byte. Each refers only to those before it."""
@@ -238,6 +241,11 @@ def task_worker_key(tenant: str, task_def: str, worker_id: str) -> bytes:
 
 def migration_plan_key(tenant: str, id: WorkflowMigrationPlanId) -> bytes:
     return keys.MIGRATION_PLAN + keys.text(tenant) + keys.text(id.name)
+
+
+@keys.cached(1024)
+def switch_rule_key(tenant: str, name: str) -> bytes:
+    return keys.SWITCH_RULE + keys.text(tenant) + keys.text(name)
 
 
 def scheduled_wf_run_key(tenant: str, id: ScheduledWfRunId) -> bytes:

@@ -314,6 +314,7 @@ OWN_TABLES: dict[Table[Message], bytes] = {
     tables.EXTERNAL_EVENT_DEFS: keys.EXTERNAL_EVENT_DEF,
     tables.METRIC_WINDOWS: keys.METRIC_WINDOW,
     tables.MIGRATION_PLANS: keys.MIGRATION_PLAN,
+    tables.SWITCH_RULES: keys.SWITCH_RULE,
     tables.PRINCIPALS: keys.PRINCIPAL,
     tables.QUOTAS: keys.QUOTA,
     tables.SCHEDULED_WF_RUNS: keys.SCHEDULED_WF_RUN,

@@ -23,6 +23,7 @@ from konik.statemachine.plan.checks.references import dialect_for
 from konik.statemachine.plan.versions import copy_sources, succeed
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import not_found
+from konik.statemachine.runs import switch_rules
 from konik.statemachine.storage import counts
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, WF_SPECS, deleted_wf_spec_key, wf_spec_key
@@ -55,6 +56,7 @@ def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
     set_timestamp(successor.created_at, context.now_ms)
     if version.LITTLEHORSE_DIALECTS.is_active(context.txn):
         successor.json_path_dialect = dialect_for(successor)
+    switch_rules.on_registering(context, successor)
     store(context, successor)
     return successor
 
@@ -87,6 +89,7 @@ def delete_wf_spec(context: Context, request: DeleteWfSpecRequest) -> Empty:
     _check_deletion(context, request)
     spec = context.load(WF_SPECS, wf_spec_key(context.tenant, request.id))
     assert spec is not None, "the check has found a version that is not stored"
+    switch_rules.on_deleting(context, spec.id)
     retire(context, spec)
     return Empty()
 

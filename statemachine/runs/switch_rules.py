@@ -1,0 +1,46 @@
+"""The rule by which the live WfRuns of a WfSpec take a later version at the start of a round of a loop.
+
+It is a definition, so every partition has it when its command is answered. Its version always exists.
+"""
+
+from konik.api.pb.bulk_migration_pb2 import SwitchRule
+from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.definitions import fingerprint_key
+from konik.statemachine.storage.tables import SWITCH_RULES, switch_rule_key, wf_spec_key
+
+
+def find(reader: Reader, name: str) -> SwitchRule | None:
+    """Every round asks, so the cache also records that there is none. Do not change the rule."""
+    key = switch_rule_key(reader.tenant, name)
+    if (known := reader.plans.get(key)) is None:
+        known = reader.definition(SWITCH_RULES, key) or reader.plans.put(key, False)
+    return known or None
+
+
+def covering(reader: Reader, id: WfSpecId) -> SwitchRule | None:
+    """Returns the rule that the WfRuns of this version follow, if any."""
+    rule = find(reader, id.name)
+    return rule if rule is not None and is_later(rule.wf_spec_id, id) else None
+
+
+def is_later(id: WfSpecId, other: WfSpecId) -> bool:
+    return (id.major_version, id.revision) > (other.major_version, other.revision)
+
+
+def on_registering(context: Context, spec: WfSpec) -> None:
+    """Ends the rule if the new version is a rollback to code that was last current before the rule's version."""
+    if (rule := find(context, spec.id.name)) is None:
+        return
+    restored = fingerprint_key(context, spec.id.name, spec.fingerprint)
+    # The keys of earlier versions are greater. A rollback gives a made-up fingerprint to a version that had none.
+    is_earlier = restored is not None and restored > wf_spec_key(context.tenant, rule.wf_spec_id)
+    if is_earlier or spec.fingerprint.startswith("copy-of-"):
+        context.remove(SWITCH_RULES, switch_rule_key(context.tenant, spec.id.name))
+
+
+def on_deleting(context: Context, id: WfSpecId) -> None:
+    """Ends the rule with its version, because other code can get those numbers."""
+    if (rule := find(context, id.name)) is not None and rule.wf_spec_id == id:
+        context.remove(SWITCH_RULES, switch_rule_key(context.tenant, id.name))
