@@ -93,10 +93,12 @@ class Moment:
 
     @property
     def grants(self):
-        """What the rates have spent, and when the attempts that are over or paused have entered their queues."""
+        """What the rates have spent, when past or paused attempts have entered their queues, and the groups' places."""
         rates = [(each.id, each.spent, each.spent_at_ms) for each in self.records["LIMIT_KEY"] if each.spent]
         attempts = [it for _, each in self.records.ordered("PART_TASK_RUN") for it in each.attempts]
-        return rates, [each.schedule_time for each in attempts if each.paused or each.HasField("end_time")]
+        threads = [each.thread_run for each in self.records["PART_INACTIVE_THREAD_RUN"]]
+        members = [(each.parent_thread_id, each.group_index, each.start_time) for each in threads if each.group_index]
+        return rates, [each.schedule_time for each in attempts if each.paused or each.HasField("end_time")], members
 
 
 def _subject(records, step):
@@ -262,13 +264,16 @@ class Comparison:
                 name for name, value in cluster.variables().items() if value not in (values.get(name, value), MASKED)
             ]:
                 broken.append(("a verdict lists each change", f"it is SAME, although {changed} change"))
-        reason = (after.past, after.grants) != (twin.past, twin.grants) and _why_no_twin(before, twin, has_waited)
+        # A thread that gets past an old failure starts its next step now, even if no step has ended since.
+        is_late = has_waited and after.records.abandoned != before.records.abandoned
+        has_other_past = is_late or (after.past, after.grants) != (twin.past, twin.grants)
+        reason = has_other_past and _why_no_twin(before, twin, has_waited)
         if not reason and before.holds != twin.holds and _has_other_holds(old, new, verdict):
             reason = "a failure would have been held for another time"
             broken += laws.after_another_hold_time(cluster, verdict)
         if reason:
             self.counts[f"have no twin: {reason}"] += 1
-            if has_waited and verdict.kind == Verdict.SAME and before.past != after.past:
+            if has_waited and verdict.kind == Verdict.SAME and (is_late or before.past != after.past):
                 broken.append(("a verdict says that a failed run continues", _reasons(verdict)))
             _require_none([*broken, *laws.at_the_end(cluster, self._finish(index).records)])
             return False
@@ -549,6 +554,8 @@ def _why_no_twin(run, twin, has_waited):
                     return "an open step would have advanced at other times"
                 if all(calls) and arguments_of(calls[0].input_variables) == arguments_of(calls[1].input_variables):
                     return "a finished call would have had other options"
+                if one.start_multiple_threads.group.count == other.start_multiple_threads.group.count > 0:
+                    return "a finished group would have started its members at other times"
     return None
 
 

@@ -131,6 +131,9 @@ def _row(key, raw):
             record.events.remove(event)
     if table == "PART_KEPT_REPAIR":  # It keeps the name that was set, and `kept.name_in` translates that.
         record.name = record.name.removesuffix("_renamed")
+    if table == "PART_NODE_RUN":  # So does a step that was computed again from that variable.
+        for names in filter(None, (record.changed_variables, record.recomputed_from)):
+            names[:] = [each.removesuffix("_renamed") for each in names]
     return table, record
 
 
@@ -307,7 +310,15 @@ def differences(run, twin, before):
                         continue
                     if name in POSITIONS and _is_same_position(run, twin, found, expected):
                         continue
+                    if name == "UserTaskRun.results" and _is_fuller_answer(before.rows[table].get(key), one, other):
+                        continue
                     yield name, f"it is {_brief(found)}, and the twin has {_brief(expected)}, in {key}"
+
+
+def _is_fuller_answer(before, form, twin):
+    """An answer from before the move keeps a field that the new code lacks, and for which the twin has not asked."""
+    is_kept = before is not None and before.results == form.results
+    return is_kept and twin.results and all(form.results.get(name) == twin.results[name] for name in twin.results)
 
 
 def _is_same_position(run, twin, found, expected):

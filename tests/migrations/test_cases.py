@@ -30,6 +30,7 @@ with timeout(timedelta(minutes=20)):
     with parallel():
         flaky(2)
         note(key)"""
+RECOMPUTED_CALL = "total = 2\ntotal += flaky(total)\npaid.wait(key)\nnote(str(total))"
 
 CASES = {
     "a failed run that the new code would have compensated": (
@@ -73,6 +74,26 @@ CASES = {
         "total_renamed = 1\npaid.wait(key)\nnote(str(total_renamed))",
         [(60, "assign", "total", 6), (120, MOVE)],
     ),
+    **{
+        f"a call that version {number} has computed again from a variable that is renamed": (
+            RECOMPUTED_CALL,
+            RECOMPUTED_CALL.replace("total", "total_renamed"),
+            [(180, "assign", "total", 6), (180, "rescue"), *upgrade, (300, MOVE)],
+        )
+        for number, upgrade in {3: [(240, "upgrade", 3)], 4: []}.items()
+    },
+    "a wait that takes the place of a hold": ("note(key[9])", "paid.wait(key)", [(60, MOVE)]),
+    **{
+        f"a lower limit for {group}": (
+            "for each in parallel(range(2)):\n    paid.wait(key)\nown.wait(key)",
+            "for each in parallel(range(2), limit=1):\n    paid.wait(key)\nown.wait(key)",
+            [*script, (180, MOVE)],
+        )
+        for group, script in {
+            "an open group": [],
+            "a finished group": [(60, "send", "paid", "first"), (120, "send", "paid", "second")],
+        }.items()
+    },
     **{
         f"{command} just after a failure that the new code catches": (
             "flaky(2)",
@@ -127,6 +148,16 @@ def test_a_run_moves_rightly_or_stays(name):
     comparison = replayed(Case(tuple(version(each, options) for each in bodies), tuple(script)), [KEY], scripts.close)
     assert [violation for _, violation in comparison.failures] == []
     assert (comparison.counts["cases"], comparison.counts["moved"]) == (1, name not in STAYING)
+
+
+def test_an_answer_keeps_a_field_that_the_new_code_lacks():
+    source = version("note(ask(Approval, group='sales').text)\npaid.wait(key)", "").source
+    forms = (f"{DEFINITIONS['Approval']}\n{field}" for field in ("    percent: int = 100\n", ""))
+    versions = tuple(Version(source.replace(HEADER, HEADER + each)) for each in forms)
+    script = (60, "answer", {"text": "yes", "percent": 20}), (120, MOVE)
+    comparison = replayed(Case(versions, script), [KEY], scripts.close)
+    assert [violation for _, violation in comparison.failures] == []
+    assert comparison.counts["moved"] == 1
 
 
 def test_an_exit_at_which_a_handler_has_failed_has_the_result_of_the_new_code():

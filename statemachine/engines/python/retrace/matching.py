@@ -112,7 +112,7 @@ def _given_up(tracer: Tracer, record: PastStep, node: NodePlan) -> Finding:
 
 def _request(tracer: Tracer, record: PastStep, node: NodePlan) -> Request:
     programs = tracer.evaluator(record.thread.number)
-    if names := record.node_run.recomputed_from:
+    if names := [kept.name_in(tracer.plan, tracer.run, each) for each in record.node_run.recomputed_from]:
         try:
             if (preamble := kept.preamble(tracer.plan, record.thread, node, names)) is not None:
                 programs.run_preamble(preamble)
