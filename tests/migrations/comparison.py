@@ -27,6 +27,11 @@ _EDITS_OF_CALLS = {"change_task_argument"} | {
     f"{callee}({name})" for callee in ("task", "Task.options") for name in CALLEES["Task.options"].values
 }
 """An open call is changed in place, so these edits reach a run only through its past."""
+_EDITS_OF_COMPUTATIONS = {
+    *("add_dead_code", "add_unused_variable", "wrap_without_effect", "extract_function", "inline_helper"),
+    "change_task_argument",
+}
+"""Only running the code over a run's history shows that these edits change nothing for that run."""
 MASKED = repr("*****")
 
 
@@ -252,7 +257,7 @@ class Comparison:
                 worst = max(verdict.findings, key=lambda each: each.kind)
                 self.counts[f"stay although no past step has changed: {worst.text}"] += 1
             lacks_mask_table = cluster.has_done("upgrade") and "which records its masks" in _reasons(verdict)
-            if must_move and not lacks_mask_table:
+            if must_move and not lacks_mask_table and not _doubts_only_its_restart(old, new, verdict):
                 raise Violation("a run that the edit has not reached moves", _reasons(verdict))
             self._check_consents(migrations, before, index)
             return False
@@ -479,6 +484,15 @@ def replayed(case, arguments, close):
         if not comparison.check(*moves[:count]):
             break
     return comparison
+
+
+def _doubts_only_its_restart(old, new, verdict):
+    """A restart discards the history, so other computations before it cannot be shown equal, and need a consent."""
+    is_edited = old.source.partition("stage = 1")[0] != new.source.partition("stage = 1")[0]
+    if not is_edited or _EDITS_OF_COMPUTATIONS.isdisjoint(each.name for each in old.edits ^ new.edits):
+        return False
+    doubts = [each.text for each in verdict.findings if each.consent]
+    return verdict.kind == Verdict.DIFFERS and all(each.startswith("it has restarted") for each in doubts)
 
 
 def _may_lack_history(run):
