@@ -12,20 +12,20 @@ from pathlib import Path
 from tests.migrations import campaigns, edits
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+def main(run=campaigns.run, kinds=edits.KINDS, usage=__doc__):
+    parser = argparse.ArgumentParser(description=usage, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument(
         "--seed", type=int, default=random.randrange(10**6), help="the first seed; by default a fresh one"
     )
     parser.add_argument("--cases", type=int, default=1, help="stop after the seed that reaches this number of cases")
-    parser.add_argument("--edit", choices=edits.KINDS, metavar="NAME", help="make only this kind of edit")
+    parser.add_argument("--edit", choices=kinds, metavar="NAME", help="make only this kind of edit")
     parser.add_argument("--rule", help="print a failure of each cause whose rule, details or edits contain this")
     parser.add_argument("--script", type=Path, help="shrink the first of those, and write it to this file")
     parser.add_argument("--processes", type=int, default=1)
     given = parser.parse_args()
     campaigns.spare_the_collector()
     print(f"first seed: {given.seed}", flush=True)
-    found = campaigns.run(range(given.seed, given.seed + given.cases), given.processes, given.cases, given.edit)
+    found = run(range(given.seed, given.seed + given.cases), given.processes, given.cases, given.edit)
     if given.rule is None:
         print(found)
     found.failures = [it for it in found.failures if (given.rule or "") in " ".join([*it.violation.args, it.edits])]

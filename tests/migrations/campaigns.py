@@ -114,7 +114,7 @@ class Findings:
     failures: list[Failure] = field(default_factory=list)
     shares: Counter = field(default_factory=Counter)
 
-    def __str__(self):
+    def summary(self):
         counts, cases = self.counts, self.counts["cases"] or 1
         verdicts = ", ".join(f"{counts[each] / cases:.0%} {each}" for each in VERDICTS)
         lines = [f"{'':44}   cases  moved   with the same past"]
@@ -122,6 +122,10 @@ class Findings:
             lines.append(f"{label:44}{self._share(label, (False, True))}{self._share(label, (True,))}")
         lines += [f"{counts[name]:8,} {name}" for name in sorted(counts.keys() - {"cases", *VERDICTS})]
         lines.append(f"{counts['cases']:,} cases at {counts['ms of CPU'] / cases:.0f} ms: {verdicts}")
+        return lines
+
+    def __str__(self):
+        lines = self.summary()
         for rule, failures in self.causes().items():
             seeds = {each.edits: each.seed for each in reversed(failures)}
             examples = ", ".join(f"{name} in {seeds[name]}" for name in sorted(seeds, key=len)[:EXAMPLES_MAX])
@@ -144,7 +148,7 @@ class Findings:
         return found
 
 
-def run(seeds, processes=1, cases=None, edit=None):
+def run(seeds, processes=1, cases=None, edit=None, check=None):
     """Checks the seeds in order, until there are at least `cases` cases. Prints its progress and each failure."""
     total, reported = Findings(), time.monotonic()
     with ExitStack() as stack:
@@ -153,7 +157,7 @@ def run(seeds, processes=1, cases=None, edit=None):
             pool = ProcessPoolExecutor(processes, get_context("spawn"), spare_the_collector)
             stack.callback(pool.shutdown, cancel_futures=True)
             mapped = pool.map
-        for found in mapped(partial(_findings_of, edit=edit), seeds):
+        for found in mapped(partial(_findings_of, check or check_seed, edit=edit), seeds):
             total.counts += found.counts
             total.failures += found.failures
             total.shares += found.shares
@@ -167,10 +171,10 @@ def run(seeds, processes=1, cases=None, edit=None):
     return total
 
 
-def _findings_of(seed, edit):
+def _findings_of(check, seed, edit):
     """An exception outside a case is a failure of its seed, with an empty case, and the campaign continues."""
     try:
-        return check_seed(seed, edit=edit)
+        return check(seed, edit=edit)
     except Exception as error:
         violation = Violation(f"{type(error).__name__} outside a case", traceback.format_exc())
         return Findings(failures=[Failure(seed, Case((Version(""),), ()), (), violation)])

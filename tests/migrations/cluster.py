@@ -135,7 +135,7 @@ class Cluster:
         self._used_tickets, self._stimulus = (), None
         self._tasks, self._reports = {}, {}
 
-    def register(self, flow):
+    def register(self, flow, **options):
         """Returns its `Code`. Raises WorkflowError."""
         workflows = [each.compiled for each in with_children(flow)]
         needed = [version for each in workflows for version in each.needs.values()]
@@ -145,7 +145,7 @@ class Cluster:
         if self.engine.machine.version < max(needed, default=0):
             raise WorkflowError("the workflow needs a later version")  # The SDK would wait for the upgrade first.
         with patch.object(registration.log, "disabled", True):
-            specs = finish(registration.register_workflows(EngineClient(self.engine), workflows, force=True))
+            specs = finish(registration.register_workflows(EngineClient(self.engine), workflows, force=True, **options))
         for task in (task for each in workflows for task in each.tasks):
             if task.name not in self._tasks:
                 self._offer([task.name] * TICKETS)
