@@ -12,7 +12,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from konik.sdk.client.long_polls import Published
-from konik.sdk.client.migration_reports import Finding, MigrationGroup, MigrationReport
+from konik.sdk.client.migration_reports import CarriedVariable, Finding, LoopSwitch, MigrationGroup, MigrationReport
 from konik.sdk.client.runs import Run
 from konik.sdk.client.schedules import SCHEDULED_TIME, Firing, Repeated, Schedule, ScheduleStatus
 from konik.sdk.client.starts import WithOptions
@@ -113,6 +113,7 @@ __all__ = [
     "AddressError",
     "AlreadyExists",
     "BulkJob",
+    "CarriedVariable",
     "Cause",
     "Change",
     "Client",
@@ -139,6 +140,7 @@ __all__ = [
     "Limit",
     "LimitKeyStatus",
     "LimitStatus",
+    "LoopSwitch",
     "MigrationGroup",
     "MigrationReport",
     "NotFound",

@@ -29,8 +29,8 @@ from konik.sdk import (
     WorkflowFunction,
 )
 from konik.sdk.arguments import require_event, require_workflow
-from konik.sdk.client import migrations, owners
-from konik.sdk.client.deployment import plans
+from konik.sdk.client import jobs, migrations, owners
+from konik.sdk.client.deployment import rollouts
 from konik.sdk.client.deployment.registration import register_served, register_workflows
 from konik.sdk.client.deployment.specs import nodes_of, task_calls
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
@@ -132,7 +132,11 @@ class Cluster:
 
     @overload
     def deploy(
-        self, *workflows: WorkflowFunction[..., Any], force: bool = False, migrate: Literal[False] = False
+        self,
+        *workflows: WorkflowFunction[..., Any],
+        force: bool = False,
+        migrate: Literal[False] = False,
+        from_now_on: Literal[False] = False,
     ) -> None: ...
     @overload
     def deploy(
@@ -144,19 +148,30 @@ class Cluster:
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
     ) -> MigrationReport: ...
+    @overload
+    def deploy(
+        self,
+        *workflows: WorkflowFunction[..., Any],
+        force: bool = False,
+        from_now_on: Literal[True],
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+    ) -> MigrationReport: ...
     def deploy(
         self,
         *workflows: WorkflowFunction[..., Any],
         force: bool = False,
         migrate: bool = False,
+        from_now_on: bool = False,
         accept: Iterable[str] = (),
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
     ) -> MigrationReport | None:
         """Makes new code the current version while runs are in flight, like `Client.deploy`. Raises DeployError.
 
-        Live runs keep their versions, unless `migrate`. Their calls go to the new task functions, as after a restart of
-        all workers. A task that is defined again also loses the function that `replace` has set.
+        Live runs keep their versions, unless `migrate` or `from_now_on`. Their calls go to the new task functions, as
+        after a restart of all workers. A task that is defined again also loses the function that `replace` has set.
+        When it returns, the runs that can switch where they wait have done so.
         """
 
         def restart_workers() -> None:
@@ -165,22 +180,11 @@ class Cluster:
             self._work()
 
         run_blocking(register_served(self._client, list(self._worker.tasks.values())))
-        if migrate:
-            return self._do(
-                plans.deploy_and_migrate(
-                    self._client,
-                    workflows,
-                    accept,
-                    force=force,
-                    dry_run=dry_run,
-                    on_progress=on_progress,
-                    on_deployed=restart_workers,
-                )
-            )
-        plans.require_migrate(accept, dry_run)
-        run_blocking(self._client.deploy(*workflows, force=force))
-        restart_workers()
-        return None
+        options = rollouts.Options(force, from_now_on, accept, dry_run, migrate, on_progress)
+        deploying = rollouts.deploy(self._client, workflows, options, restart_workers)
+        result = finish(deploying) if options.has_report else run_blocking(deploying)
+        self._finish_switches()
+        return result if isinstance(result, MigrationReport) else None
 
     def migrate(
         self,
@@ -189,21 +193,65 @@ class Cluster:
         accept: Iterable[str] = (),
         dry_run: bool = False,
         failed: bool = False,
+        from_now_on: bool = False,
         on_progress: migrations.OnProgress | None = None,
     ) -> MigrationReport:
         """Moves the live runs of a workflow to its current version, like `Client.migrate`.
 
         The clock advances as it would during the bulk job on a cluster.
         """
-        return self._do(
-            self._client.migrate(workflow, accept=accept, dry_run=dry_run, failed=failed, on_progress=on_progress)
+        report = finish(
+            self._client.migrate(
+                workflow,
+                accept=accept,
+                dry_run=dry_run,
+                failed=failed,
+                from_now_on=from_now_on,
+                on_progress=on_progress,
+            )
         )
+        self._finish_switches()
+        return report
 
+    @overload
     def rollback(
-        self, workflow: WorkflowFunction[..., Any] | str, to: str | None = None, *, force: bool = False
-    ) -> None:
+        self,
+        workflow: WorkflowFunction[..., Any] | str,
+        to: str | None = None,
+        *,
+        force: bool = False,
+        from_now_on: Literal[False] = False,
+    ) -> None: ...
+    @overload
+    def rollback(
+        self,
+        workflow: WorkflowFunction[..., Any] | str,
+        to: str | None = None,
+        *,
+        force: bool = False,
+        from_now_on: Literal[True],
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+    ) -> MigrationReport: ...
+    def rollback(
+        self,
+        workflow: WorkflowFunction[..., Any] | str,
+        to: str | None = None,
+        *,
+        force: bool = False,
+        from_now_on: bool = False,
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+    ) -> MigrationReport | None:
         """Makes an earlier version the current one again, like `Client.rollback`. The tasks keep their functions."""
-        run_blocking(self._client.rollback(workflow, to, force=force))
+        options = rollouts.Options(force, from_now_on, accept, dry_run)
+        result = run_blocking(rollouts.roll_back(self._client, workflow, to, options))
+        self._finish_switches()
+        return result if isinstance(result, MigrationReport) else None
+
+    def _finish_switches(self) -> None:
+        """Unlike a client, the kit waits for the job of a change from now on, so that a test need not."""
+        self._do(jobs.finish_switches(self._client))
 
     def undeploy(
         self, workflow: WorkflowFunction[..., Any] | str, version: str | None = None, *, force: bool = False

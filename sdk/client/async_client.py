@@ -31,7 +31,7 @@ from konik.sdk.arguments import require_event, require_incident, require_workflo
 from konik.sdk.client import changes, completion, incidents, jobs, limits, migrations, owners
 from konik.sdk.client.changes import Change, Kind, SubscriptionStatus
 from konik.sdk.client.definitions import missing_masks, task_def_differences, workflow_event_def_differences
-from konik.sdk.client.deployment import plans
+from konik.sdk.client.deployment import plans, rollouts
 from konik.sdk.client.feed_reader import Readers
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.jobs import BulkJob
@@ -163,7 +163,11 @@ class Client(Connection):
 
     @overload
     async def deploy(
-        self, *workflows: "WorkflowFunction[..., Any]", force: bool = False, migrate: Literal[False] = False
+        self,
+        *workflows: "WorkflowFunction[..., Any]",
+        force: bool = False,
+        migrate: Literal[False] = False,
+        from_now_on: Literal[False] = False,
     ) -> list[WfSpec]: ...
     @overload
     async def deploy(
@@ -175,11 +179,21 @@ class Client(Connection):
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
     ) -> MigrationReport: ...
+    @overload
+    async def deploy(
+        self,
+        *workflows: "WorkflowFunction[..., Any]",
+        force: bool = False,
+        from_now_on: Literal[True],
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+    ) -> MigrationReport: ...
     async def deploy(
         self,
         *workflows: "WorkflowFunction[..., Any]",
         force: bool = False,
         migrate: bool = False,
+        from_now_on: bool = False,
         accept: Iterable[str] = (),
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
@@ -189,17 +203,12 @@ class Client(Connection):
         Unlike `register`, it also makes older code current again. Raises DeployError, and changes nothing, if a type
         has changed incompatibly or a schedule could no longer start, unless `force`.
 
-        Live runs keep their versions, unless `migrate`. It then moves those of all these workflows and their children
-        like `Client.migrate`, and returns the report. With `dry_run`, it deploys nothing and moves nothing.
+        Live runs keep their versions, unless `migrate` or `from_now_on`. It then treats those of all these workflows
+        and their children like `Client.migrate`, and returns the report. With `dry_run`, it changes nothing. Without
+        either, the runs of a `@workflow(from_now_on=True)` still switch, and a warning names those that cannot.
         """
-        if migrate:
-            return await plans.deploy_and_migrate(
-                self, workflows, accept, force=force, dry_run=dry_run, on_progress=on_progress
-            )
-        plans.require_migrate(accept, dry_run)
-        specs = await plans.deploy(self, await plans.plan_deploy(self, workflows), force=force)
-        by_name = {spec.id.name: spec for spec in specs}
-        return [by_name[each.name] for each in workflows]
+        options = rollouts.Options(force, from_now_on, accept, dry_run, migrate, on_progress)
+        return await rollouts.deploy(self, workflows, options)
 
     async def migrate(
         self,
@@ -208,6 +217,7 @@ class Client(Connection):
         accept: Iterable[str] = (),
         dry_run: bool = False,
         failed: bool = False,
+        from_now_on: bool = False,
         on_progress: migrations.OnProgress | None = None,
     ) -> MigrationReport:
         """Moves the live runs of a workflow to its current version, if that would have taken the same steps.
@@ -219,11 +229,14 @@ class Client(Connection):
         It returns when every run has been judged, and calls `on_progress` with the report so far. The cluster does the
         work as a bulk job, which continues if the caller stops waiting. Raises WorkflowError if the job is cancelled,
         as by a later deploy or a rollback.
+
+        With `from_now_on`, the past stays as it is, and each run switches to the current version at the next round of
+        a loop. The call waits for no run, and the report says what will happen. Consents last while that version does.
         """
         consents = migrations.consents(accept)
         current = await migrations.current(self, workflow if isinstance(workflow, str) else workflow.name)
         return await migrations.migrate(
-            self, [current], consents, dry_run=dry_run, failed=failed, on_progress=on_progress
+            self, [current], consents, dry_run=dry_run, failed=failed, from_now_on=from_now_on, on_progress=on_progress
         )
 
     async def bulk_jobs(self) -> list[BulkJob]:
@@ -234,16 +247,46 @@ class Client(Connection):
         """Stops a bulk job, unless it has ended, and returns it. The changes that it has made stay. Raises NotFound."""
         return await jobs.cancel(self, id)
 
+    @overload
     async def rollback(
-        self, workflow: "WorkflowFunction[..., Any] | str", to: str | None = None, *, force: bool = False
-    ) -> WfSpec:
+        self,
+        workflow: "WorkflowFunction[..., Any] | str",
+        to: str | None = None,
+        *,
+        force: bool = False,
+        from_now_on: Literal[False] = False,
+    ) -> WfSpec: ...
+    @overload
+    async def rollback(
+        self,
+        workflow: "WorkflowFunction[..., Any] | str",
+        to: str | None = None,
+        *,
+        force: bool = False,
+        from_now_on: Literal[True],
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+    ) -> MigrationReport: ...
+    async def rollback(
+        self,
+        workflow: "WorkflowFunction[..., Any] | str",
+        to: str | None = None,
+        *,
+        force: bool = False,
+        from_now_on: bool = False,
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+    ) -> MigrationReport | WfSpec:
         """Registers an earlier version again as the current one, and returns it. Live runs keep their versions.
 
         `to` is a version such as `"0.3"`, by default the one before the current. Raises DeployError if there is none,
         or, unless `force`, if it would misread stored values or a schedule could no longer start.
+
+        Runs stop switching to the code that is rolled back. With `from_now_on`, live runs switch to the restored code,
+        and it returns the report, like `Client.deploy`.
         """
-        _, change = await plans.plan_rollback(self, workflow if isinstance(workflow, str) else workflow.name, to)
-        return await plans.roll_back(self, change, force=force)
+        options = rollouts.Options(force, from_now_on, accept, dry_run)
+        return await rollouts.roll_back(self, workflow, to, options)
 
     async def undeploy(
         self, workflow: "WorkflowFunction[..., Any] | str", version: str | None = None, *, force: bool = False

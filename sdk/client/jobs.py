@@ -77,6 +77,15 @@ async def follow(client: "ApiClient", job: pb.BulkJob) -> AsyncIterator[pb.BulkJ
     )
 
 
+async def finish_switches(client: "ApiClient") -> None:
+    """Waits for the jobs that changes from now on have started. Raises WorkflowError like `follow`."""
+    request = pb.SearchBulkJobRequest(status=pb.BULK_JOB_RUNNING)
+    for id in await every_page(client, "SearchBulkJob", request, pb.BulkJobIdList):
+        if (job := await _get(client, id)).bulk_migration.migrate.from_now_on:
+            async for _ in follow(client, job):
+                pass
+
+
 async def _get(client: "ApiClient", id: BulkJobId) -> pb.BulkJob:
     return await client.call("GetBulkJob", pb.GetBulkJobRequest(id=id), pb.BulkJob)
 
@@ -85,7 +94,8 @@ def _described(job: pb.BulkJob) -> BulkJob:
     workflow, action, runs = job.bulk_delete_wf_run.wf_spec_name, "delete", None
     if job.HasField("bulk_migration"):
         to = job.bulk_migration.migrate.wf_spec_id
-        workflow, action = to.name, f"migrate to {to.major_version}.{to.revision}"
+        verb = "switch" if job.bulk_migration.migrate.from_now_on else "migrate"
+        workflow, action = to.name, f"{verb} to {to.major_version}.{to.revision}"
         runs = sum(line.wf_runs for line in job.bulk_migration.report.lines if line.verdict.moves)
     elif job.HasField("incident_resolution"):
         request, runs = job.incident_resolution.request, job.incident_resolution.succeeded

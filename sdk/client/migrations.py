@@ -4,22 +4,20 @@ import difflib
 import shlex
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final
 
 from konik.api.pb import bulk_migration_pb2 as pb
-from konik.api.pb import repairs_pb2
 from konik.api.pb.bulk_job_pb2 import BulkJob
-from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
+from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest, PutWfSpecRequest
-from konik.api.pb.repairs_pb2 import RepairAction, Verdict
+from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client import jobs, repairs
+from konik.sdk.client import jobs, repairs, switches
 from konik.sdk.client.machine_version import REPAIRS, require_version
-from konik.sdk.client.migration_reports import Finding, MigrationGroup, MigrationReport
+from konik.sdk.client.migration_reports import VERDICTS, Finding, MigrationGroup, MigrationReport, group_of
 from konik.sdk.client.searches import pages
 from konik.sdk.errors import NotFound, WorkflowError, abridged
-from konik.sdk.ids import wf_run_id_text
 from konik.sdk.logs import logger
 
 if TYPE_CHECKING:
@@ -42,16 +40,9 @@ _CONSENTS: Final = (
     "cleanup",
     "discard",
     "overwrite",
+    "reset",
 )
 _UNCHECKED: Final = "unchecked"
-
-_Kind = Literal["same", "recomputed", "differs", "stays"]
-_KINDS: Final[dict[int, _Kind]] = {
-    Verdict.SAME: "same",
-    Verdict.RECOMPUTED: "recomputed",
-    Verdict.DIFFERS: "differs",
-    Verdict.STAYS: "stays",
-}
 
 
 OnProgress = Callable[[MigrationReport], object]
@@ -80,11 +71,14 @@ def consents(accept: str | Iterable[str]) -> list[str]:
             )
     parts = (each.partition(":") for each in given)
     return [
-        kind + colon + (name if kind == "overwrite" else repairs.as_registered(name)) for kind, colon, name in parts
+        kind + colon + (name if kind in ("overwrite", "reset") else repairs.as_registered(name))
+        for kind, colon, name in parts
     ]
 
 
-async def require_migrations(client: "ApiClient") -> None:
+async def require_migrations(client: "ApiClient", *, from_now_on: bool = False) -> None:
+    if from_now_on:
+        await require_version(client, "a change from now on", needed=switches.SWITCHES)
     await require_version(client, "migrating runs", needed=REPAIRS)
 
 
@@ -103,12 +97,15 @@ async def migrate(
     *,
     dry_run: bool,
     failed: bool = False,
+    from_now_on: bool = False,
     on_progress: OnProgress | None = None,
     on_migrated: Callable[[Destination], object] | None = None,
 ) -> MigrationReport:
-    """Migrates the runs of one workflow after the other."""
-    await require_migrations(client)
-    finished = list[MigrationGroup]()
+    """Migrates the runs of one workflow after the other, or with `from_now_on` makes them switch."""
+    if failed and from_now_on:
+        raise WorkflowError("a failed run has no next round; pass either failed=True or from_now_on=True")
+    await require_migrations(client, from_now_on=from_now_on)
+    finished, could_switch = list[MigrationGroup](), list[str]()
 
     def show(groups: list[MigrationGroup]) -> None:
         if on_progress is not None:
@@ -116,21 +113,25 @@ async def migrate(
 
     for destination in destinations:
         action = RepairAction.Migrate(wf_spec_id=destination.id, accept=accept, failed=failed, if_current=True)
-        if dry_run:
-            request = pb.PreviewMigrationRequest(migrate=action, candidate=destination.candidate)
-            finished += await _preview(client, request, show)
+        request = pb.PreviewMigrationRequest(migrate=action, candidate=destination.candidate)
+        if from_now_on:
+            show(groups := await switches.switch(client, request, dry_run=dry_run))
         else:
-            finished += await _follow_job(client, action, show)
-            if on_migrated is not None:
-                on_migrated(destination)
-    return _concluded(finished, accept)
+            groups = await (_preview(client, request, show) if dry_run else _follow_job(client, action, show))
+        finished += groups
+        if on_migrated is not None and not dry_run:
+            on_migrated(destination)
+        if not from_now_on and await switches.could_switch(client, request, groups):
+            could_switch.append(destination.id.name)
+    return replace(_concluded(finished, accept), could_switch=tuple(could_switch))
 
 
-def advice_to_finish(left: Sequence[Destination], accept: Sequence[str]) -> str:
+def advice_to_finish(left: Sequence[Destination], accept: Sequence[str], from_now_on: bool) -> str:
     """The first workflow's job may be running. Repeating it makes the children wait for their parents."""
     names = [each.id.name for each in left]
-    options = "".join(f" --accept {shlex.quote(each)}" for each in accept)
-    commands = ", then ".join(f"`konik migrate {name} --all{options}`" for name in names)
+    options = "--from-now-on" if from_now_on else "--all"
+    options += "".join(f" --accept {shlex.quote(each)}" for each in accept)
+    commands = ", then ".join(f"`konik migrate {name} {options}`" for name in names)
     return f"deployed, but not fully migrated: {', '.join(names)}. To finish, run {commands}"
 
 
@@ -145,7 +146,7 @@ async def migrate_run(client: "ApiClient", run: WfRun, accept: Sequence[str], *,
         request = pb.PreviewMigrationRequest(migrate=action, wf_run_id=run.id)
         return _concluded(await _preview(client, request, lambda groups: None), accept)
     result = await repairs.repair(client, run.id, RepairAction(migrate=action))
-    return _concluded([_group(destination.id.name, result.verdict, 1, [run.id])], accept)
+    return _concluded([group_of(destination.id.name, result.verdict, 1, [run.id])], accept)
 
 
 async def _follow_job(
@@ -175,19 +176,11 @@ async def _preview(
 
 
 def _groups(workflow: str, report: pb.MigrationReport) -> list[MigrationGroup]:
-    return [_group(workflow, line.verdict, line.wf_runs, line.samples) for line in report.lines]
-
-
-def _group(workflow: str, verdict: repairs_pb2.Verdict, runs: int, samples: Iterable[WfRunId]) -> MigrationGroup:
-    """The worst findings come first, because they decide."""
-    found = sorted(verdict.findings, key=lambda each: -each.kind)
-    findings = tuple(Finding(each.text, each.place, each.consent) for each in found)
-    kind = _KINDS.get(verdict.kind, "stays")
-    return MigrationGroup(workflow, kind, verdict.moves, findings, runs, tuple(map(wf_run_id_text, samples)))
+    return [group_of(workflow, line.verdict, line.wf_runs, line.samples) for line in report.lines]
 
 
 def _ordered(groups: Iterable[MigrationGroup]) -> list[MigrationGroup]:
-    kinds = list(_KINDS.values())
+    kinds = list(VERDICTS.values())
     return sorted(groups, key=lambda each: (not each.moves, kinds.index(each.verdict), -each.runs, str(each.findings)))
 
 

@@ -13,7 +13,7 @@ from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Kind, SubscriptionStatus, SyncChange
-from konik.sdk.client.deployment.plans import require_migrate
+from konik.sdk.client.deployment import rollouts
 from konik.sdk.client.incidents import Incident, OnProgress, Resolution, StepCount
 from konik.sdk.client.jobs import BulkJob
 from konik.sdk.client.limits import LimitKeyStatus, LimitStatus
@@ -87,7 +87,11 @@ class SyncClient:
 
     @overload
     def deploy(
-        self, *workflows: WorkflowFunction[..., Any], force: bool = False, migrate: Literal[False] = False
+        self,
+        *workflows: WorkflowFunction[..., Any],
+        force: bool = False,
+        migrate: Literal[False] = False,
+        from_now_on: Literal[False] = False,
     ) -> list[WfSpec]: ...
     @overload
     def deploy(
@@ -99,24 +103,28 @@ class SyncClient:
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
     ) -> MigrationReport: ...
+    @overload
+    def deploy(
+        self,
+        *workflows: WorkflowFunction[..., Any],
+        force: bool = False,
+        from_now_on: Literal[True],
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+    ) -> MigrationReport: ...
     def deploy(
         self,
         *workflows: WorkflowFunction[..., Any],
         force: bool = False,
         migrate: bool = False,
+        from_now_on: bool = False,
         accept: Iterable[str] = (),
         dry_run: bool = False,
         on_progress: migrations.OnProgress | None = None,
     ) -> list[WfSpec] | MigrationReport:
         """Makes these workflows and their children the current versions, like `Client.deploy`."""
-        if migrate:
-            return self.wait_for(
-                self._client.deploy(
-                    *workflows, force=force, migrate=True, accept=accept, dry_run=dry_run, on_progress=on_progress
-                )
-            )
-        require_migrate(accept, dry_run)
-        return self.wait_for(self._client.deploy(*workflows, force=force))
+        options = rollouts.Options(force, from_now_on, accept, dry_run, migrate, on_progress)
+        return self.wait_for(rollouts.deploy(self._client, workflows, options))
 
     def migrate(
         self,
@@ -125,11 +133,19 @@ class SyncClient:
         accept: Iterable[str] = (),
         dry_run: bool = False,
         failed: bool = False,
+        from_now_on: bool = False,
         on_progress: migrations.OnProgress | None = None,
     ) -> MigrationReport:
         """Moves the live runs of a workflow to its current version, like `Client.migrate`."""
         return self.wait_for(
-            self._client.migrate(workflow, accept=accept, dry_run=dry_run, failed=failed, on_progress=on_progress)
+            self._client.migrate(
+                workflow,
+                accept=accept,
+                dry_run=dry_run,
+                failed=failed,
+                from_now_on=from_now_on,
+                on_progress=on_progress,
+            )
         )
 
     def bulk_jobs(self) -> list[BulkJob]:
@@ -140,11 +156,39 @@ class SyncClient:
         """Stops a bulk job, like `Client.cancel_bulk_job`."""
         return self.wait_for(self._client.cancel_bulk_job(id))
 
+    @overload
     def rollback(
-        self, workflow: WorkflowFunction[..., Any] | str, to: str | None = None, *, force: bool = False
-    ) -> WfSpec:
+        self,
+        workflow: WorkflowFunction[..., Any] | str,
+        to: str | None = None,
+        *,
+        force: bool = False,
+        from_now_on: Literal[False] = False,
+    ) -> WfSpec: ...
+    @overload
+    def rollback(
+        self,
+        workflow: WorkflowFunction[..., Any] | str,
+        to: str | None = None,
+        *,
+        force: bool = False,
+        from_now_on: Literal[True],
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+    ) -> MigrationReport: ...
+    def rollback(
+        self,
+        workflow: WorkflowFunction[..., Any] | str,
+        to: str | None = None,
+        *,
+        force: bool = False,
+        from_now_on: bool = False,
+        accept: Iterable[str] = (),
+        dry_run: bool = False,
+    ) -> MigrationReport | WfSpec:
         """Registers an earlier version again as the current one, like `Client.rollback`."""
-        return self.wait_for(self._client.rollback(workflow, to, force=force))
+        options = rollouts.Options(force, from_now_on, accept, dry_run)
+        return self.wait_for(rollouts.roll_back(self._client, workflow, to, options))
 
     def undeploy(
         self, workflow: WorkflowFunction[..., Any] | str, version: str | None = None, *, force: bool = False

@@ -62,6 +62,7 @@ class WorkflowOptions(TypedDict, total=False):
     retention: timedelta | None
     keep_steps: int | None
     hold_failures: timedelta | None
+    from_now_on: bool
 
 
 class WorkflowFunction(Callee, Generic[P, R]):
@@ -81,7 +82,10 @@ class WorkflowFunction(Callee, Generic[P, R]):
         retention: timedelta | None = None,
         keep_steps: int | None = None,
         hold_failures: timedelta | None = None,
+        from_now_on: bool = False,
     ) -> None:
+        if from_now_on not in (True, False):
+            raise WorkflowError(f"from_now_on is True or False, not {from_now_on!r}")
         if searchable is not None and not _is_list_of_strings(searchable):
             raise WorkflowError(f"searchable is a list of paths, such as ['order.customer'], not {searchable!r}")
         if deadline is not None and not _is_positive_timedelta(deadline):
@@ -96,6 +100,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         functools.update_wrapper(self, function)
         self.deadline = deadline
         self.searchable = searchable
+        self.from_now_on = from_now_on
         self._retention = retention_policy(retention, keep_steps, hold_failures)
         self._defining_thread, self._decimal_context = threading.get_ident(), decimal.getcontext()
 
@@ -250,6 +255,9 @@ def workflow(function: Any = None, /, **options: Unpack[WorkflowOptions]) -> Any
     With `hold_failures`, an error that no `except` will catch holds the run for that long, before any `finally` block
     or compensation runs. An operator can then retry the step, repair the run, or let it fail. Business errors and
     aborts are not held.
+
+    With `from_now_on`, each deploy switches the live runs to the new code at the next round of a loop, unless it
+    migrates them. `register` and a worker's start never do.
 
     The function is compiled on first use, so the order of definitions in a module does not matter.
     """

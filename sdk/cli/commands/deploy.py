@@ -14,7 +14,15 @@ from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.arguments import Yes, confirmed
-from konik.sdk.cli.commands.migrate import Accept, checked, conclude, notes_on_failed, print_report, with_progress
+from konik.sdk.cli.commands.migrate import (
+    Accept,
+    FromNowOn,
+    checked,
+    conclude,
+    notes_on_failed,
+    print_report,
+    with_progress,
+)
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.differences import changed_lines, workflow_difference
 from konik.sdk.cli.errors import UsageError
@@ -23,13 +31,14 @@ from konik.sdk.cli.outline import outline
 from konik.sdk.cli.output import Format, Output, printable
 from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.deployment import plans, specs
+from konik.sdk.client.deployment import plans, rollouts, specs
 from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
 from konik.sdk.client.deployment.specs import nodes_of, task_calls, version_text
 from konik.sdk.client.deployment.tasks import TaskChange
 from konik.sdk.client.deployment.zone_rules import changed_zones
 from konik.sdk.client.machine_version import language_of, require_version
 from konik.sdk.client.migration_reports import MigrationReport
+from konik.sdk.client.migrations import Destination
 from konik.sdk.drawing import drawing
 from konik.sdk.errors import PermissionDenied, abridged
 
@@ -69,6 +78,7 @@ def deploy(
         bool,
         typer.Option("--migrate", help="Move the live runs for which the new code would have taken the same steps."),
     ] = False,
+    from_now_on: FromNowOn = False,
     accept: Accept = None,
     output: Output = Format.TABLE,
     server: Server = None,
@@ -76,54 +86,87 @@ def deploy(
 ) -> None:
     """Make workflow functions the current versions, after showing what changes.
 
-    Live runs keep their versions, unless --migrate moves them. The exit code is then 3 if a run stays. Each workflow
-    has a job, parents first. After Ctrl-C, the running job continues, and an error says how to start the others.
+    Live runs keep their versions, unless you add --migrate or --from-now-on, or their workflow has `from_now_on=True`.
+    The exit code is then 3 if a run stays. With --migrate, each workflow has a job, parents first. After Ctrl-C, the
+    running job continues, and an error says how to start the others.
     """
-    if not migrate and (accept or output is not Format.TABLE):
-        raise UsageError(f"{'--accept' if accept else '--output'} needs --migrate")
-    consents = checked(accept)
+    if migrate and from_now_on:
+        raise UsageError("give either --migrate, if the old code was wrong, or --from-now-on")
+    move = partial(_move, server, certificates, checked(accept), from_now_on=not migrate)
     found = workflows_in(where)
     for workflow in found:
         workflow.compile()  # A compile error needs no cluster.
+    if not (reached := rollouts.reached(found, is_asked=migrate or from_now_on)):
+        _refuse_report_options(accept, output, "--migrate or --from-now-on")
 
     async def show(client: Client) -> DeployPlan:
-        if migrate:
-            await migrations.require_migrations(client)
+        if reached:
+            await migrations.require_migrations(client, from_now_on=not migrate)
         plan = await plans.plan_deploy(client, found)
         for task in plan.tasks:
             _show_task(task)
         for change in plan.changes:
-            await _show_workflow(client, change, plan, migrates=migrate)
+            await _show_workflow(client, change, plan, migrates=change.name in reached)
         await _show_callers(client, plan.changes, "deploy")
         return plan
-
-    def move(plan: DeployPlan, registered: Sequence[WfSpec] | None) -> MigrationReport:
-        to, is_dry = plans.destinations(plan, registered), registered is None
-        left = list(to)
-        moving = partial(with_progress, destinations=to, accept=consents, dry_run=is_dry, on_migrated=left.remove)
-        try:
-            return ask_cluster(server, certificates, moving)
-        except BaseException:
-            if left and not is_dry:
-                typer.echo(f"konik deploy: {migrations.advice_to_finish(left, consents)}", err=True)
-            raise
 
     with redirect_stdout(sys.stdout if output is Format.TABLE else sys.stderr):
         plan = ask_cluster(server, certificates, show)
         plans.refuse(plan.refusals, force)
-        changed, registered = ", ".join(each.name for each in plan.changes if each.is_changed), None
+        changed = ", ".join(each.name for each in plan.changes if each.is_changed)
+        to, shown = plans.destinations(plan, reached), None
         if not dry_run:
-            if changed and not yes:
-                if migrate:
-                    print_report(move(plan, None), dry_run=True)
-                if not confirmed(f"register {changed}{', and move these runs' if migrate else ''}?"):
-                    return
+            actions = [f"register {changed}"] if changed else []
+            if reached and not migrate:
+                print_report(shown := move(to, dry_run=True), dry_run=True)
+                actions += ["switch these runs"] if shown.moved else []
+            elif migrate and changed and not yes:
+                print_report(move(to, dry_run=True), dry_run=True)
+                actions.append("move these runs")
+            if not _is_confirmed(actions, yes):
+                return
             registered = ask_cluster(server, certificates, partial(plans.deploy, plan=plan, force=force))
             _show_registered(plan, registered)
-    if migrate:
-        report, to = move(plan, registered), plans.destinations(plan, registered)
-        notes = ask_cluster(server, certificates, lambda client: notes_on_failed(client, to))
-        conclude(report, output, dry_run=dry_run, notes=notes)
+            to = plans.destinations(plan, reached, registered)
+    if reached:
+        report = move(to, dry_run=dry_run)
+        notes = ask_cluster(server, certificates, lambda client: notes_on_failed(client, to)) if migrate else []
+        conclude(report, output, dry_run=dry_run, notes=notes, shown=shown)
+
+
+def _refuse_report_options(accept: list[str] | None, output: Format, needed: str) -> None:
+    if accept or output is not Format.TABLE:
+        raise UsageError(f"{'--accept' if accept else '--output'} needs {needed}")
+
+
+def _is_confirmed(actions: Sequence[str], yes: bool) -> bool:
+    return yes or not actions or confirmed(f"{', and '.join(actions)}?")
+
+
+def _move(
+    server: Server,
+    certificates: Certificates,
+    consents: Sequence[str],
+    to: Sequence[Destination],
+    *,
+    from_now_on: bool,
+    dry_run: bool,
+) -> MigrationReport:
+    left = list(to)
+    moving = partial(
+        with_progress,
+        destinations=to,
+        accept=consents,
+        dry_run=dry_run,
+        from_now_on=from_now_on,
+        on_migrated=left.remove,
+    )
+    try:
+        return ask_cluster(server, certificates, moving)
+    except BaseException:
+        if left and not dry_run:
+            typer.echo(f"konik: {migrations.advice_to_finish(left, consents, from_now_on)}", err=True)
+        raise
 
 
 def _show_registered(plan: DeployPlan, registered: Sequence[WfSpec]) -> None:
@@ -142,27 +185,48 @@ def rollback(
     force: Annotated[
         bool, typer.Option("--force", help="Roll back even if a changed type or a schedule is incompatible.")
     ] = False,
+    from_now_on: FromNowOn = False,
+    accept: Accept = None,
+    output: Output = Format.TABLE,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Make an earlier version of a workflow the current one again. Live runs keep their versions.
+    """Make an earlier version of a workflow the current one again.
 
-    The earlier version is registered under a new number, and calls the child workflows that it called before.
+    The earlier version is registered under a new number, and calls the child workflows that it called before. Live runs
+    keep their versions, and stop switching to the code that is rolled back. With --from-now-on, they switch to the
+    restored code, and the exit code is 3 if a run stays.
     """
+    if not from_now_on:
+        _refuse_report_options(accept, output, "--from-now-on")
+    switch = partial(_move, server, certificates, checked(accept), from_now_on=True)
 
     async def show(client: Client) -> tuple[str, WorkflowChange]:
+        if from_now_on:
+            await migrations.require_migrations(client, from_now_on=True)
         target, change = await plans.plan_rollback(client, workflow, version)
-        await _show_workflow(client, change, None)
+        await _show_workflow(client, change, None, migrates=from_now_on)
         await _show_needed_workers(client, change)
         await _show_callers(client, [change], "roll back")
         return version_text(target), change
 
-    target, change = ask_cluster(server, certificates, show)
-    plans.refuse(change.refusals, force)
-    if dry_run or not change.is_changed or not (yes or confirmed(f"roll {workflow} back to {target}?")):
-        return
-    spec = ask_cluster(server, certificates, partial(plans.roll_back, change=change, force=force))
-    typer.echo(f"{workflow} {version_text(spec.id)} is registered, with the code of {target}")
+    with redirect_stdout(sys.stdout if output is Format.TABLE else sys.stderr):
+        target, change = ask_cluster(server, certificates, show)
+        plans.refuse(change.refusals, force)
+        to, shown = [change.candidate], None
+        if not dry_run:
+            actions = [f"roll {workflow} back to {target}"] if change.is_changed else []
+            if from_now_on:
+                print_report(shown := switch(to, dry_run=True), dry_run=True)
+                actions += ["switch these runs"] if shown.moved else []
+            if not _is_confirmed(actions, yes):
+                return
+            if change.is_changed:
+                spec = ask_cluster(server, certificates, partial(plans.roll_back, change=change, force=force))
+                typer.echo(f"{workflow} {version_text(spec.id)} is registered, with the code of {target}")
+                to = [Destination(spec.id)]
+    if from_now_on:
+        conclude(switch(to, dry_run=dry_run), output, dry_run=dry_run, shown=shown)
 
 
 def undeploy(

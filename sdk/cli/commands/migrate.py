@@ -1,9 +1,10 @@
-"""`konik migrate`, and what `konik deploy --migrate` shares with it: the options, the progress and the report."""
+"""`konik migrate`, and what `konik deploy` and `rollback` share with it: the options, the progress and the report."""
 
+import json
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Annotated, Final
 
 import typer
@@ -19,7 +20,7 @@ from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, print_one, printa
 from konik.sdk.client import migrations
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.specs import latest_version, versions
-from konik.sdk.client.migration_reports import MigrationReport, table
+from konik.sdk.client.migration_reports import MigrationGroup, MigrationReport, table
 from konik.sdk.client.migrations import Destination
 from konik.sdk.client.searches import pages
 from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied, WorkflowError
@@ -32,6 +33,12 @@ Accept = Annotated[
         "runs need. May be repeated.",
     ),
 ]
+FromNowOn = Annotated[
+    bool,
+    typer.Option(
+        "--from-now-on", help="Switch each live run at the next round of its loop, and leave its past as it is."
+    ),
+]
 
 _PAGE: Final = 1_000
 
@@ -39,6 +46,7 @@ _PAGE: Final = 1_000
 def migrate(
     what: Annotated[str, typer.Argument(metavar="WORKFLOW|RUN", help="A workflow's name, or the id of one run.")],
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what would happen, and move nothing.")] = False,
+    from_now_on: FromNowOn = False,
     accept: Accept = None,
     failed: Annotated[
         bool, typer.Option("--failed", help="Also move the workflow's runs that have ended with ERROR.")
@@ -53,16 +61,22 @@ def migrate(
     """Move live runs to the current version of their workflow, if it would have taken the same steps.
 
     A failed run continues if the new code gets past its failure. The cluster migrates a workflow's runs as a job, which
-    continues after Ctrl-C. The exit code is 3 if a run stays.
+    continues after Ctrl-C. The exit code is 3 if a run stays. --from-now-on takes a workflow, and waits for no run.
     """
+    if failed and from_now_on:
+        raise UsageError("a failed run has no next round; give either --failed or --from-now-on")
     consents = checked(accept)
 
     async def move(client: Client) -> MigrationReport:
-        if not every_run and (run := await _run_named(client, what)) is not None:
+        if not (every_run or from_now_on) and (run := await _run_named(client, what)) is not None:
             return await migrations.migrate_run(client, run, consents, dry_run=dry_run)
         if (current := await latest_version(client, what)) is None:
+            if from_now_on:
+                raise UsageError(f"there is no workflow {what}; --from-now-on applies to all runs of a workflow")
             raise UsageError(f"there is no workflow{'' if every_run else ' or run'} {what}")
-        return await with_progress(client, [Destination(current.id)], consents, dry_run=dry_run, failed=failed)
+        return await with_progress(
+            client, [Destination(current.id)], consents, dry_run=dry_run, failed=failed, from_now_on=from_now_on
+        )
 
     conclude(ask_cluster(server, certificates, move), output, dry_run=dry_run)
 
@@ -89,9 +103,14 @@ async def with_progress(
     *,
     dry_run: bool,
     failed: bool = False,
+    from_now_on: bool = False,
     on_migrated: Callable[[Destination], object] | None = None,
 ) -> MigrationReport:
-    """Migrates, and shows the progress on standard error."""
+    """Migrates, and shows the progress on standard error. A change from now on waits for no run, and has none."""
+    if from_now_on:
+        return await migrations.migrate(
+            client, destinations, accept, dry_run=dry_run, from_now_on=True, on_migrated=on_migrated
+        )
     errors, verb = Console(stderr=True, highlight=False), "checked" if dry_run else "migrated"
     columns = (TextColumn(verb), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     with Progress(*columns, console=errors, transient=True, disable=not errors.is_terminal) as bar:
@@ -146,17 +165,28 @@ def print_report(report: MigrationReport, *, dry_run: bool) -> None:
     typer.echo(printable(table(report, has_samples=dry_run)))
 
 
-def conclude(report: MigrationReport, output: Format, *, dry_run: bool, notes: Sequence[str] = ()) -> None:
-    """Prints the report, and the notes on standard error. Exits with RUNS_STAY if a run stays."""
-    if output is Format.TABLE:
+def conclude(
+    report: MigrationReport,
+    output: Format,
+    *,
+    dry_run: bool,
+    notes: Sequence[str] = (),
+    shown: MigrationReport | None = None,
+) -> None:
+    """Prints the report, and the notes on standard error. Exits with RUNS_STAY if a run stays.
+
+    A table is left out if it differs only in its counts from the one that was `shown` before the change.
+    """
+    if output is not Format.TABLE:
+        fields = json.loads(json.dumps(asdict(report)))  # YAML has no tuples.
+        print_one(output, {"dry_run": dry_run, "moved": report.moved, "stayed": report.stayed, **fields}, str)
+    elif shown is None or _uncounted(shown) != _uncounted(report):
         print_report(report, dry_run=dry_run)
-    else:
-        groups = [
-            asdict(each) | {"findings": list(map(asdict, each.findings)), "samples": list(each.samples)}
-            for each in report.groups
-        ]
-        print_one(output, {"dry_run": dry_run, "moved": report.moved, "stayed": report.stayed, "groups": groups}, str)
     for note in notes:
         typer.echo(printable(note), err=True)
     if report.stayed:
         raise typer.Exit(RUNS_STAY)
+
+
+def _uncounted(report: MigrationReport) -> list[MigrationGroup]:
+    return [replace(each, runs=0) for each in report.groups]

@@ -22,6 +22,7 @@ from konik.sdk.cli.output import REFRESH_S, Format, Output, Watch, as_dict, colo
 from konik.sdk.cli.values import moment, shortened, took
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.contracts import Contract
+from konik.sdk.client.deployment.plans import stored_versions
 from konik.sdk.client.machine_version import require_version
 from konik.sdk.client.marked_places import unsearchable
 from konik.sdk.client.recordings import changed_variables
@@ -54,6 +55,9 @@ Until = Annotated[
 def list_runs(
     workflow: Annotated[str | None, typer.Argument(help="Only runs of this workflow.")] = None,
     status: Status = None,
+    version: Annotated[
+        str | None, typer.Option(help="Only runs that are in this version of the workflow now, such as 0.3.")
+    ] = None,
     where: Where = None,
     since: Since = None,
     until: Until = None,
@@ -75,6 +79,8 @@ def list_runs(
     """
     if where and workflow is None:
         raise UsageError("--where filters by the inputs or variables of one workflow; name the workflow")
+    if version is not None and workflow is None:
+        raise UsageError("--version filters by a version of one workflow; name the workflow")
     start, end = period(since, until)
     wanted = equalities(where or [])
     try:
@@ -84,6 +90,9 @@ def list_runs(
     request.id_prefix, request.roots_only = (id or "").strip(), not children and workflow is None
 
     async def read(client: Client) -> list[RunSummary]:
+        if version is not None:
+            (found,) = await stored_versions(client, request.wf_spec_name, version)
+            request.wf_spec_major_version, request.wf_spec_revision = found.major_version, found.revision
         if where:
             return await _latest_where(client, request, wanted, limit)
         try:

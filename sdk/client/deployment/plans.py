@@ -3,7 +3,7 @@
 import copy
 import json
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -14,7 +14,6 @@ from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk.client import migrations
 from konik.sdk.client.deployment import meanings, schedule_inputs, shared_types
 from konik.sdk.client.deployment.contracts import Contract
 from konik.sdk.client.deployment.registration import (
@@ -29,10 +28,9 @@ from konik.sdk.client.deployment.specs import latest_version, required_inputs, s
 from konik.sdk.client.deployment.tasks import TaskChange, task_change
 from konik.sdk.client.deployment.zone_rules import Zones, with_latest
 from konik.sdk.client.machine_version import MASKS, language_of, require_version
-from konik.sdk.client.migration_reports import MigrationReport
-from konik.sdk.client.migrations import Destination, OnProgress
+from konik.sdk.client.migrations import Destination
 from konik.sdk.client.schedules import list_schedules
-from konik.sdk.errors import DeployError, FailedPrecondition, PermissionDenied, WorkflowError, abridged
+from konik.sdk.errors import DeployError, FailedPrecondition, abridged
 from konik.sdk.language.workflows import WorkflowFunction, with_children
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
@@ -58,6 +56,12 @@ class WorkflowChange:
     @property
     def name(self) -> str:
         return self.request.name
+
+    @property
+    def candidate(self) -> Destination:
+        """The version that a dry run judges the live runs against."""
+        assert self.current is not None, "a new workflow has no runs"
+        return Destination(self.current.id, self.request if self.is_changed else None)
 
     @property
     def refusals(self) -> list[str]:
@@ -128,62 +132,18 @@ async def deploy(client: MetadataClient, plan: DeployPlan, *, force: bool = Fals
     return await register_workflows(client, [each.compiled for each in plan.workflows], is_deploy=True, force=force)
 
 
-def destinations(plan: DeployPlan, registered: Sequence[WfSpec] | None = None) -> list[Destination]:
-    """Returns the versions that a deploy's runs move to: those that it has `registered`, or else its candidates.
+def destinations(
+    plan: DeployPlan, names: Collection[str], registered: Sequence[WfSpec] | None = None
+) -> list[Destination]:
+    """Returns the versions for the runs of the workflows `names`: the `registered` ones, or else the candidates.
 
     Parents come first. A parent that has not moved yet still starts the old version of its child.
     """
     found = list[Destination]()
     for number, change in enumerate(plan.changes):
-        if change.current is None:
-            continue
-        if registered is not None:
-            found.append(Destination(registered[number].id))
-        else:
-            found.append(Destination(change.current.id, change.request if change.is_changed else None))
+        if change.current is not None and change.name in names:
+            found.append(change.candidate if registered is None else Destination(registered[number].id))
     return found[::-1]
-
-
-async def deploy_and_migrate(
-    client: MetadataClient,
-    workflows: Sequence[WorkflowFunction[..., Any]],
-    accept: Iterable[str],
-    *,
-    force: bool,
-    dry_run: bool,
-    on_progress: OnProgress | None,
-    on_deployed: Callable[[], object] = lambda: None,
-) -> MigrationReport:
-    """Raises before anything has changed if the consents are malformed, or the cluster is too old."""
-    consents = migrations.consents(accept)
-    await migrations.require_migrations(client)
-    plan = await plan_deploy(client, workflows)
-    refuse(plan.refusals, force)
-    registered = None
-    if not dry_run:
-        registered = await deploy(client, plan, force=force)
-        on_deployed()
-    targets = destinations(plan, registered)
-    left = list(targets)
-    try:
-        return await migrations.migrate(
-            client, targets, consents, dry_run=dry_run, on_progress=on_progress, on_migrated=left.remove
-        )
-    except PermissionDenied as error:
-        if dry_run:
-            raise
-        message = f"the new code is deployed, but its runs were not migrated: {error.message}"
-        raise PermissionDenied(error.request, error.code, message) from None
-    except BaseException as error:  # A cancellation must keep its type.
-        if left and not dry_run:
-            error.add_note(migrations.advice_to_finish(left, consents))
-        raise
-
-
-def require_migrate(accept: Iterable[str], dry_run: bool) -> None:
-    """Raises WorkflowError if a deploy without `migrate` has options that it would ignore."""
-    if dry_run or list(accept):
-        raise WorkflowError("accept and dry_run concern the migration of live runs; pass migrate=True too")
 
 
 async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> tuple[WfSpecId, WorkflowChange]:

@@ -1,0 +1,83 @@
+"""Makes live runs switch to another version at the next round of a loop, or says what that would do."""
+
+from collections.abc import Iterable
+from contextlib import suppress
+from copy import deepcopy
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, Literal
+
+from konik.api.pb import bulk_migration_pb2 as pb
+from konik.api.pb.bulk_job_pb2 import BulkJob
+from konik.api.pb.repairs_pb2 import Verdict
+from konik.sdk.client.machine_version import active_language
+from konik.sdk.client.migration_reports import CarriedVariable, LoopSwitch, MigrationGroup, findings_of, group_of
+from konik.sdk.errors import NotFound, PermissionDenied
+from konik.sdk.ids import wf_run_id
+
+if TYPE_CHECKING:
+    from konik.sdk.transport.interfaces import ApiClient
+
+SWITCHES: Final = 4
+"""The first version of the state machine whose runs switch to new code at the next round of a loop."""
+
+_KINDS: Final[dict[int, Literal["kept", "recomputed", "new", "dropped"]]] = {
+    pb.VersionSwitch.Variable.KEPT: "kept",
+    pb.VersionSwitch.Variable.RECOMPUTED: "recomputed",
+    pb.VersionSwitch.Variable.NEW: "new",
+    pb.VersionSwitch.Variable.DROPPED: "dropped",
+}
+
+
+async def switch(client: "ApiClient", migration: pb.PreviewMigrationRequest, *, dry_run: bool) -> list[MigrationGroup]:
+    """Sets the workflow's rule, and starts the job for the runs that can switch at once. It waits for no run."""
+    request = _from_now_on(migration)
+    action, preview = request.migrate, await client.call("PreviewMigration", request, pb.MigrationPreview)
+    # A repeated deploy of the same code must not stop the switches that an earlier consent has allowed.
+    is_repeated = preview.rule.wf_spec_id == action.wf_spec_id and not request.HasField("candidate")
+    if is_repeated and (earlier := [each for each in preview.rule.accept if each not in action.accept]):
+        action.accept.extend(earlier)
+        preview = await client.call("PreviewMigration", request, pb.MigrationPreview)
+    if not dry_run:
+        rule = pb.SwitchRule(wf_spec_id=action.wf_spec_id, accept=action.accept)
+        await client.call("PutSwitchRule", rule, pb.SwitchRule)
+        if preview.switches:
+            await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action), BulkJob)
+    return list(map(_group, preview.switches))
+
+
+async def could_switch(
+    client: "ApiClient", migration: pb.PreviewMigrationRequest, groups: Iterable[MigrationGroup]
+) -> bool:
+    """Whether one of the runs that the migration leaves behind could switch instead, perhaps with a consent."""
+    staying = [each.samples[0] for each in groups if each.samples and not each.moves]
+    if not staying or await active_language(client) < SWITCHES:
+        return False
+    request = _from_now_on(migration)
+    for id in staying:
+        request.wf_run_id.CopyFrom(wf_run_id(id))
+        with suppress(NotFound, PermissionDenied):
+            preview = await client.call("PreviewMigration", request, pb.MigrationPreview)
+            if any(each.verdict.kind != Verdict.STAYS for each in preview.switches):
+                return True
+    return False
+
+
+def _from_now_on(migration: pb.PreviewMigrationRequest) -> pb.PreviewMigrationRequest:
+    request = deepcopy(migration)
+    request.migrate.from_now_on, request.migrate.failed = True, False
+    request.ClearField("bookmark")
+    return request
+
+
+def _group(version: pb.VersionSwitch) -> MigrationGroup:
+    id, loops = version.wf_spec_id, tuple(map(_loop, version.loops))
+    group = group_of(id.name, version.verdict, version.wf_runs, ())
+    findings = tuple(dict.fromkeys(finding for each in (group, *loops) for finding in each.findings))
+    number = f"{id.major_version}.{id.revision}"
+    return replace(group, findings=findings, version=number, has_more=version.has_more, loops=loops)
+
+
+def _loop(loop: pb.VersionSwitch.Loop) -> LoopSwitch:
+    variables = tuple(CarriedVariable(_KINDS[each.kind], each.name, each.place, each.source) for each in loop.variables)
+    verdict = loop.verdict
+    return LoopSwitch(loop.source, loop.place, verdict.moves, loop.switches_at_wait, findings_of(verdict), variables)
